@@ -80,6 +80,20 @@ def test_fifteen_seconds_without_a_quorum_lose_nothing(three: Zkprov) -> None:
     assert writes["acknowledged"] > 3 and left(three) == [] and numbers(*lab.founders) == []
 
 
+def test_its_writes_do_not_fill_the_leader_s_log_with_errors(three: Zkprov) -> None:
+    def errors():
+        logs = [log for host in three.lab.founders for log in Path(host.log_dir).glob("*.log")]
+        assert logs
+        return sum(log.read_text().count("Missing AuthenticationProvider") for log in logs)
+
+    running = singing(three, *three.lab.founders)
+    before, written = errors(), set(numbers(*three.lab.founders))
+    wait_for(lambda: len(set(numbers(*three.lab.founders)) - written) > 3, what="more writes")
+    after = errors()
+    ended(running, 0)
+    assert after == before
+
+
 def test_a_write_that_was_deleted_by_hand_is_lost(three: Zkprov) -> None:
     lab = three.lab
     running = singing(three, *lab.founders)

@@ -31,6 +31,7 @@ GENERAL = re.compile(r"Unexpected exception|Exception when|Unexpected error|Seve
 USUAL = re.compile(
     r"Exiting JVM|Error: (?:Could not create the Java|A fatal exception)|.*changes proposed in reconfig"
     r"|(?:Connection broken|Interrupted while|Send worker|Interrupting SendWorker)"
+    r"|Missing AuthenticationProvider for super"
 )
 SECRET = re.compile(r"(?i)([\w.-]*(?:passw|secret|digest|credential)[\w.-]*\s*[=:]\s*)\S+")
 

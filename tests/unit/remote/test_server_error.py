@@ -73,6 +73,7 @@ java.lang.Exception: changes proposed in reconfig
         (CLASS, "NoClassDefFoundError: org/slf4j/LoggerFactory"),
         (SYSTEMD, SYSTEMD.strip()),
         (USUAL, ""),
+        (f"{NOW},300 [myid:] - ERROR {PEER} - Missing AuthenticationProvider for super\n", ""),
         ("", ""),
         ("\0\n[[[[\nERROR\n", ""),
     ],

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kazoo.protocol import serialization as wire
+from kazoo.security import READ_ACL_UNSAFE
 
 from zkprov.connect.dial import Unanswered
 from zkprov.model.facts import Outcome
@@ -19,6 +20,11 @@ FAILURES = (Unanswered, OSError, TimeoutError, EOFError)
 """What the methods of a session raise."""
 AT_ONCE = 500
 """How many znodes are deleted in one transaction; its request must stay far below 1 MB."""
+READ_ONLY = READ_ACL_UNSAFE
+"""The ACL of numbers and fences. They never change, and the ACL of their folder decides who may delete them.
+
+For each znode that the super user creates with the scheme `auth`, the leader would log an error (`PrepRequestProcessor.fixupACL`).
+"""
 
 
 class MemberSession(Session):
@@ -27,7 +33,7 @@ class MemberSession(Session):
     fence = ""
     """The znode that every write of this session needs."""
 
-    async def create(self, path: str, acl: Sequence[Any]) -> bool:
+    async def create(self, path: str, acl: Sequence[Any] = READ_ONLY) -> bool:
         """Create the znode. Returns False if it exists."""
         try:
             await self._call(wire.Create(path, b"", acl, 0))
@@ -37,13 +43,15 @@ class MemberSession(Session):
             return False
         return True
 
-    async def write_number(self, folder: str, number: int, acl: Sequence[Any]) -> None:
+    async def write_number(self, folder: str, number: int) -> None:
         """Create `<number>-<suffix>` in the folder, if this session's fence still exists.
 
         ZooKeeper appends the suffix, so a write that is applied twice leaves two znodes.
         """
         await self._multi(
-            wire.CheckVersion(self.fence, -1), wire.Create(f"{folder}/{number}-", b"", acl, SEQUENCE), path=self.fence
+            wire.CheckVersion(self.fence, -1),
+            wire.Create(f"{folder}/{number}-", b"", READ_ONLY, SEQUENCE),
+            path=self.fence,
         )
 
     async def mark(self, folder: str, data: bytes) -> None:

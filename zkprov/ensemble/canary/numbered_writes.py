@@ -51,8 +51,7 @@ BRIEF_S = 1.0
 class NumberedWrites:
     """The canary's writes, on a thread of their own. It follows the members in the last survey of `ensemble`.
 
-    `acl`: for new znodes. `folder`: where the dead letter file is.
-
+    `acl`: for new folders. `folder`: where the dead letter file is.
     No method raises an exception for what a server or a disk does. Whatever goes wrong makes the account unknown.
     """
 
@@ -215,14 +214,15 @@ class NumberedWrites:
             session.fence = f"{self.folder}/fence-{self._fences}"
             async with asyncio.timeout(self._answer_s):
                 try:
-                    await session.create(session.fence, self._acl)
+                    await session.create(session.fence)
                 except ZooKeeperError as error:
                     if error.code != NO_NODE:
                         raise
                     if await session.create(LEDGER, self._acl):
                         self._made_ledger = True
-                    for path in (CANARY, self.folder, session.fence):
+                    for path in (CANARY, self.folder):
                         await session.create(path, self._acl)
+                    await session.create(session.fence)
         except BaseException as wrong:
             if isinstance(wrong, ZooKeeperError) and wrong.outcome is Outcome.DENIED:
                 self.problem = f"{CANARY}: zkprov may not write there; use -i, or set ZKPROV_SUPER_PASSWORD"
@@ -235,7 +235,7 @@ class NumberedWrites:
         again, number = bool(number), number or self._numbers.draw()
         try:
             async with asyncio.timeout(self._answer_s):
-                await session.write_number(self.folder, number, self._acl)
+                await session.write_number(self.folder, number)
         except BaseException as wrong:
             session.cut()
             self._store(FailedWrite(number, member.name, session.fence, str(wrong)[:200] or type(wrong).__name__))

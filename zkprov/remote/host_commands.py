@@ -4,7 +4,6 @@
 
 import os
 import select
-import signal
 import time
 
 TYPE_CHECKING = False
@@ -76,6 +75,8 @@ def wait_for(process: "Any") -> "dict[str, Any] | None":
             break
     os.close(descriptor)
     if status is None:
+        import signal  # only now, because it would take a tenth of the time of each survey
+
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
         return {"problem": "no end within %d s" % COMMAND_S}

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.hosts.conftest import MakeMachines
+from tests.hosts.layouts import write
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
 from tests.hosts.test_playbooks import a_lone_server, serves, until
@@ -327,3 +328,26 @@ def test_a_host_that_goes_in_the_middle_of_a_play(
     thread.join()
     with pytest.raises(UnreachableError):
         host.is_active()
+
+
+def test_units_that_depend_on_the_server_run_after_its_restart(make_machines, connections, tmp_path):
+    machines = make_machines(1)
+    machine = machines[0]
+    units = {"zookeeper": "", "kafka": "Requires", "exporter": "PartOf", "bound": "BindsTo", "unused": "BindsTo"}
+    for name, kind in units.items():
+        needs = f"{kind}=zookeeper.service\nAfter=zookeeper.service\n" if kind else ""
+        write(machine, f"/etc/systemd/system/{name}.service", f"[Unit]\n{needs}[Service]\nExecStart=/bin/sleep 9999\n")
+    machine.shell("mkdir -p /etc/zookeeper; touch /etc/zookeeper/zoo.cfg; systemctl daemon-reload")
+    machine.shell("systemctl start zookeeper kafka exporter bound")
+
+    def pids():
+        return {name: int(machine.shell(f"systemctl show --value -p MainPID {name}")) for name in units}
+
+    host = over_ssh(inventory_host(machines, tmp_path), connections, tmp_path)
+    for restart in (lambda: host.restart(5), lambda: (host.stop(5), host.start())):
+        before = pids()
+        restart()
+        until(lambda: pids()["bound"], "the bound unit runs again")
+        after = pids()
+        assert after["zookeeper"] not in (0, before["zookeeper"])
+        assert (after["kafka"], after["exporter"], after["unused"]) == (before["kafka"], before["exporter"], 0)

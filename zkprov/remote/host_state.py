@@ -141,9 +141,8 @@ def servers(zoo_cfg: str) -> "List[Tuple[int, int]]":
 
 def unit_state(unit: str) -> "Dict[str, str]":
     """LoadState, ActiveState, SubState, … of a systemd unit; empty without systemd."""
-    names = (
-        "LoadState,ActiveState,SubState,UnitFileState,FragmentPath,Result,NeedDaemonReload,ExecStop,SuccessExitStatus"
-    )
+    names = "LoadState,ActiveState,SubState,UnitFileState,FragmentPath,Result,NeedDaemonReload"
+    names += ",ExecStop,SuccessExitStatus,BoundBy"
     try:
         done = run_program(["systemctl", "show", "--property=" + names, unit + ".service"], 20.0)
     except OSError:

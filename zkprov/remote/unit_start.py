@@ -8,6 +8,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 if "." in __name__:
+    from .bound_units import start_bound_units
     from .host_state import run_program, servers, systemctl, unit_state
     from .problem import Problem
 
@@ -55,6 +56,7 @@ def launch(p: "dict[str, Any]", unit: str, state: "dict[str, str]") -> None:
     if state.get("ActiveState") not in ("active", "activating"):
         text = f"{unit} does not start: {state.get('ActiveState')}, {state.get('Result')}"
         raise Problem("unhealthy", text, f"see: journalctl -u {unit}")
+    start_bound_units(unit)
 
 
 def ports_are_free(p: "dict[str, Any]") -> None:

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from typing import Callable, Dict, Iterator, List, Tuple
 
 if "." in __name__:
+    from .bound_units import record_bound_units
     from .file_changes import remove_file
     from .host_state import run_program, servers, systemctl, unit_state, write
     from .problem import Problem
@@ -41,10 +42,12 @@ def stop_unit(
         if state.get("ExecStop"):
             # the operator's own command may do more than end the server
             timeout_s = max(timeout_s, EXEC_STOP_S)
+        record_bound_units(name, state.get("BoundBy", "").split())
         with expected_end(unit, state):
             if not may_stop(running):
                 return False
-            systemctl("stop", "--no-block", name)
+            # otherwise systemd would also stop units that require this one, such as a Kafka broker, and not start them again
+            systemctl("stop", "--no-block", "--job-mode=ignore-requirements", name)
             if not unit_ended(unit, timeout_s, own):
                 try:
                     systemctl("kill", "--signal=SIGKILL", name)

@@ -1,0 +1,1 @@
+../../../zkprov/remote/bound_units.py

@@ -307,7 +307,7 @@ def test_a_restart_is_one_program(
     remote.fence("r1")
     programs = Programs(monkeypatch)
     remote.restart(0.1)
-    assert systemd.asked == ["stop", "start"] and programs.count == 1
+    assert systemd.asked == ["stop", "reset-failed", "start"] and programs.count == 1
     assert remote.is_active()
 
 
@@ -320,7 +320,7 @@ def test_a_restart_runs_the_operator_s_hooks(
     monkeypatch.setattr("zkprov.hosts.ansible.host.has_hook", lambda _, name: name == "after-stop")
     monkeypatch.setattr(remote._plays, "hooks", lambda when, part, *_: ran.append(f"{when}-{part}"))
     remote.restart(0.1)
-    assert systemd.asked == ["stop", "start"]
+    assert systemd.asked == ["stop", "reset-failed", "start"]
     assert "after-stop" in ran and ran.index("after-stop") < ran.index("before-start")
 
 

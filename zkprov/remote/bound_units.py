@@ -11,6 +11,7 @@ if "." in __name__:
     from .file_changes import remove_file
     from .host_state import run_program, text_in, write
 
+RUNS = (b"active", b"activating", b"reloading")
 BOUND_RECORDS = "/run/zkprov"
 """Empty after a boot, at which systemd starts the units itself."""
 
@@ -19,8 +20,9 @@ def record_bound_units(unit: str, bound: "List[str]") -> None:
     """Records which of the units `bound` run, before the server's unit is stopped."""
     if not bound:
         return
-    states = run_program(["systemctl", "is-active", "--", *bound], 20.0).stdout.decode().split()
-    running = [name for name, state in zip(bound, states) if state in ("active", "activating", "reloading")]
+    running = [
+        name for name in bound if run_program(["systemctl", "is-active", "--", name], 20.0).stdout.strip() in RUNS
+    ]
     os.makedirs(BOUND_RECORDS, mode=0o700, exist_ok=True)
     write(os.path.join(BOUND_RECORDS, unit), " ".join(running).encode())
 

@@ -203,6 +203,25 @@ class TestDigests:
         assert (result.verdict, result.unsafe) == (FAIL, True)
         assert told(result) == "zk2: zk_digest_mismatches_count is 4"
 
+    @pytest.mark.parametrize("server", [1, 2, 3])
+    @pytest.mark.parametrize(
+        ("new", "others_count", "verdict"),
+        [
+            (0, True, PASS),
+            (0, False, FAIL),
+            (1, True, FAIL),
+            (Outcome.ABSENT, True, FAIL),
+            (Outcome.TIMEOUT, True, UNKNOWN),
+        ],
+    )
+    def test_without_digests_a_new_transaction_decides(self, server, new, others_count, verdict):
+        made = healthy(3)
+        for other in {1, 2, 3} - {server}:
+            made = made.having(other, mntr={"zk_digest_mismatches_count": "0"} if others_count else Outcome.CLOSED)
+        made = made.having(server, mntr={"zk_digest_mismatches_count": "2"}, hash=None, new_mismatches=new)
+        result = of(data_consistency.digests_equal, made, CHANGE)
+        assert (result.verdict, result.stops) == (verdict, verdict is not PASS)
+
     def test_a_mismatch_is_cleared_by_an_equal_digest_later(self) -> None:
         counted = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"})
         assert of(data_consistency.digests_equal, counted, CHANGE).verdict is PASS

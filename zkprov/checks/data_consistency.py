@@ -11,7 +11,7 @@ from zkprov.checks.server_reports import had_reached, leads, two_histories
 from zkprov.checks.time_limits import tick_s
 from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.checks.verdict import COMPARE_SIDES, REPEAT, Evidence, GateResult, Purpose, gate_result, listed, names_in
-from zkprov.model.facts import LASTING, Identity, Outcome, ServerFacts, Survey
+from zkprov.model.facts import LASTING, MISMATCHES, Identity, Outcome, ServerFacts, Survey
 
 MAX_BEHIND = 1000
 """How many transactions a synced follower may be behind or ahead within one survey.
@@ -24,7 +24,6 @@ ON_ITS_WAY_S = 0.25
 Two surveys may follow each other so closely.
 """
 NO_HEAD = "the leader's zxid is unknown"
-COUNT = "zk_digest_mismatches_count"
 UNTOLD = frozenset({Outcome.NOT_ASKED, Outcome.CLOSED, Outcome.REFUSED, Outcome.DENIED, Outcome.ABSENT})
 """Outcomes of the question for digests at a server that has none to report, now or in the next survey."""
 
@@ -195,8 +194,8 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
     (`DataTree.logZxidDigest`). Until then the answer is unknown and stops a change.
 
     A count that grows while its server serves is a failure. So is a count on a server that has no
-    digests to report, because nothing could ever clear it. A server that was stopped during the
-    survey does not count as one without digests.
+    digests to report, unless a new transaction has not raised it. A server that was stopped during
+    the survey does not count as one without digests.
 
     If only the digests are missing while the AdminServer answered other questions, the answer is
     unknown and stops a change, because a difference from the previous survey could stay hidden.
@@ -215,7 +214,10 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
         if before is not None and grown and _same_process(before, facts):
             failed.append(counted)
         elif facts.hash.value is None:
-            if facts.hash.outcome in UNTOLD and not _was_stopping(facts, earlier):
+            if _matches_leader(facts, serving):
+                continue
+            interrupted = facts.new_mismatches.outcome in (*LOST, Outcome.NOT_SERVING) or _was_stopping(facts, earlier)
+            if facts.hash.outcome in UNTOLD and not interrupted:
                 failed.append(counted)
             else:
                 waiting.append(Evidence(facts.name, f"{what}, and its digests could not be read ({facts.hash})"))
@@ -259,6 +261,21 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
     )
 
 
+def _matches_leader(facts: ServerFacts, serving: list[ServerFacts]) -> bool:
+    """Whether a server without digests to report had the leader's digest after a new transaction.
+
+    The leader must send digests. If it is this server, only the count of another one would show a difference.
+    """
+    comparing = [f for f in serving if _compares_digests(f)]
+    compared = any(map(leads, comparing)) and len(comparing) >= min(2, len(serving))
+    return facts.hash.outcome in UNTOLD and facts.new_mismatches.value == 0 and compared
+
+
+def _compares_digests(facts: ServerFacts) -> bool:
+    settings = facts.disk.value.settings if facts.disk.value else {}
+    return MISMATCHES in (facts.mntr.value or {}) and settings.get("digest.enabled", "").lower() != "false"
+
+
 def _was_stopping(facts: ServerFacts, earlier: Survey | None) -> bool:
     """Whether the server reported its count and stopped before it was asked for its digests.
 
@@ -276,7 +293,7 @@ def _was_stopping(facts: ServerFacts, earlier: Survey | None) -> bool:
 def _before(facts: ServerFacts, earlier: Survey | None) -> ServerFacts | None:
     """The server in the earlier survey, if it served and reported its count."""
     before = earlier.by_name(facts.name) if earlier else None
-    return before if before is not None and before.serving and COUNT in (before.mntr.value or {}) else None
+    return before if before is not None and before.serving and MISMATCHES in (before.mntr.value or {}) else None
 
 
 def _mismatch_is_cleared(facts: ServerFacts, serving: list[ServerFacts], since: int) -> bool:
@@ -303,7 +320,7 @@ def _same_process(before: ServerFacts, facts: ServerFacts) -> bool:
 
 def _mismatches(facts: ServerFacts) -> int:
     """`zk_digest_mismatches_count`; 0 if it is not reported, 1 if it is not a number."""
-    text = (facts.mntr.value or {}).get(COUNT, "0").strip()
+    text = (facts.mntr.value or {}).get(MISMATCHES, "0").strip()
     try:
         return int(float(text or "0"))
     except (ValueError, OverflowError):

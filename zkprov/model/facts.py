@@ -219,6 +219,10 @@ BY_ADMIN_SERVER = "monitor@"
 """Begins the source of `srvr` if the AdminServer answered instead, because the server accepts no clients."""
 
 
+MISMATCHES = "zk_digest_mismatches_count"
+"""In `mntr`: after how many transactions the server's data did not have the leader's digest."""
+
+
 class ServerFacts(msgspec.Struct, frozen=True):
     """All facts about one server.
 
@@ -228,6 +232,7 @@ class ServerFacts(msgspec.Struct, frozen=True):
         remote clients are served
     `session`: its id, taken from the id of a session that it opened. For clients, nothing else
         identifies a member of a static ensemble
+    `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
     """
 
     name: str
@@ -250,6 +255,7 @@ class ServerFacts(msgspec.Struct, frozen=True):
     session: Fact[int] = Fact("session")
     disk: Fact[Disk] = Fact("disk")
     dependents: Fact[tuple[DependentState, ...]] = Fact("dependents")
+    new_mismatches: Fact[int] = Fact("mismatches")
 
     @property
     def id(self) -> int | None:

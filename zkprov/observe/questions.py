@@ -21,6 +21,7 @@ from zkprov.observe.aliases import merge_aliases, server_id_of
 from zkprov.observe.answers import Answers, why_no_client_gets_in
 from zkprov.observe.dependents import read_state
 from zkprov.observe.discovery import Discovery
+from zkprov.observe.mismatch_growth import mismatches_in, new_mismatches
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, merge
 from zkprov.observe.unlisted_servers import worth_telling
@@ -193,11 +194,17 @@ class Questions:
             asked = [self._sessions.long_answers.ask(self._dialer, at, word, parsers[word]) for word in words]
             found |= zip(words, await asyncio.gather(*asked), strict=True)
             self._facts[number] |= found
+            self._start(self._mismatches(number, at))
             conf = found.get("conf")
             if self._discovery:
                 if conf and conf.value and conf.value.members:
                     await self._discovery.ask_listed_members(conf.value.members, number)
                 await self._discovery.ask_callers()
+
+    async def _mismatches(self, number: int, at: HostPort) -> None:
+        facts = self._facts[number]
+        if self._want_sessions and "mntr" in facts and (counted := mismatches_in(facts["mntr"].value or {})):
+            facts["new_mismatches"] = await new_mismatches(self._sessions, self._dialer, at, counted)
 
     async def _recent_mntr(self, number: int, at: HostPort) -> Fact[dict[str, str]] | None:
         """A long `mntr` of the last seconds, if `srvr` still shows the same state."""

@@ -127,6 +127,7 @@ SECTIONS: dict[str, dict[str, str]] = {
     },
     "Folders": {
         "zkprov_config_dir": "`zoo.cfg`, the list, `jvm_flags`, `logback.xml`",
+        "zkprov_config_file": "the path of `zoo.cfg` if it has [another name](adopting.md#kafka-and-confluent)",
         "zkprov_data_dir": "`dataDir`: `myid`, `version-2`, the disk's mark",
         "zkprov_data_log_dir": "`dataLogDir`",
         "zkprov_log_dir": "what the server writes about itself",

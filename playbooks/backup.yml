@@ -18,6 +18,7 @@
         data: "{{ zkprov_backup_data }}"
         seal: "{{ zkprov_backup_seal }}"
         config_dir: "{{ zkprov_config_dir }}"
+        zoo_cfg: "{{ zkprov_config_file }}"
         data_dir: "{{ zkprov_data_dir }}"
         data_log_dir: "{{ zkprov_data_log_dir }}"
         about:

@@ -16,6 +16,7 @@
         unit: "{{ zkprov_unit }}"
         user: "{{ zkprov_user }}"
         config_dir: "{{ zkprov_config_dir }}"
+        zoo_cfg: "{{ zkprov_config_file }}"
         control: "{{ zkprov_control }}"
         start_command: "{{ zkprov_start_command }}"
         stop_command: "{{ zkprov_stop_command }}"

@@ -13,6 +13,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             **{word: {"type": "str", "required": True} for word in words},
+            "zoo_cfg": {"type": "str", "default": ""},
             "data": {"type": "bool", "default": True},
             "seal": {"type": "bool", "default": True},
             "keep": {"type": "int", "default": 5},

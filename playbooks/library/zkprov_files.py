@@ -12,6 +12,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             **{word: {"type": "str", "required": True} for word in words},
+            "zoo_cfg": {"type": "str", "default": ""},
             "run": {"type": "str", "default": ""},
             "attempt": {"type": "int", "default": 0},
             "files": {"type": "dict", "required": True, "no_log": True},

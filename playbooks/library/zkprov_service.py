@@ -1,5 +1,5 @@
 #!/usr/bin/python
-# ruff: noqa: PTH110
+# ruff: noqa: PTH110, PTH113
 """Starts, stops or retires the server: systemd's unit, or whatever process runs on its zoo.cfg."""
 
 import os
@@ -18,6 +18,7 @@ from ansible.module_utils.zkprov.host_state import (
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.unit_start import check_enabled, start_unit
 from ansible.module_utils.zkprov.unit_stop import stop_unit
+from ansible.module_utils.zkprov.zoo_cfg import zoo_cfg_in_use
 
 
 def started(p: "dict[str, Any]", check: bool) -> bool:
@@ -39,13 +40,14 @@ def stopped(p: "dict[str, Any]", check: bool) -> bool:
             successful_command(p["stop_command"])
         return True
     if check:
-        return not at_rest(zoo_cfg(p), p["unit"])
-    return bool(stop_unit(zoo_cfg(p), p["unit"], p["timeout"]))
+        return not at_rest(zoo_cfg_in_use(p), p["unit"])
+    return bool(stop_unit(zoo_cfg_in_use(p), p["unit"], p["timeout"]))
 
 
 def retired(p: "dict[str, Any]", check: bool) -> bool:
     """Disabled before it is stopped: whatever happens in between, it is not started again."""
-    folders = list(dict.fromkeys(p["folders"]))
+    files = [p["zoo_cfg"], p["zoo_cfg"] + ".dynamic.next"] if os.path.isfile(p["zoo_cfg"]) else []
+    folders = list(dict.fromkeys(files + p["folders"]))
     outer = [f for f in folders if not any(f.startswith(other + "/") for other in folders)]
     if check:
         return stopped(p, True) or not os.path.exists(f"{p['control']}/disabled") or any(map(to_move, outer))
@@ -61,16 +63,12 @@ def to_move(folder: str) -> bool:
     return bool(content_of_folder(folder)) if os.path.ismount(folder) else os.path.lexists(folder)
 
 
-def zoo_cfg(p: "dict[str, Any]") -> str:
-    return f"{p['config_dir']}/zoo.cfg"
-
-
 def runs_by_command(p: "dict[str, Any]") -> bool:
     return not p["is_active_command"] or bool(command(p["is_active_command"])["code"] == 0)
 
 
 def main() -> None:
-    texts = ("start_command", "stop_command", "is_active_command", "run", "label", "address", "user")
+    texts = ("start_command", "stop_command", "is_active_command", "run", "label", "address", "user", "zoo_cfg")
     module = AnsibleModule(
         argument_spec={
             "state": {"type": "str", "required": True, "choices": ["started", "stopped", "retired"]},

@@ -6,7 +6,7 @@ import re
 import shlex
 import subprocess
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from tests.hosts.archive import archive
 from tests.hosts.machine import Machine
@@ -17,7 +17,7 @@ ZOO_CFG = """\
 tickTime=2000
 initLimit=10
 syncLimit=5
-dataDir=/var/lib/zookeeper
+dataDir={data_dir}
 clientPort=2181
 """
 UNIT = """\
@@ -53,6 +53,10 @@ class Layout(NamedTuple):
     home: str = ""
     owner: str = "root"
     any_address: bool = False
+    file: str = "zoo.cfg"
+    unit: str = "zookeeper"
+    data_dir: str = "/var/lib/zookeeper"
+    settings: str = ""
 
     def __str__(self) -> str:
         return self.name
@@ -62,8 +66,8 @@ class Layout(NamedTuple):
         return () if self.home else ("zookeeperd",)
 
     @property
-    def variables(self) -> dict[str, Any]:
-        return {"zkprov_config_dir": self.config_dir}
+    def zoo_cfg(self) -> str:
+        return f"{self.config_dir}/{self.file}"
 
     def lines(self, count: int, own: int) -> str:
         """The server lines. With `any_address`, the server's own one has 0.0.0.0."""
@@ -74,30 +78,31 @@ class Layout(NamedTuple):
         """Starts an ensemble on these machines."""
         for number, machine in enumerate(machines, 1):
             if self.home:
-                self._unpack(machine)
+                self.install(machine)
             else:
                 machine.shell("systemctl stop zookeeper")
-            write(machine, f"{self.config_dir}/zoo.cfg", ZOO_CFG + self.lines(len(machines), number))
+            settings = ZOO_CFG.format(data_dir=self.data_dir) + self.settings
+            write(machine, self.zoo_cfg, settings + self.lines(len(machines), number))
             machine.shell(f"""
-                echo {number} >/var/lib/zookeeper/myid
+                echo {number} >{self.data_dir}/myid
                 systemctl daemon-reload
-                systemctl enable -q zookeeper
-                systemctl start zookeeper
+                systemctl enable -q {self.unit}
+                systemctl start {self.unit}
             """)
 
-    def _unpack(self, machine: Machine) -> None:
+    def install(self, machine: Machine) -> None:
         home = machine.root / self.home[1:]
         home.mkdir(parents=True)
         subprocess.run(["tar", "-xzf", archive(self.release)[0], "-C", home, "--strip-components=1"], check=True)
         write(machine, f"{self.home}/bin/zkServer.sh", SCRIPT)
         write(machine, f"{self.home}/conf/java.env", 'SERVER_JVMFLAGS="-Xmx128m -Dzookeeper.jmx.log4j.disable=true"\n')
-        write(machine, "/etc/systemd/system/zookeeper.service", UNIT.format(home=self.home))
+        write(machine, f"/etc/systemd/system/{self.unit}.service", UNIT.format(home=self.home))
         machine.shell(f"""
             useradd --system zookeeper
-            mkdir -p /var/lib/zookeeper /var/log/zookeeper
+            mkdir -p {self.data_dir} /var/log/zookeeper
             chmod 755 {self.home}/bin/zkServer.sh
             chown -R {self.owner}: {self.home}
-            chown zookeeper: /var/lib/zookeeper /var/log/zookeeper
+            chown zookeeper: {self.data_dir} /var/log/zookeeper
         """)
 
 

@@ -1,4 +1,4 @@
-"""Ensembles in layouts of others get to an added server and an upgrade by three commands, and back by one."""
+"""Ensembles in layouts of others get to an added server and an upgrade from one address, and back by one."""
 
 from __future__ import annotations
 
@@ -10,14 +10,16 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from tests.hosts.archive import archive
 from tests.hosts.by_hand import files_of
 from tests.hosts.layouts import DEBIAN, OLDEST, ROLE, TARBALL, Layout, started_by
 from tests.hosts.machines import Machines
-from tests.hosts.operator import QUICK, Operator
+from tests.hosts.operator import PASSWORD, QUICK, Operator
 from tests.hosts.test_playbooks import tarball
 from tests.hosts.test_upgrade import sources
+from tests.hosts.vendor_layouts import BITNAMI, CONFLUENT, KAFKA
 from tests.real.driver import Load, Sampler, events_in, mode, wait_for, word
 from zkprov.model.inventory import InventoryHost
 
@@ -36,9 +38,11 @@ class Years:
         layout: Layout,
         count: int = 3,
         *,
-        known: tuple[str, ...] = ("3.8.6", "3.9.5"),
+        known: tuple[str, ...] = (),
     ) -> None:
         self.layout = layout
+        known = known or ("3.8.6" if layout is DEBIAN else layout.release, "3.9.5")
+        self.adopted_release = known[0]
         # the fourth one is a bare host
         members = make(3, packages=layout.packages) if count == 3 else make(4, packages=layout.packages)
         self.machines = list(members)
@@ -49,20 +53,30 @@ class Years:
                 systemctl daemon-reload
             """)
         self.made = Operator(members, archive("3.9.5"), folder)
-        del self.made.variables["zkprov_archive"], self.made.variables["zkprov_archive_sha512"]
-        self.made.variables |= {
-            "zkprov_releases": sources(*known),
-            "zkprov_release": known[0],
-            "zkprov_foreign_config_manager": "stopped",
-            **layout.variables,
-        }
         layout.found(self.machines[:3])
         self.hosts = [InventoryHost(m.name, m.address) for m in self.machines]
-        self.zkprov = self.made.of(count)
         self.wait_until_three_serve()
+        found = self.discover()
+        self.made.variables = found["vars"] | {
+            "host_vars": found["hosts"],
+            "zkprov_releases": sources(*known),
+            "zkprov_release": known[0],
+            "zkprov_super_password": PASSWORD,
+        }
+        self.zkprov = self.made.of(count)
         # on a slow machine, a survey may miss them until their JVMs are warm
         wait_for(lambda: self.zkprov("status", "--timeout", "20").code == 0, 120, "a healthy status")
         self.files, self.commands = self.seen(), self.started()
+
+    def discover(self):
+        """The group in the inventory that `zkprov discover` writes."""
+        machines, out = self.made.machines, self.made.folder / "discovered.yml"
+        options = ("--connect", f"{machines[0].address}:2181", "--ssh-user", "ops", "--ssh-key", str(machines.key))
+        options += ("--foreign-config-manager", "stopped", "--timeout", "20", "--out", str(out))
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("ANSIBLE_SSH_COMMON_ARGS", f"-o UserKnownHostsFile={machines.known_hosts}")
+            self.made.zkprov("discover", *options, inventory=False).expect(0, "3 servers found")
+        return yaml.safe_load(out.read_text())["all"]["children"]["zookeeper"]
 
     def wait_until_three_serve(self) -> None:
         wait_for(lambda: sorted(map(mode, self.hosts[:3])) == ["follower", "follower", "leader"], 90, "three serve")
@@ -86,17 +100,19 @@ class Years:
         assert self.running() == [self.layout.release] * 3
         for before, now in zip(self.files, self.seen(), strict=True):
             changed = {path for path, was in before.items() if now.get(path) != was}
-            assert not {p for p in changed if static or not (p.endswith("/zoo.cfg") or p == self.layout.config_dir)}
+            assert not {
+                p for p in changed if static or not (p.endswith(self.layout.file) or p == self.layout.config_dir)
+            }
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, ROLE], ids=str)
+@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, ROLE, CONFLUENT, KAFKA, BITNAMI], ids=str)
 def test_it_grows_and_is_upgraded_and_returns(make_machines: MakeMachines, tmp_path: Path, layout: Layout) -> None:
     old = Years(make_machines, tmp_path, layout, 4)
     zkprov, members = old.zkprov, old.hosts[:3]
     with Load(members, per_s=50) as load, Sampler(SimpleNamespace(hosts=members)) as sampler:
         zkprov(*ADOPT, timeout_s=400).expect(0, "zkprov can change the members")
-        assert old.running() == ["3.8.6"] * 3
+        assert old.running() == [old.adopted_release] * 3
         zkprov(*ADOPT).expect(0, "nothing to do")
         zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
         zkprov("add-node", "zk4", *QUICK, timeout_s=200).expect(0, "has the members {1,2,3,4}")
@@ -119,8 +135,42 @@ def test_it_grows_and_is_upgraded_and_returns(make_machines: MakeMachines, tmp_p
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
+@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, CONFLUENT, KAFKA], ids=str)
+def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layout):
+    """Files of a Kafka broker stay where they are."""
+    old = Years(make_machines, tmp_path, layout)
+
+    def change(*command):
+        old.zkprov(*command, *QUICK, timeout_s=400).expect(0)
+        old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
+
+    def stop(number, then=""):
+        old.machines[number - 1].shell(f"systemctl stop {layout.unit}\n{then}")
+        wait_for(lambda: "DEGRADED" in old.zkprov("status").said, 120, "a quorum of the other two")
+
+    with Load(old.hosts, per_s=50) as load:
+        change("adopt", "--soak", "0s")
+        assert "server.1=" in old.machines[0].shell(f"cat {layout.data_dir}.backups/*/config/zoo.cfg")
+        stop(1)
+        old.made.variables["host_vars"]["zk1"]["zkprov_election_port"] = 3999
+        old.made.of(3)
+        change("set-address", "zk1")
+        stop(2, f"rm -r {layout.data_dir}/version-2")
+        change("replace-node", "zk2", "--same-host", "--no-backup")
+        old.made.variables.setdefault("zkprov_settings", {})["snapCount"] = 50000
+        old.made.of(3)
+        change("restart", "--config")
+        old.zkprov("discover", "--timeout", "20").expect(0, "no wrong value")
+        change("remove-node", "zk3", "--drain", "0s", "--override", "R4", "--reason", "a test")
+    assert load.acknowledged and not any(load.missing(h) for h in old.hosts[:2])
+    of_broker = f"{layout.config_dir}/server.properties"
+    assert [files.get(of_broker) for files in old.seen()] == [files.get(of_broker) for files in old.files]
+    assert layout.zoo_cfg not in old.seen()[2]
+
+
+@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 @pytest.mark.parametrize("then", ["resume", "abort"])
-@pytest.mark.parametrize("layout", [DEBIAN, TARBALL], ids=str)
+@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, CONFLUENT], ids=str)
 def test_it_is_killed_at_any_moment(
     make_machines: MakeMachines, tmp_path: Path, rng: random.Random, layout: Layout, then: str
 ) -> None:
@@ -143,7 +193,7 @@ def test_it_is_killed_at_any_moment(
     assert load.acknowledged and not any(load.missing(h) for h in old.hosts), at
     if then == "resume" or "nothing to abort" in done.said:
         old.zkprov(*ADOPT, timeout_s=400).expect(0)
-        assert old.running() == ["3.8.6"] * 3, at
+        assert old.running() == [old.adopted_release] * 3, at
         old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
     else:
         old.is_as_before(static=False)
@@ -173,7 +223,8 @@ def test_the_last_one_does_not_start(make_machines: MakeMachines, tmp_path: Path
     empty = tarball(tmp_path / "apache-zookeeper-3.9.5-bin.tar.gz")
     broken = {"3.9.5": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
     with Load(old.hosts, per_s=50) as load:
-        zkprov = old.made.of(3, host_vars={leader: {"zkprov_releases": broken}})
+        old.made.variables["host_vars"][leader]["zkprov_releases"] = broken
+        zkprov = old.made.of(3)
         failed = zkprov(*ADOPT, "--step-timeout", "30", timeout_s=600)
         failed.expect(7, f"{leader} is back on 3.8.0", "zkprov abort")
         old.wait_until_three_serve()

@@ -146,20 +146,10 @@ def test_an_ansible_role(set_up: Callable[[Setup], Operator]) -> None:
 
 @pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
 def test_kafka_s_file(set_up: Callable[[Setup], Operator]) -> None:
-    """It is not called zoo.cfg. Whoever does what the refusal says can go on."""
+    """It is not called zoo.cfg. The refusal names the variable for it."""
     made = set_up(KAFKA)
     is_healthy(made.zkprov)
-    copy = "cp -p /srv/config/zookeeper.properties /srv/config/zoo.cfg"
-    refused = made.zkprov("plan", "adopt", *PATIENT).expect(
-        4, "R8", "config/zookeeper.properties", "zkprov_config_dir: /srv/config"
-    )
-    assert copy in refused.said
-    for machine in made.machines:
-        machine.shell(f"""
-            {copy}
-            sed -i s/zookeeper.properties/zoo.cfg/ /etc/systemd/system/zookeeper.service
-            systemctl daemon-reload
-            systemctl restart zookeeper
-        """)
-        wait_for(lambda: three_serve(made), 90, "three serve")
-    made.zkprov("plan", "adopt").expect(0, "restart zk3 with 3.9.5 and new zoo.cfg")
+    file = "/srv/config/zookeeper.properties"
+    made.zkprov("plan", "adopt", *PATIENT).expect(4, "R8", f"set zkprov_config_file: {file}")
+    zkprov = made.of(3, zkprov_config_file=file, zkprov_admin_port=0, zkprov_foreign_config_manager="stopped")
+    zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.5 and new zoo.cfg")

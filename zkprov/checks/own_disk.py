@@ -87,7 +87,7 @@ def why_unread(facts: ServerFacts | None) -> str:
         return "" if facts.disk.outcome is Outcome.ABSENT else str(facts.disk)
     if disk.active is None:
         return "cannot determine whether a server runs on its files"
-    return next((p for p in disk.problems if not p.endswith("zoo.cfg: missing")), "")
+    return next((p for p in disk.problems if not p.endswith(": missing")), "")
 
 
 def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str, str] | None:
@@ -110,8 +110,4 @@ def how_to_find_server(disk: Disk | None, otherwise: str) -> str:
     folder, _, name = file.rpartition("/")
     if name in ("", "zoo.cfg"):
         return otherwise
-    return (
-        f"zkprov changes a server only if its file is called zoo.cfg. On one host after the other, the leader last: "
-        f"`cp -p {file} {folder}/zoo.cfg`, use that file in the server's start command, and restart the server. "
-        f"Then set zkprov_config_dir: {folder}"
-    )
+    return f"set zkprov_config_file: {file}, and do not name {folder} in zkprov_config_dir"

@@ -56,7 +56,7 @@ class LocalLook:
     def read(self, host: InventoryHost) -> Fact[Disk]:
         from zkprov.hosts.local.host import LocalHost
         from zkprov.hosts.local.processes import MAIN_CLASS, command_line, since
-        from zkprov.observe.host.disk import ZOO_CFG, read_host
+        from zkprov.observe.host.disk import read_host
         from zkprov.observe.host.files import LocalFiles
         from zkprov.remote.disk_space import unwritten
 
@@ -69,9 +69,7 @@ class LocalLook:
             return fact
         active = here.is_active() if host.is_active_command else bool(runs)
         with contextlib.suppress(OSError):
-            written = (
-                (Path(host.config_dir) / ZOO_CFG).stat().st_mtime > since(runs[0]) + READS_WITHIN_S if runs else None
-            )
+            written = Path(host.zoo_cfg).stat().st_mtime > since(runs[0]) + READS_WITHIN_S if runs else None
         itself = written and _is_written_by_server(host, fact.value)
         peers = self._disks.peers(host) if active else ()
         rooms, said = _rooms(host, fact.value), unwritten(host.log_dir, time.time())
@@ -84,8 +82,8 @@ class LocalLook:
             rooms=rooms,
             unwritten=FailedWrite(*said) if said else None,
         )
-        missing = f"{host.config_dir}/{ZOO_CFG}: missing"
-        others = [s.zoo_cfg for s in self._running if str(Path(s.zoo_cfg).parent) == host.config_dir]
+        missing = f"{host.zoo_cfg}: missing"
+        others = [s.zoo_cfg for s in self._running if str(Path(s.zoo_cfg).parent) == host.zoo_cfg_dir]
         if not runs and others and missing in found.problems:
             elsewhere = f"{missing}, and a server runs there on {others[0]}"
             problems = tuple(elsewhere if p == missing else p for p in found.problems)
@@ -105,7 +103,7 @@ def _rooms(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
 
     data = disk.settings.get("dataDir") or host.data_dir
     logs = disk.settings.get("dataLogDir") or (data if disk.settings.get("dataDir") else host.data_log_dir) or data
-    folders = dict.fromkeys(str(Path(host.config_dir) / folder) for folder in (data, logs))
+    folders = dict.fromkeys(str(Path(host.zoo_cfg_dir) / folder) for folder in (data, logs))
     return tuple(DiskSpace(path, *found) for path in folders if (found := room_at(path)) is not None)
 
 
@@ -114,6 +112,6 @@ def _is_written_by_server(host: InventoryHost, disk: Disk) -> bool:
     if disk.acting is None or not disk.acting.members.version:
         return False
     with contextlib.suppress(OSError):
-        times = [Path(path).stat().st_mtime for path in (f"{host.config_dir}/zoo.cfg", disk.acting.source)]
+        times = [Path(path).stat().st_mtime for path in (host.zoo_cfg, disk.acting.source)]
         return abs(times[0] - times[1]) < TOGETHER_S
     return False

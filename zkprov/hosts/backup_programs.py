@@ -102,6 +102,7 @@ def _arguments(host: InventoryHost, act: str, given: Mapping[str, Any]) -> dict[
         "host": host.name,
         "dir": host.backups,
         "keep": host.backup_keep,
+        "zoo_cfg": host.zoo_cfg,
         "config_dir": host.config_dir,
         "data_dir": host.data_dir,
         "data_log_dir": host.data_log_dir,

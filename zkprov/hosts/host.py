@@ -193,13 +193,13 @@ class Host(Protocol):
         """Undo `disable`."""
 
     def set_aside(self, label: str) -> str:
-        """Move config_dir, data_dir and data_log_dir to `<dir>.<label>`. Nothing is deleted. Returns the new path of the data.
+        """Move config_file and the folders of config and data to `<path>.<label>`. Nothing is deleted. Returns the new path of the data.
 
         Raises `NotHealthyError` if a server runs, or if a folder and its target both exist.
         """
 
     def exists(self) -> bool:
-        """Whether one of these folders exists."""
+        """Whether one of these folders exists, or zoo.cfg."""
 
     def mark_disk(self) -> str:
         """The random mark of this disk, which tells it from a wiped or replaced one (`model.disk_mark`). Writes it if necessary."""
@@ -216,7 +216,7 @@ def place_of(host: InventoryHost, name: str) -> str:
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}", name):
         raise BadInput(f"not a plain file name: {name!r}", place=host.name, remedy="name files without folders")
     folder = {MYID: host.data_dir, INITIALIZE: host.data_log_dir}.get(name, host.config_dir)
-    return str(PurePosixPath(folder) / name)
+    return host.zoo_cfg if name == "zoo.cfg" else str(PurePosixPath(folder) / name)
 
 
 def places_of(host: InventoryHost, files: Mapping[str, str]) -> dict[str, str]:
@@ -231,19 +231,10 @@ def places_of(host: InventoryHost, files: Mapping[str, str]) -> dict[str, str]:
     return places
 
 
-def own_config_folder(host: InventoryHost) -> str:
-    """Where an adoption moves zoo.cfg if ZooKeeper cannot write next to it."""
-    return f"{host.data_dir}.config"
-
-
 def dynamic_file(host: InventoryHost, path: str) -> str:
-    """The checked `path`. Raises `BadInput` unless it is a full path in config_dir, or where an adoption has moved zoo.cfg."""
+    """The checked `path`. Raises `BadInput` unless it is a full path next to zoo.cfg."""
     place = PurePosixPath(path)
-    if str(place.parent) not in (str(PurePosixPath(host.config_dir)), own_config_folder(host)) or place.name in (
-        "",
-        ".",
-        "..",
-    ):
+    if str(place.parent) not in host.dynamic_file_dirs or place.name in ("", ".", ".."):
         raise BadInput(f"no file in {host.config_dir}: {path}", place=host.name, remedy="name the dynamic file there")
     return str(place)
 
@@ -253,6 +244,13 @@ def folders_of(host: InventoryHost) -> tuple[str, ...]:
     distinct = dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir))
     paths = [PurePosixPath(folder) for folder in distinct]
     return tuple(str(p) for p in paths if not any(other in p.parents for other in paths))
+
+
+def paths_to_move_aside(host: InventoryHost) -> tuple[str, ...]:
+    """The server's folders, and its files in a folder that other programs may use. zoo.cfg comes first, so that no server can start."""
+    folders = folders_of(host)
+    within = any(PurePosixPath(host.zoo_cfg).is_relative_to(folder) for folder in folders)
+    return folders if within else (host.zoo_cfg, f"{host.zoo_cfg}.dynamic.next", *folders)
 
 
 ASIDE = "zkprov-aside."

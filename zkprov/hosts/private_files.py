@@ -10,8 +10,7 @@ from zkprov.model.config.secrets import holds_secret
 from zkprov.model.config.zoo_cfg import is_secret, scan_zoo_cfg
 from zkprov.model.inventory import InventoryHost
 
-ZOO_CFG, FORMER = "zoo.cfg", "zoo.cfg.bak"
-"""The second is ZooKeeper's copy of the first, made when the list gets a version."""
+ZOO_CFG = "zoo.cfg"
 
 
 class Privacy:
@@ -30,11 +29,15 @@ class Privacy:
             return
         settings = scan_zoo_cfg(files[ZOO_CFG], ZOO_CFG).settings if ZOO_CFG in files else {}
         data = [folder for folder in (settings.get("dataDir", ""), self._host.data_dir) if folder]
+        places = [f"{self._host.config_dir}/{name}" for name in secret]
+        if ZOO_CFG in secret:
+            # ZooKeeper makes the copy when the configuration gets a version
+            places += [self._host.zoo_cfg, f"{self._host.zoo_cfg}.bak", f"{self._host.config_dir}/{ZOO_CFG}.bak"]
         self._act(
             "close",
             run,
             attempt,
-            places=[f"{self._host.config_dir}/{name}" for name in (*secret, *([FORMER] if ZOO_CFG in secret else []))],
+            places=list(dict.fromkeys(places)),
             keys=[key for key in settings if is_secret(key)],
             data=[path for folder in data for path in (f"{folder}/version-2", folder)],
             user="" if self._host.connection == "local" else self._host.user,

@@ -108,6 +108,9 @@ def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost
     if inside := next((f for f in (host.config_dir, host.data_dir, host.data_log_dir) if _within(host.backups, f)), ""):
         what = f"zkprov_backup_dir: {host.backups} is inside {inside}, and would be moved aside with it"
         raise BadInput(what, place=place, remedy="name a folder outside it, or on another disk")
+    if _within(host.config_file, host.config_dir) and host.config_file != f"{host.config_dir}/zoo.cfg":
+        what = f"zkprov_config_file is inside zkprov_config_dir, so a removal would move all of {host.config_dir} aside"
+        raise BadInput(what, place=place, remedy=f"set zkprov_config_dir: {host.own_config_dir}")
     return host
 
 

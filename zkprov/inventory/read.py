@@ -50,8 +50,8 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
             wrong += several.each
         except BadInput as one:
             wrong.append(one)
-    folders = _config_folders(found)
-    hosts = [_with_neighbours(host, folders) for host in hosts]
+    config_files = _config_files(found)
+    hosts = [_with_neighbours(host, config_files) for host in hosts]
     wrong += _clashes(path, hosts)
     wrong += _postures(path, hosts)
     wrong += _passwords_differ(path, variables)
@@ -83,6 +83,8 @@ def _digest(group: str, hosts: Sequence[InventoryHost], variables: Mapping[str, 
         {**msgspec.to_builtins(host), "access": digested(host.name, variables[host.name]) if host.access else None}
         for host in hosts
     ]
+    # saved plans have digests without this field
+    said = [{field: value for field, value in one.items() if value or field != "config_file"} for one in said]
     return hashlib.sha256(msgspec.json.encode((group, said), order="sorted")).hexdigest()
 
 
@@ -158,21 +160,24 @@ def _did_you_mean(word: str, words: Iterable[str]) -> str:
     return f"did you mean {near[0]}?" if near else ""
 
 
-def _config_folders(found: Listing) -> dict[str, list[tuple[str, str]]]:
-    """Machine → the hosts on it, each with the folder of its zoo.cfg."""
-    folders: dict[str, list[tuple[str, str]]] = {}
+def _config_files(found: Listing) -> dict[str, list[tuple[str, str]]]:
+    """Machine → the hosts on it, each with the paths that its zoo.cfg may have."""
+    files: dict[str, list[tuple[str, str]]] = {}
     for name, variables in found.variables.items():
+        of_machine = files.setdefault(str(variables.get("ansible_host", name)), [])
         if folder := variables.get("zkprov_config_dir"):
-            folders.setdefault(str(variables.get("ansible_host", name)), []).append((name, str(folder).rstrip("/")))
-    return folders
+            of_machine.append((name, f"{str(folder).rstrip('/')}/zoo.cfg"))
+        if file := variables.get("zkprov_config_file"):
+            of_machine.append((name, str(file)))
+    return files
 
 
 def _with_neighbours(host: InventoryHost, known: Mapping[str, Sequence[tuple[str, str]]]) -> InventoryHost:
     """Add the servers that any group of the inventory has on the same machine, where they are expected."""
     place = host.access.host if host.access else ""
-    folders = [folder for name, folder in known.get(place, ()) if name != host.name]
-    others = dict.fromkeys([*host.other_servers, *(f"{f}/zoo.cfg" for f in folders if checked_name(f))])
-    return msgspec.structs.replace(host, other_servers=tuple(others)) if folders else host
+    files = [file for name, file in known.get(place, ()) if name != host.name]
+    others = dict.fromkeys([*host.other_servers, *(f for f in files if checked_name(f.removesuffix("/zoo.cfg")))])
+    return msgspec.structs.replace(host, other_servers=tuple(others)) if files else host
 
 
 def _clashes(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
@@ -203,6 +208,9 @@ def _clashes(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
                     remedy="give each its own address or port",
                 )
         machine = "this machine" if host.connection == "local" else host.address.lower()
+        if host.config_file and (other := folders.setdefault((machine, host.config_file), host.name)) != host.name:
+            remedy = "give each host its own zkprov_config_file"
+            yield BadInput(f"{other} also uses {host.config_file} on {machine}", place=place, remedy=remedy)
         for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir, host.backups)):
             if (other := folders.setdefault((machine, folder), host.name)) != host.name:
                 yield BadInput(

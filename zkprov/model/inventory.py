@@ -78,6 +78,8 @@ class InventoryHost(msgspec.Struct, frozen=True):
     `connection`: Ansible's (`local`, `ssh`, …)
     `access`: how to reach the host, unless it is `local`
     `unit`, `user`: the server's systemd unit and system user
+    `config_file`: what a server that another tool installed reads in place of zoo.cfg in `config_dir`;
+        its folder may have files of other programs
     `install_dir`: has the releases, and the link `current`
     `archive`: a path on this machine, or a URL
     `heap`: heap of the JVM, as in `-Xmx` (`512m`); empty to derive it from the host's memory
@@ -154,6 +156,26 @@ class InventoryHost(msgspec.Struct, frozen=True):
     foreign_config_manager: str = ""
     quorum_group: int | None = None
     quorum_weight: int | None = None
+    config_file: str = ""
+
+    @property
+    def zoo_cfg(self) -> str:
+        """The path of its zoo.cfg, which may have another name. Over SSH, see `remote.zoo_cfg.zoo_cfg_in_use`."""
+        return self.config_file or f"{self.config_dir}/zoo.cfg"
+
+    @property
+    def zoo_cfg_dir(self) -> str:
+        return self.zoo_cfg.rpartition("/")[0] or "/"
+
+    @property
+    def own_config_dir(self) -> str:
+        """Where an adoption moves zoo.cfg if ZooKeeper cannot write next to it."""
+        return f"{self.data_dir}.config"
+
+    @property
+    def dynamic_file_dirs(self) -> tuple[str, ...]:
+        """The folders in which its dynamic configuration may be."""
+        return self.config_dir, self.zoo_cfg_dir, self.own_config_dir
 
     def source_of(self, release: str | None) -> ReleaseSource | None:
         """Where `release` comes from: `zkprov_releases`, or the host's own variables for `zkprov_release`.

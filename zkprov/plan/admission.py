@@ -215,7 +215,7 @@ def _retired(retired: Retired) -> str:
 
 
 def folders_text(host: InventoryHost) -> str:
-    *others, last = dict.fromkeys((host.data_dir, host.data_log_dir, host.config_dir))
+    *others, last = dict.fromkeys(filter(None, (host.data_dir, host.data_log_dir, host.config_dir, host.config_file)))
     return f"{', '.join(others)} and {last}" if others else last
 
 
@@ -236,7 +236,7 @@ def why_not_empty(host: InventoryHost, facts: ServerFacts | None, health: Health
         return Refusal("R5", headline, (f"{facts.client}: {facts.srvr}",), (remedy,), exit_code=4)
     disk = facts.disk.value
     if disk is not None:
-        found, unclear = _leftovers(disk, host), [p for p in disk.problems if not p.endswith("zoo.cfg: missing")]
+        found, unclear = _leftovers(disk, host), [p for p in disk.problems if not p.endswith(": missing")]
         unclear += ["cannot determine whether a server uses its files"] if disk.active is None else []
         if found:
             return Refusal("R5", f"{host.name} is not empty.", tuple(found), (aside,))

@@ -15,6 +15,7 @@ if "." in __name__:
     from .file_changes import create_file
     from .problem import Problem, refusal
     from .safe_files import Refused, entries, is_there, may_read, open_file, status_of
+    from .zoo_cfg import zoo_cfg_in_use
 
 # No key stores and no jaas.conf: keys and passwords stay where they are.
 CONFIG = re.compile(r"zoo\.cfg(\..*)?|jvm_flags|logback\.xml|log4j\.properties|java\.env|zookeeper-env\.sh")
@@ -41,9 +42,11 @@ def opened(path: str) -> BinaryIO:
 
 def config_files(p: Dict[str, Any]) -> List[Tuple[str, str]]:
     """(source, path in the backup). zoo.cfg comes before the member lists, because those that it names stay while others change."""
-    folder = p["config_dir"]
+    folder, zoo_cfg = p["config_dir"], zoo_cfg_in_use(p)
     found = [os.path.join(folder, n) for n in sorted(entries(folder)) if CONFIG.fullmatch(n)]
-    zoo_cfg = os.path.join(folder, "zoo.cfg")
+    if zoo_cfg != os.path.join(folder, "zoo.cfg"):
+        others = [f for f in found if not os.path.basename(f).startswith("zoo.cfg")]
+        found = [*others, zoo_cfg, zoo_cfg + ".dynamic.next"]
     pointed = dynamic_file(zoo_cfg)
     if pointed and pointed not in found and is_there(pointed):
         if not may_read(pointed, status_of(zoo_cfg)):
@@ -51,7 +54,7 @@ def config_files(p: Dict[str, Any]) -> List[Tuple[str, str]]:
             raise Problem("unhealthy", text, "correct dynamicConfigFile there")
         found.append(pointed)
     small = [f for f in found if is_small(f)]
-    named = [(f, "config/" + os.path.basename(f)) for f in small]
+    named = [(f, "config/" + ("zoo.cfg" if f == zoo_cfg else os.path.basename(f))) for f in small]
     myid = os.path.join(p["data_dir"], "myid")
     return named + ([(myid, "data/myid")] if is_there(myid) else [])
 

@@ -30,6 +30,7 @@ if "." in __name__:
     from .safe_files import list_folder, open_file, status_of
     from .server_owner import belongs_to, server_users
     from .server_processes import is_zoo_cfg, server_commands
+    from .zoo_cfg import zoo_cfg_in_use
 
 STANDALONE_CLASS = "org.apache.zookeeper.server.ZooKeeperServerMain"
 HOST = "127.0.0.1"
@@ -210,7 +211,7 @@ def command(p: Dict[str, Any]) -> Tuple[str, List[str], Optional[str]]:
     with contextlib.suppress(OSError), open_file(os.path.join(p["config_dir"], "jvm_flags")) as more:
         lines = more.read(1_000_000).decode(errors="replace").splitlines()
         p = {**p, "flags": [*p["flags"], *(line.strip() for line in lines)]}
-    zoo_cfg = p["config_dir"] + "/zoo.cfg"
+    zoo_cfg = zoo_cfg_in_use(p)
     users = server_users(zoo_cfg, p["user"], (p["data_dir"], p["data_log_dir"]))
     for pid, _, words, argument in server_commands():
         with contextlib.suppress(OSError, ValueError, IndexError):

@@ -13,6 +13,7 @@ if "." in __name__:
     from .host_state import check_fence, control_locked, run_program, text_in, write
     from .problem import Problem, access_problem, result_of
     from .server_processes import is_zoo_cfg, process_state, server_commands
+    from .zoo_cfg import zoo_cfg_in_use
 
 DELAY_S = 1
 """Time for the answer to reach zkprov before the reboot."""
@@ -105,7 +106,7 @@ def answer(a: Dict[str, Any]) -> Dict[str, Any]:
     def act() -> Any:
         if a["act"] == "note":
             return note(control, a["run"], a["attempt"], a["server"])
-        return {"boot": boot(), "state": state(), "others": others(a["zoo_cfg"]), "ordered": ordered(control)}
+        return {"boot": boot(), "state": state(), "others": others(zoo_cfg_in_use(a)), "ordered": ordered(control)}
 
     return result_of(act, lambda error: access_problem(error, control))
 

@@ -46,6 +46,7 @@ if "." in __name__:
         put_back,
         read_zoo_cfg,
     )
+    from .zoo_cfg import zoo_cfg_in_use
 
 COMMAND_TIMEOUT_S = 120.0
 
@@ -120,7 +121,7 @@ def act(a: "Dict[str, Any]") -> "Any":
     expect_server(a.get("user", ""), a.get("data_folders", []))
     if kind in FENCED:
         check_fence(control, run, a["attempt"])
-    written, zoo_cfg = zoo_cfg, own_zoo_cfg(control, zoo_cfg)
+    written, zoo_cfg = zoo_cfg, own_zoo_cfg(control, zoo_cfg_in_use(a))
     files = a.get("files", {})
     if written != zoo_cfg and written in files:
         # paths, or path → text
@@ -142,7 +143,7 @@ def act(a: "Dict[str, Any]") -> "Any":
         "fenced_by": lambda: holder(control)[0] or None,
         "is_active": lambda: is_active(zoo_cfg, unit),
         "at_rest": lambda: at_rest(zoo_cfg, unit),
-        "exists": lambda: any(content_of_folder(folder) for folder in folders),
+        "exists": lambda: os.path.isfile(zoo_cfg) or any(content_of_folder(folder) for folder in folders),
         "has_data": lambda: any(holds_data(folder) for folder in folders),
         "mark_disk": lambda: mark_disk(folders),
         "set_aside": lambda: set_aside(folders, a["label"]),

@@ -95,12 +95,11 @@ def look_at(
     add(config)
     # zkprov may have moved zoo.cfg to a folder where the server can write, and left a link
     written = joined(config, wanted["config_files"][0])
-    beside = os.path.dirname(real_path(written))
+    real = real_path(written)
     for name in wanted["config_files"]:
-        if beside == os.path.dirname(written):
-            add(joined(config, name))
-        else:
-            paths[joined(config, name)] = record(joined(beside, name), wanted["hidden"], wanted["max_bytes"], left)
+        # each name begins with that of zoo.cfg
+        path = joined(config, name)
+        paths[path] = record(real + path[len(written) :], wanted["hidden"], wanted["max_bytes"], left)
     data = list(wanted["data"])
     cfg = add(joined(config, wanted["config_files"][0]))
     if "data" in cfg:

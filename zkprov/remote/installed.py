@@ -18,6 +18,7 @@ if "." in __name__:
     from .java import memory_kb
     from .releases import current, releases
     from .safe_files import Refused, open_file
+    from .zoo_cfg import zoo_cfg_in_use
 
 SHOWN = ("LoadState", "FragmentPath", "DropInPaths", "NeedDaemonReload")
 
@@ -70,9 +71,9 @@ def releases_in(install_dir: "str") -> "list[str]":
 
 
 def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
-    most = wanted["max_bytes"]
+    most, files = wanted["max_bytes"], {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
     return {
-        "files": {name: content(path, most) for name, path in wanted["files"].items()},
+        "files": {name: content(path, most) for name, path in files.items()},
         "unit": unit(wanted["unit"], most),
         "current": current(wanted["install_dir"]),
         "releases": releases_in(wanted["install_dir"]),

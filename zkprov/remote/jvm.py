@@ -12,6 +12,7 @@ if "." in __name__:
     from .safe_files import open_file
     from .server_owner import belongs_to, server_users
     from .server_processes import is_zoo_cfg, server_commands
+    from .zoo_cfg import zoo_cfg_in_use
 
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
 SUITABLE = re.compile(
@@ -61,7 +62,7 @@ def has_own_unit(unit: str) -> bool:
 
 
 def answer(a: Dict[str, Any]) -> Dict[str, Any]:
-    flags = flags_of_server(a["zoo_cfg"], a["user"], a["folders"])
+    flags = flags_of_server(zoo_cfg_in_use(a), a["user"], a["folders"])
     return {"flags": flags, "memory_kb": memory_kb(), "own_unit": has_own_unit(a["unit"])}
 
 

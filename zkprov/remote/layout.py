@@ -38,6 +38,7 @@ if "." in __name__:
     from .server_files import POINTER, check_plain_file, drop_in_path
     from .server_owner import may_write
     from .server_processes import server_commands
+    from .zoo_cfg import zoo_cfg_in_use
 
 ENVIRONMENT = (
     *("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", "LD_LIBRARY_PATH", "LD_PRELOAD", "MALLOC_ARENA_MAX"),
@@ -346,7 +347,7 @@ LAYOUT_ACTS: Dict[str, Callable[[Dict[str, Any]], Any]] = {
 
 def answer(a: Dict[str, Any]) -> Dict[str, Any]:
     def checked() -> Any:
-        kind = a["act"]
+        kind, a["zoo_cfg"] = a["act"], zoo_cfg_in_use(a)
         expect_server(a["user"], a["data_folders"])
         if kind != "look":
             check_fence(a["control"], a["run"], a["attempt"])

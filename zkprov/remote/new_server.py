@@ -29,9 +29,10 @@ if "." in __name__:
         write,
     )
     from .problem import Problem
-    from .safe_files import is_there, open_file
+    from .safe_files import allows, is_there, open_file, status_of, user_groups
     from .server_files import forget_layout, mark_disk
     from .unit_start import start_unit
+    from .zoo_cfg import zoo_cfg_in_use
 
 # only the server's user may read these
 PRIVATE = {"jaas.conf": 0o600}
@@ -63,6 +64,22 @@ def foreign(unit: str) -> bool:
     return unit_state(unit).get("LoadState") == "loaded" and OURS not in systemctl("cat", unit + ".service")
 
 
+def new_zoo_cfg(p: "dict[str, Any]") -> str:
+    """Where the new server reads zoo.cfg: in `config_dir` with zkprov's unit, otherwise where the inventory says.
+
+    Raises `Problem` if the server could not write its dynamic configuration there.
+    """
+    usual = f"{p['config_dir']}/zoo.cfg"
+    named = str(p.get("zoo_cfg") or usual)
+    if named == usual or (unit_state(p["unit"]).get("LoadState") == "loaded" and not foreign(p["unit"])):
+        return usual
+    uid, folder = pwd.getpwnam(p["user"]).pw_uid, os.path.dirname(named)
+    if uid and not allows(status_of(folder), uid, user_groups(uid), 2):
+        remedy = "remove zkprov_config_file and zkprov_unit for this host, so that zkprov installs its own unit"
+        raise Problem("unhealthy", f"the user {p['user']} cannot write next to {named}", remedy)
+    return named
+
+
 def laid_before(control: str) -> "dict[str, str]":
     """Name → SHA-256 of the files that zkprov wrote here last."""
     with contextlib.suppress(OSError, ValueError), open(f"{control}/laid") as file:
@@ -81,7 +98,7 @@ def original(path: str, run: str) -> str:
     return name
 
 
-def lay_all(files: "dict[str, bytes]", owner: str, modes: "dict[str, int]") -> None:
+def lay_all(files: "dict[str, bytes]", owner: str, modes: "dict[str, int]", zoo_cfg: str) -> None:
     """All on the disk under other names, then renamed; zoo.cfg last, without which no server starts."""
     ready: dict[str, str] = {}
     user = pwd.getpwnam(owner)
@@ -93,7 +110,7 @@ def lay_all(files: "dict[str, bytes]", owner: str, modes: "dict[str, int]") -> N
                 file.write(content)
                 file.flush()
                 os.fsync(file.fileno())
-        for path in sorted(ready, key=lambda path: path.endswith("/zoo.cfg")):
+        for path in sorted(ready, key=lambda path: path == zoo_cfg):
             move(ready.pop(path), path)
             sync_folder(os.path.dirname(path))
     finally:
@@ -113,7 +130,9 @@ def write_new_files(p: "dict[str, Any]", check: bool) -> "dict[str, Any]":
     for name in p["files"]:
         if not NAME.fullmatch(name):
             raise Problem("unhealthy", f"not a plain file name: {name!r}", "name files without folders")
-    wanted = {f"{folders.get(n, p['config_dir'])}/{n}": base64.b64decode(c) for n, c in p["files"].items()}
+    places = {name: f"{folders.get(name, p['config_dir'])}/{name}" for name in p["files"]}
+    places["zoo.cfg"], named = new_zoo_cfg(p), p.get("zoo_cfg")
+    wanted = {places[name]: base64.b64decode(content) for name, content in p["files"].items()}
     expect_server(p["user"], (p["data_dir"], p["data_log_dir"]))
     check_fence(p["control"], p["run"], p["attempt"])
     before = {path: content_of(path) for path in wanted}
@@ -123,7 +142,7 @@ def write_new_files(p: "dict[str, Any]", check: bool) -> "dict[str, Any]":
     other = [path for path, content in wanted.items() if before[path] != content]
     if not other and not p["run"]:
         return {"changed": False}
-    if not at_rest(f"{p['config_dir']}/zoo.cfg", p["unit"]):
+    if not at_rest(zoo_cfg_in_use(p), p["unit"]):
         raise Problem("unhealthy", "a server is running here", "if it is not needed, stop it first")
     for folder in (p["data_dir"], p["data_log_dir"]):
         if holds_data(folder):
@@ -145,13 +164,20 @@ def write_new_files(p: "dict[str, Any]", check: bool) -> "dict[str, Any]":
         known = laid_before(p["control"])
         for path in other:
             there, name = before[path], os.path.basename(path)
-            if name in KEPT and there is not None and hashlib.sha256(there).hexdigest() != known.get(name):
+            if (
+                (name in KEPT or path == named)
+                and there is not None
+                and hashlib.sha256(there).hexdigest() != known.get(name)
+            ):
                 kept = original(path, p["run"])
                 move(path, kept)
-                result["kept"] = kept if name == "zoo.cfg" else result.get("kept", kept)
+                result["kept"] = kept if path == places["zoo.cfg"] else result.get("kept", kept)
+        if named and named != places["zoo.cfg"] and is_there(named):
+            # as long as it exists, it would count as the server's file
+            move(named, original(named, p["run"]))
         if other:
             # what ZooKeeper itself rewrites, it takes over with the folder's mode
-            lay_all({path: wanted[path] for path in other}, p["user"], PRIVATE)
+            lay_all({path: wanted[path] for path in other}, p["user"], PRIVATE, places["zoo.cfg"])
             sums = {os.path.basename(path): hashlib.sha256(content).hexdigest() for path, content in wanted.items()}
             write(f"{p['control']}/laid", json.dumps({**known, **sums}).encode())
         mark = mark_disk([p["data_dir"], p["data_log_dir"]])

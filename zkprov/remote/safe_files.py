@@ -277,7 +277,7 @@ def may_read(path: "Path", owner: os.stat_result) -> bool:
 
 
 def allows(found: os.stat_result, uid: int, groups: "List[int]", wanted: int) -> bool:
-    """Whether a user has a permission for a file or folder. `wanted`: 4 to read, 1 to enter."""
+    """Whether a user has a permission for a file or folder. `wanted`: 4 to read, 2 to write, 1 to enter."""
     shift = 6 if found.st_uid == uid else 3 if found.st_gid in groups else 0
     return bool(found.st_mode >> shift & wanted)
 

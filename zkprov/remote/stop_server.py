@@ -16,6 +16,7 @@ if "." in __name__:
     from .safe_files import open_file
     from .unit_start import check_enabled, start_unit
     from .unit_stop import runs, stop_unit
+    from .zoo_cfg import zoo_cfg_in_use
 
 SPREAD_S = 0.03
 """The leader writes the new configuration to its disk, and then sends the commit to the others, on a busy machine after 0.02 s (measured).
@@ -29,7 +30,7 @@ def stop(a: "dict[str, Any]") -> bool:
     check_fence(a["control"], a["run"], a["attempt"])
     if a["starts"]:
         check_enabled(a["control"])
-    zoo_cfg = own_zoo_cfg(a["control"], a["zoo_cfg"])
+    zoo_cfg = own_zoo_cfg(a["control"], zoo_cfg_in_use(a))
     may_stop = "observer" not in a
 
     def wait(running: "List[Tuple[int, int]]") -> bool:

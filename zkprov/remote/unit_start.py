@@ -11,6 +11,7 @@ if "." in __name__:
     from .bound_units import start_bound_units
     from .host_state import run_program, servers, systemctl, unit_state
     from .problem import Problem
+    from .zoo_cfg import zoo_cfg_in_use
 
 
 def check_enabled(control: str) -> None:
@@ -35,7 +36,7 @@ def start_unit(p: "dict[str, Any]", check: bool) -> bool:
         changed = True
         if not check:
             systemctl("enable", "--quiet", unit)
-    if not servers(f"{p['config_dir']}/zoo.cfg") and (state.get("ActiveState") != "active"):
+    if not servers(zoo_cfg_in_use(p)) and (state.get("ActiveState") != "active"):
         changed = True
         if not check:
             launch(p, unit, state)
@@ -43,7 +44,7 @@ def start_unit(p: "dict[str, Any]", check: bool) -> bool:
 
 
 def launch(p: "dict[str, Any]", unit: str, state: "dict[str, str]") -> None:
-    zoo_cfg = f"{p['config_dir']}/zoo.cfg"
+    zoo_cfg = zoo_cfg_in_use(p)
     if not os.path.isfile(zoo_cfg):
         raise Problem("unhealthy", f"no {zoo_cfg}", "configure the host first")
     ports_are_free(p)

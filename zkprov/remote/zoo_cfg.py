@@ -1,11 +1,22 @@
-"""Reads the settings in a zoo.cfg, to find the files that it names. zkprov itself parses the file completely."""
+"""Finds a server's zoo.cfg, and reads its settings to find the files that it names. zkprov itself parses the file completely."""
+
+import os
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict
+    from typing import Any, Dict
 
 if "." in __name__:
     from .safe_files import open_file
+
+
+def zoo_cfg_in_use(arguments: "Dict[str, Any]") -> str:
+    """The file `zoo_cfg` of the inventory if it exists, otherwise zoo.cfg in `config_dir`.
+
+    They differ with `zkprov_config_file`. If zkprov replaces that server, the file is moved aside, and zkprov's unit reads the other one.
+    """
+    named, folder = arguments.get("zoo_cfg", ""), arguments.get("config_dir", "")
+    return str(folder + "/zoo.cfg" if folder and not os.path.exists(named) else named)
 
 
 def settings_in(path: str) -> "Dict[str, str]":

@@ -27,6 +27,7 @@ CLEAN: dict[str, Any] = {
     "admin_address": "10.0.0.1",
     "tunnel": False,
     "config_dir": "/srv/conf",
+    "config_file": "/etc/kafka/zookeeper.properties",
     "data_dir": "/srv/data",
     "data_log_dir": "/srv/log",
     "log_dir": "/srv/logs",

@@ -16,8 +16,7 @@ from zkprov.hosts.backup_programs import backup_program, backup_variables, resul
 from zkprov.hosts.host import (
     checked_label,
     dynamic_file,
-    folders_of,
-    own_config_folder,
+    paths_to_move_aside,
     place_aside,
     place_of,
     places_of,
@@ -50,7 +49,7 @@ class AnsibleHost:
 
     def __init__(self, host: InventoryHost, connections: ProgramRunner, plays: Plays) -> None:
         self.host, self._connections, self._plays = host, connections, plays
-        self._zoo_cfg = f"{host.config_dir}/zoo.cfg"
+        self._paths = {"control": self._control, "zoo_cfg": host.zoo_cfg, "config_dir": host.config_dir}
         # the run and attempt that have the fence; a play gets them too, because it continues if zkprov is killed
         self._holder: tuple[str, int] = ("", 0)
         self._ready_to_stop = False
@@ -111,7 +110,7 @@ class AnsibleHost:
 
     def edit_zoo_cfg(self, settings: Mapping[str, str], run: str, attempt: int = 0) -> bool:
         before = str(self._run_act("read_zoo_cfg")).encode(CHARSET)
-        after = with_settings(before, settings, self._zoo_cfg)
+        after = with_settings(before, settings, self.host.zoo_cfg)
         self._privacy.close({ZOO_CFG: after.decode(CHARSET)}, run, attempt)
         if after != before:
             was = hashlib.sha256(before).hexdigest()
@@ -187,7 +186,7 @@ class AnsibleHost:
         self._change_layout("leave", run, attempt, members=members, version=live.version_hex)
 
     def _change_layout(self, act: str, run: str, attempt: int, **more: Any) -> Any:
-        more = {"install_dir": self.host.install_dir, "folder": own_config_folder(self.host), **more}
+        more = {"install_dir": self.host.install_dir, "folder": self.host.own_config_dir, **more}
         return self._run_program("layout", act, run=run, attempt=attempt, **more)
 
     def _check_switchable(self) -> None:
@@ -291,7 +290,7 @@ class AnsibleHost:
         self._run_playbook("reboot", zkprov_boot=boot, zkprov_reboot_timeout=int(timeout_s))
 
     def _run_boot_program(self, act: str, **more: Any) -> Any:
-        arguments = {"act": act, "control": self._control, "zoo_cfg": self._zoo_cfg, **more}
+        arguments = {"act": act, **self._paths, **more}
         return result_or_raise(self._connections.run(self.host, program("boot"), arguments), act, self.name)
 
     def disable(self) -> None:
@@ -303,7 +302,8 @@ class AnsibleHost:
     def set_aside(self, label: str) -> str:
         checked_label(label)
         self._check_stopped()
-        within = self._run_act("set_aside", folders=(*folders_of(self.host), own_config_folder(self.host)), label=label)
+        paths = dict.fromkeys((*paths_to_move_aside(self.host), self.host.own_config_dir))
+        within = self._run_act("set_aside", folders=tuple(paths), label=label)
         return place_aside(self.host, label, within or ())
 
     def exists(self) -> bool:
@@ -372,8 +372,7 @@ class AnsibleHost:
         """The result of `act` of the program `name` on the host. Raises the problem that it reported."""
         arguments = {
             "act": act,
-            "control": self._control,
-            "zoo_cfg": self._zoo_cfg,
+            **self._paths,
             "unit": self.host.unit,
             "user": self.host.user,
             "data_folders": [self.host.data_dir, self.host.data_log_dir],

@@ -30,6 +30,6 @@ def new_server_arguments(host: InventoryHost, files: Mapping[str, str | bytes]) 
     contents = {name: text if isinstance(text, bytes) else text.encode() for name, text in files.items()}
     return {
         "files": {name: base64.b64encode(content).decode() for name, content in contents.items()},
-        **{f: getattr(host, f) for f in ("config_dir", "data_dir", "data_log_dir", "log_dir", "address")},
+        **{f: getattr(host, f) for f in ("data_dir", "data_log_dir", "log_dir", "address")},
         "ports": {f"zkprov_{f}": getattr(host, f) for f in ("client_port", "quorum_port", "election_port")},
     }

@@ -20,6 +20,7 @@ _GIVEN = (
     "quorum_port",
     "election_port",
     "config_dir",
+    "config_file",
     "data_dir",
     "data_log_dir",
     "log_dir",

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from zkprov.hosts.backup_programs import backup_here
-from zkprov.hosts.host import checked_label, dynamic_file, folders_of, place_aside, place_of, places_of
+from zkprov.hosts.host import checked_label, dynamic_file, paths_to_move_aside, place_aside, place_of, places_of
 from zkprov.hosts.local import releases as local_releases
 from zkprov.hosts.local.processes import ServerProcess, running_servers
 from zkprov.hosts.local.server import LocalServer, disk_of
@@ -133,7 +133,7 @@ class LocalHost:
 
     def edit_zoo_cfg(self, settings: Mapping[str, str], run: str, attempt: int = 0) -> bool:
         self._check_fence(run, attempt)
-        place = f"{self.host.config_dir}/zoo.cfg"
+        place = self.host.zoo_cfg
         with self._naming_path():
             server_files.check_files([place])
             before = server_files.read_zoo_cfg(place)
@@ -275,15 +275,14 @@ class LocalHost:
         checked_label(label)
         if self.is_active():
             raise NotHealthyError("a server is running here", place=self.name, remedy="stop it first")
-        # config_dir comes first, so that after a crash between two moves no server can start
         with disk_of(self.host):
-            within = host_state.set_aside(list(folders_of(self.host)), label, _is_mount)
+            within = host_state.set_aside(list(paths_to_move_aside(self.host)), label, _is_mount)
         return place_aside(self.host, label, within)
 
     def exists(self) -> bool:
-        folders = (self.host.config_dir, self.host.data_dir, self.host.data_log_dir)
+        paths = (self.host.config_dir, self.host.data_dir, self.host.data_log_dir, self.host.zoo_cfg)
         # unlike Ansible, zkprov creates no empty folders at the installation, so an empty one counts; a mount point always exists
-        return any(host_state.content_of_folder(f) if _is_mount(f) else Path(f).exists() for f in folders)
+        return any(host_state.content_of_folder(f) if _is_mount(f) else Path(f).exists() for f in paths)
 
     def mark_disk(self) -> str:
         # a user other than root may not be allowed to write into version-2; then only the disk has the mark

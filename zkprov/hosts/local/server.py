@@ -42,7 +42,7 @@ class LocalServer:
 
     def __init__(self, host: InventoryHost, control: Path) -> None:
         self.host, self._control = host, control
-        self._zoo_cfg = f"{host.config_dir}/zoo.cfg"
+        self._zoo_cfg = host.zoo_cfg
 
     def start_by_command(self) -> None:
         if not self.is_active():
@@ -153,7 +153,7 @@ class LocalServer:
 
     def _check_owner(self) -> None:
         """Raises `NotHealthyError` if another user owns the server's files, because they decide what we run and where it writes."""
-        for path in (self.host.config_dir, self._zoo_cfg):
+        for path in filter(os.path.lexists, (self.host.config_dir, self.host.zoo_cfg_dir, self._zoo_cfg)):
             with disk_of(self.host):
                 trusted = is_trusted(status_of(path))
             if not trusted:

@@ -30,7 +30,8 @@ ZOO_CFG = "zoo.cfg"
 SAMPLE = "zoo_sample.cfg"
 """The example in ZooKeeper's archive, in the folder where zoo.cfg belongs."""
 NAMES = (".cfg", ".conf", ".properties")
-NEXT = f"{ZOO_CFG}.dynamic.next"
+NEXT = ".dynamic.next"
+"""Added to the name of zoo.cfg, for the file with a configuration that is not committed yet."""
 
 
 def read_folder(folder: Path, name: str) -> Fact[Disk]:
@@ -43,7 +44,7 @@ def read_folder(folder: Path, name: str) -> Fact[Disk]:
 
     Outcomes: OK (with `problems`), ABSENT (no files), DENIED, JUNK (another I/O error).
     """
-    return _Reading(folder, name, flat=True).disk([folder])
+    return _Reading(folder, name).disk([folder])
 
 
 def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | None = None) -> Fact[Disk]:
@@ -54,7 +55,7 @@ def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | No
     runs on these files, if known. If zoo.cfg names other data folders than the inventory, that is a
     problem, and all of them are read.
     """
-    return _Reading(Path(host.config_dir), host.config_dir, files=files, flags=flags).disk(
+    return _Reading(Path(host.zoo_cfg_dir), host.zoo_cfg_dir, Path(host.zoo_cfg).name, files=files, flags=flags).disk(
         [Path(host.data_dir), Path(host.data_log_dir or host.data_dir)]
     )
 
@@ -74,17 +75,18 @@ class _Reading:
     """
 
     def __init__(
-        self, config: Path, label: str, *, flat: bool = False, files: Files | None = None, flags: Flags | None = None
+        self, config: Path, label: str, name: str = "", *, files: Files | None = None, flags: Flags | None = None
     ) -> None:
+        """`name`: of zoo.cfg on a host; empty for a flat folder, in which it is looked for."""
         self.config = config
         self.files = files or LocalFiles()
         self.label = label
-        self.flat = flat
+        self.flat = not name
         self.flags = flags
         self.problems: list[str] = []
         self.data_elsewhere = ""
-        self.zoo_cfg = self._name_of_zoo_cfg() if flat else ZOO_CFG
-        self.next = f"{self.zoo_cfg}.dynamic.next"
+        self.zoo_cfg = name or self._name_of_zoo_cfg()
+        self.next = self.zoo_cfg + NEXT
 
     def _name_of_zoo_cfg(self) -> str:
         """The only file in the folder that can be the server's zoo.cfg. Kafka names it zookeeper.properties."""
@@ -144,7 +146,7 @@ class _Reading:
         if cfg is None and not any(p.startswith(f"{self._place(self.zoo_cfg)}:") for p in self.problems):
             if my_id is None and (self.flat or not has_data) and not initialize and not self.problems:
                 return Fact(self.label, Outcome.ABSENT, detail=f"no {ZOO_CFG}, no myid and no data")
-            self.problems.append(f"{self._place(ZOO_CFG)}: missing")
+            self.problems.append(f"{self._place(self.zoo_cfg)}: missing")
         disk_id, data_marked, wiped = self._disk_id(folders, has_data)
         history, damaged = (History(), ()) if self.flat or not has_data else self._history(folders)
         value = Disk(
@@ -221,7 +223,7 @@ class _Reading:
             self.problems.append(str(bad))
             version = 0
         before = len(self.problems)
-        acting = self._list(path, place, version, None if self.flat else self.config / ZOO_CFG)
+        acting = self._list(path, place, version, None if self.flat else self.config / self.zoo_cfg)
         if acting is None and len(self.problems) == before:
             self.problems.append(f"{cfg.place}:{cfg.line_of('dynamicConfigFile')}: names {place}, which does not exist")
         if acting is not None and not acting.members.servers:

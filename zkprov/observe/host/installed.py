@@ -57,6 +57,8 @@ def read_remote_installed(connections: Connections, host: InventoryHost, seal: S
     try:
         arguments = {
             "files": _places(host),
+            "zoo_cfg": host.zoo_cfg,
+            "config_dir": host.config_dir,
             "max_bytes": MAX_BYTES,
             "unit": "" if host.start_command else host.unit,
             "install_dir": host.install_dir,
@@ -92,7 +94,8 @@ def _flags_of(command_line: Sequence[str] | None) -> list[str] | None:
 
 
 def _places(host: InventoryHost) -> dict[str, str]:
-    return {name: f"{host.data_dir if name == 'myid' else host.config_dir}/{name}" for name in NAMES}
+    places = {name: f"{host.config_dir}/{name}" for name in NAMES}
+    return places | {"myid": f"{host.data_dir}/myid", "zoo.cfg": host.zoo_cfg}
 
 
 def _bytes(file: _File) -> bytes:

@@ -18,7 +18,8 @@ def read_jvm(host: InventoryHost, connections: Callable[[], Connections]) -> Jvm
     """Empty if the host cannot be read."""
     local = host.connection == "local"
     wanted = {
-        "zoo_cfg": f"{host.config_dir}/zoo.cfg",
+        "zoo_cfg": host.zoo_cfg,
+        "config_dir": host.config_dir,
         "user": "" if local else host.user,
         "folders": [host.data_dir, host.data_log_dir],
         "unit": "" if local or host.start_command else host.unit,

@@ -23,7 +23,7 @@ from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace,
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.inventory import InventoryHost
-from zkprov.observe.host.disk import NEXT, ZOO_CFG, read_host
+from zkprov.observe.host.disk import NEXT, read_host
 from zkprov.observe.host.files import MAX_BYTES, NOT_THERE, DataDirFacts, Errno, NotRead, StoreFile, too_large
 from zkprov.observe.host.key_stores import unread_stores, wished_stores
 from zkprov.remote.safe_files import Refused
@@ -113,6 +113,9 @@ def look_remote(connections: Connections, host: InventoryHost) -> RemoteLook:
         for _ in range(_ROUNDS):
             arguments = arguments_of(host, more)
             answer = msgspec.convert(connections.run(host, program("host_facts"), arguments), _Answer)
+            if host.config_file and answer.paths.get(host.config_file, _Path()).errno == errno.ENOENT:
+                # as in `remote.zoo_cfg.zoo_cfg_in_use`
+                return look_remote(connections, msgspec.structs.replace(host, config_file=""))
             try:
                 return look_of(host, answer)
             except _NotFetched as missing:
@@ -142,8 +145,8 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
         paths = dict.fromkeys([*(wished[s] for s in settings if s in wished), *further.get(name, ())])
         stores[name] = {"paths": list(paths), "settings": settings}
     return {
-        "config": host.config_dir,
-        "config_files": [ZOO_CFG, NEXT],
+        "config": host.zoo_cfg_dir,
+        "config_files": [Path(host.zoo_cfg).name + end for end in ("", NEXT)],
         "data": list(dict.fromkeys([host.data_dir, host.data_log_dir or host.data_dir])),
         "data_files": [
             "myid",
@@ -216,7 +219,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         detail = f"{disk.detail}, and {others[0]}"
         return msgspec.structs.replace(disk, outcome=Outcome.ANOTHERS, detail=detail)
     # when zoo.cfg and the dynamic configuration were written
-    places = f"{host.config_dir}/{ZOO_CFG}", disk.value.acting.source if disk.value.acting else ""
+    places = host.zoo_cfg, disk.value.acting.source if disk.value.acting else ""
     written, together = (answer.paths.get(place, _Path()).mtime for place in places)
     since = written > runs.since + READS_WITHIN_S if runs is not None and runs.since and written else None
     value = msgspec.structs.replace(
@@ -230,7 +233,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         rooms=tuple(DiskSpace(path, *found) for path, found in answer.room.items() if found is not None),
         unwritten=FailedWrite(*answer.unwritten) if answer.unwritten else None,
     )
-    missing = f"{host.config_dir}/{ZOO_CFG}: missing"
+    missing = f"{host.zoo_cfg}: missing"
     if others and runs is None and missing in value.problems:
         elsewhere = f"{missing}, and {others[0]}"
         problems = tuple(elsewhere if p == missing else p for p in value.problems)

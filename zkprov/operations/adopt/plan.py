@@ -285,9 +285,9 @@ def _obstacles(
     # configuration at its next start
     closed = [h for _, disk, h in members if disk is not None and disk.config_writable is False and h is not None]
     if closed := [h for h in closed if h.name not in change.moves]:
-        evidence = tuple(f"{h.name}: the server's user cannot create files in {h.config_dir}" for h in closed)
+        evidence = tuple(f"{h.name}: the server's user cannot create files in {h.zoo_cfg_dir}" for h in closed)
         own = "let the server use a zoo.cfg in a folder of its own: docs, adopting"
-        give = (f"chown {closed[0].user} {closed[0].config_dir}", f"on {', '.join(h.name for h in closed)}")
+        give = (f"chown {closed[0].user} {closed[0].zoo_cfg_dir}", f"on {', '.join(h.name for h in closed)}")
         ways = (("", own), ("", "or, only if root runs no program from that folder:"), give, ONCE_FIXED)
         yield Refusal("R12", "ZooKeeper cannot write its configuration next to zoo.cfg.", evidence, ways)
     # another program that writes zoo.cfg would remove the line that names the dynamic configuration (R10)

@@ -81,8 +81,8 @@ def check_uses_zoo_cfg(run: ActiveRun, health: Health, host: Host, server_id: in
     facts = health.topology.member(server_id)
     if facts is None or not facts.serving or host.is_active():
         return
-    where = run.ensemble.inventory_host(facts.name).config_dir
-    what = f"{facts.name} serves, but no server runs on {where}/{ZOO_CFG}"
+    where = run.ensemble.inventory_host(facts.name).zoo_cfg
+    what = f"{facts.name} serves, but no server runs on {where}"
     remedy = f"correct zkprov_config_dir (zkprov_unit, zkprov_is_active_command) in {run.ensemble.inventory.path}"
     raise GateFailed(GateResult("files", Verdict.FAIL, what, remedy=remedy))
 

@@ -33,7 +33,7 @@ from zkprov.operations.discover.values import (
 
 OF_HOST = ("id", "address", "role", "quorum_group", "quorum_weight")
 """Values that are never written for the whole group."""
-FOLDERS = ("config_dir", "data_dir", "data_log_dir", "log_dir")
+FOLDERS = ("config_file", "config_dir", "data_dir", "data_log_dir", "log_dir")
 STARTED_BY = ("unit", "user", "start_command", "stop_command", "is_active_command", "java", "classpath")
 OF_NEW_SERVERS = ("release", "install_dir", "heap")
 """Values that count only if they are equal everywhere."""
@@ -43,7 +43,6 @@ ORDER = (*OF_HOST, *FOLDERS, *STARTED_BY, *OF_NEW_SERVERS, *PORTS, "admin_addres
 NOT_ON_THIS_MACHINE = ("user", "unit", "heap", "install_dir")
 """Values that zkprov uses only on hosts that it reaches over SSH."""
 LOCAL = {"ansible_connection": "local"}
-ZOO_CFG = "zoo.cfg"
 SUPER_USER = "the super user's password"
 SUPER_PASSWORD = "ZKPROV_SUPER_PASSWORD"  # noqa: S105 — the variable's name
 
@@ -214,9 +213,6 @@ def unread(member: Member) -> Iterator[Gap]:
         yield Gap(own, "the server runs in a container", "zkprov checks it, but does not change it")
     elif not setup.settings:
         yield Gap(own, f"zoo.cfg was not read: {setup.problem}", "read it as root", blind=True)
-    elif setup.zoo_cfg.rpartition("/")[2] != ZOO_CFG:
-        how = f"before a change, copy it to {setup.config_dir}/{ZOO_CFG}, and start the server with that file"
-        yield Gap(own, f"the configuration is in {setup.zoo_cfg}", how)
 
 
 def _manager(members: Sequence[Member], stopped: bool | None) -> Gap:
@@ -243,10 +239,12 @@ def _divided(found: Mapping[str, Values]) -> tuple[dict[str, Values], Values]:
     shared: Values = {}
     if all(v.get("data_log_dir") == v.get("data_dir") for v in found.values()):
         found = {name: {f: v for f, v in values.items() if f != "data_log_dir"} for name, values in found.items()}
+    # a new server gets zkprov's own unit, also on a host with Kafka's packages
+    unshared = (*OF_HOST, "config_file", "unit") if any("config_file" in v for v in found.values()) else OF_HOST
     for field in dict.fromkeys(f for values in found.values() for f in values):
         known = {name: values[field] for name, values in found.items() if field in values}
         first = next(iter(known.values()))
-        if field not in OF_HOST and all(value == first for value in known.values()):
+        if field not in unshared and all(value == first for value in known.values()):
             if first != DEFAULTS[field] or field == "data_log_dir":
                 shared[field] = first
         elif field not in OF_NEW_SERVERS:
@@ -329,8 +327,8 @@ def _agree(host: InventoryHost, member: Member, field: str, right: Any) -> bool:
             return host.posture.clients
         case "secure_client_port":
             return not host.posture.has_secure_port
-        case "config_dir":
-            return setup is not None and f"{host.config_dir}/zoo.cfg" in setup.same
+        case "config_dir" | "config_file":
+            return setup is not None and any(f in setup.same for f in (host.zoo_cfg, f"{host.config_dir}/zoo.cfg"))
         case "user" | "unit":
             return host.connection == "local" or (field == "unit" and bool(host.start_command))
         case "admin_address":

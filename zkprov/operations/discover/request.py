@@ -280,7 +280,8 @@ def find_hosts(ensemble: Ensemble) -> tuple[Found, dict[str, InventoryHost]]:
 def _as_listed(host: InventoryHost) -> Wanted:
     """The server that an inventory means. If its files are elsewhere, it is the only server of a host of its own."""
     ports = frozenset({host.client_port, host.quorum_port, host.election_port})
-    return Wanted(ports, (f"{host.config_dir}/zoo.cfg",), alone=host.connection != "local" and not host.other_servers)
+    files = tuple(dict.fromkeys((host.zoo_cfg, f"{host.config_dir}/zoo.cfg")))
+    return Wanted(ports, files, alone=host.connection != "local" and not host.other_servers)
 
 
 def unfit(field: str, value: Any) -> str:

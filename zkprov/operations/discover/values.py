@@ -166,6 +166,10 @@ def _on_host(setup: ServerSetup) -> Values:
     found: Values = {"config_dir": setup.config_dir, "user": setup.user, "java": setup.java or "java"}
     found |= {"data_dir": setup.data_dir, "data_log_dir": setup.data_log_dir, "log_dir": setup.log_dir}
     found |= {"unit": setup.unit, "heap": setup.heap, "install_dir": _install_dir(setup)}
+    if not setup.zoo_cfg.endswith("/zoo.cfg"):
+        # Kafka has its own files in that folder, so zkprov must never take it over or move it aside
+        own = InventoryHost("", "", data_dir=setup.data_dir).own_config_dir if setup.data_dir else ""
+        found |= {"config_file": setup.zoo_cfg, "config_dir": own}
     if (port := setup.settings.get("secureClientPort", "")).isdigit():
         found["secure_client_port"] = int(port)
     if setup.settings:

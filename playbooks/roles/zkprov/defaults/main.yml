@@ -4,6 +4,8 @@
 # --- where things are
 zkprov_address: "{{ ansible_host | default(inventory_hostname) }}"
 zkprov_config_dir: /etc/zookeeper
+# The path of zoo.cfg if it has another name, such as /etc/kafka/zookeeper.properties.
+zkprov_config_file: ""
 zkprov_data_dir: /var/lib/zookeeper
 zkprov_data_log_dir: "{{ zkprov_data_dir }}"
 zkprov_log_dir: /var/log/zookeeper

@@ -117,7 +117,7 @@ def test_zookeeper_must_be_able_to_write_beside_its_zoo_cfg() -> None:
         ("/srv/zk/zoo.cfg", "correct zkprov_config_dir"),
         (
             "/opt/kafka/config/zookeeper.properties",
-            "`cp -p /opt/kafka/config/zookeeper.properties /opt/kafka/config/zoo.cfg`",
+            "set zkprov_config_file: /opt/kafka/config/zookeeper.properties",
         ),
     ],
 )

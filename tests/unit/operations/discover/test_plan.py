@@ -91,6 +91,15 @@ def test_values_that_differ_stand_at_their_hosts() -> None:
     assert [h.get("zkprov_unit") for h in hosts.values()] == ["zk-prod", None, "zk-prod"]
 
 
+def test_kafka_s_file_and_unit_are_not_for_new_servers():
+    file = "/etc/kafka/zookeeper.properties"
+    draft = drafted(three(lambda one: msgspec.structs.replace(one, zoo_cfg=file)), stopped=True)
+    hosts, shared = document(draft)
+    assert {(host["zkprov_config_file"], host["zkprov_unit"]) for host in hosts.values()} == {(file, "zk-prod")}
+    assert shared["zkprov_config_dir"] == "/data/zk.config"
+    assert not {"zkprov_config_file", "zkprov_unit"} & shared.keys() and not draft.gaps
+
+
 def test_a_host_that_was_not_read_gets_the_values_of_the_others() -> None:
     found = list(three())
     found[2] = msgspec.structs.replace(

@@ -1,0 +1,83 @@
+"""A zoo.cfg with another name, in a folder that Kafka uses too: `zkprov_config_file`."""
+
+import getpass
+from pathlib import Path
+
+import pytest
+
+from tests.unit.acted_on import Here, either, put, remote
+from zkprov.inventory.host_variables import host_of
+from zkprov.model.errors import BadInput
+from zkprov.model.inventory import InventoryHost
+from zkprov.observe.host.disk import read_host
+from zkprov.observe.host.remote import read_remote
+from zkprov.remote.backup_files import config_files
+
+__all__ = ["either", "remote"]
+NAME = "zookeeper.properties"
+MEMBERS = "server.1=127.0.0.1:2888:3888;2181\n"
+
+
+@pytest.fixture
+def host(tmp_path):
+    shared, data = tmp_path / "kafka", str(tmp_path / "data")
+    files = {
+        NAME: f"dataDir={data}\ndynamicConfigFile={shared}/{NAME}.dynamic.1\n",
+        f"{NAME}.dynamic.1": MEMBERS,
+        f"{NAME}.dynamic.next": f"{MEMBERS}version=2\n",
+        "server.properties": "broker.id=1\n",
+    }
+    put(str(shared), files)
+    put(data, {"myid": "1\n"})
+    folders = {"config_dir": f"{data}.config", "data_dir": data, "data_log_dir": data, "log_dir": f"{data}.logs"}
+    started = {"unit": "zkprov-no-such-unit", "user": getpass.getuser()}
+    return InventoryHost("zk1", "127.0.0.1", config_file=str(shared / NAME), **folders, **started)
+
+
+@pytest.mark.parametrize("read", [read_host, lambda host: read_remote(Here(), host)], ids=["local", "over SSH"])
+def test_both_configurations_are_read(host, read):
+    disk = read(host).value
+    assert (disk.acting.members.version, disk.next.members.version, disk.problems) == (1, 2, ())
+
+
+def test_settings_are_written_into_it(host, either):
+    either.fence("r1")
+    either.edit_zoo_cfg({"DigestAuthenticationProvider.superDigest": "super:x"}, "r1")
+    assert "super:x" in Path(host.config_file).read_text()
+    assert not Path(host.config_file).stat().st_mode & 0o007
+
+
+def test_a_removal_leaves_the_broker_s_files(host, either):
+    either.set_aside("old")
+    names = {path.name for path in Path(host.zoo_cfg_dir).iterdir()}
+    assert names == {"server.properties", f"{NAME}.old", f"{NAME}.dynamic.1", f"{NAME}.dynamic.next.old"}
+    assert not either.exists()
+
+
+def test_a_new_server_without_our_unit_gets_the_same_file(host, either):
+    either.set_aside("old")
+    either.fence("r1")
+    either.configure({"zoo.cfg": "tickTime=500\n", "myid": "1\n"}, "r1")
+    assert Path(host.config_file).read_text() == "tickTime=500\n"
+
+
+def test_without_the_file_zoo_cfg_counts(host, remote):
+    Path(host.config_file).unlink()
+    put(host.config_dir, {"zoo.cfg": f"dataDir={host.data_dir}\n"})
+    remote.fence("r1")
+    remote.edit_zoo_cfg({"tickTime": "500"}, "r1")
+    assert read_remote(Here(), host).value.settings["tickTime"] == "500"
+
+
+def test_a_backup_has_it_as_zoo_cfg(host):
+    saved = dict(config_files({"zoo_cfg": host.zoo_cfg, "config_dir": host.config_dir, "data_dir": host.data_dir}))
+    assert saved.pop(host.config_file) == "config/zoo.cfg"
+    assert set(saved.values()) == {f"config/{NAME}.dynamic.1", f"config/{NAME}.dynamic.next", "data/myid"}
+
+
+@pytest.mark.parametrize(
+    ("file", "problem"), [(NAME, "not an absolute path"), (f"/etc/kafka/{NAME}", "would move all of /etc/kafka aside")]
+)
+def test_mistakes_in_the_inventory(file, problem):
+    with pytest.raises(BadInput, match=problem):
+        host_of("zk1", {"zkprov_config_dir": "/etc/kafka", "zkprov_config_file": file}, "hosts.yml")

@@ -28,6 +28,7 @@ from zkprov.checks.stop_or_remove import (
     why_may_be_up,
 )
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.disk_facts import Disk
 from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.server import WILDCARDS, Server
@@ -48,6 +49,17 @@ class SetAddressRequest(Request, frozen=True):
     @property
     def command(self) -> str:
         return f"zkprov set-address {self.host}"
+
+
+def wanted_line(server: Server, host: InventoryHost, disk: Disk | None) -> Server:
+    """The member's line with the address in the inventory. A client port that is in zoo.cfg stays there."""
+    stays = _static_client_port(server, disk) == str(host.client_port)
+    return Server(server.id, (host.server_address,), server.role, None if stays else host.client_part)
+
+
+def _static_client_port(server: Server, disk: Disk | None) -> str:
+    """`clientPort` of zoo.cfg if the server line has no client port, as in most adopted ensembles; otherwise empty."""
+    return disk.settings.get("clientPort", "") if disk is not None and server.client is None else ""
 
 
 def plan_address(health: Health, inventory: Inventory, request: SetAddressRequest) -> Plan | Refusal:
@@ -124,6 +136,12 @@ def _cannot(
         return Refusal(
             "R8", f"{request.host} has several addresses, but an inventory can name only one.", evidence, other, 4
         )
+    if to.client is not None and (port := _static_client_port(server, health.topology.survey.disk(request.host))):
+        evidence = (f"in zoo.cfg: clientPort={port}", f"in the inventory: {to.client.port}")
+        edit = ("", f"then change clientPort in zoo.cfg on {request.host}, and restart that server manually")
+        keep = ("", f"for now, set zkprov_client_port of {request.host} back to {port}")
+        what = f"the client port of {request.host} is in its zoo.cfg, and changes only at a restart."
+        return Refusal("R8", what, evidence, (keep, (f"zkprov ok-to-stop {request.host}", ""), edit), 4)
     if (server.client is None) is not (to.client is None):
         evidence = (f"now: {server.line}", f"in the inventory: {to.line}")
         leave = (("", "set zkprov_posture back: this command does not change whether clients use TLS"),)
@@ -184,7 +202,7 @@ def _why_not_start(
         return Refusal("R5", f"{name} is down and has no data.", ("its data is gone",), tuple(back))
     why = why_not_start(disk, own or request.to)
     file = disk.settings.get(POINTER, "") if disk is not None else ""
-    if not why and (host is None or posixpath.dirname(file) != host.config_dir):
+    if not why and (host is None or posixpath.dirname(file) not in host.dynamic_file_dirs):
         why = f"its configuration is in {file or 'zoo.cfg'}, not in a dynamic file beside zoo.cfg"
     if not why:
         return None

@@ -18,7 +18,7 @@ from zkprov.model.members import Members
 from zkprov.model.server import Server
 from zkprov.operations.add_node.request import check_resolves, named_host
 from zkprov.operations.remove_node.request import live_members
-from zkprov.operations.set_address.plan import SetAddressRequest, plan_address
+from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.refusals import AGAIN, as_command
 
@@ -35,7 +35,7 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
     live = live_members(topology_of(survey))
     server = _on_disk(survey, host, ensemble.inventory.hosts, live)
     ensemble.places[host.name] = server
-    to = Server(server.id, (host.server_address,), server.role, host.client_part)
+    to = wanted_line(server, host, survey.disk(host.name))
     request = SetAddressRequest(new_provenance(ensemble, made_by), options, host.name, to)
     facts = survey.by_name(host.name)
     health = steady_health(ensemble, frozenset() if facts is not None and facts.up else frozenset({server.id}))

@@ -15,11 +15,12 @@ from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.reachability import listening_places
+from zkprov.model.disk_facts import Disk
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.tls_mode import TlsMode
 from zkprov.operations.set_address import undo as address_undo
-from zkprov.operations.set_address.plan import SetAddressRequest, plan_address
+from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
 
 
@@ -38,6 +39,15 @@ def verdicts(made: FakeSurvey, want: Server) -> set[str]:
     live = made.health().topology.live
     assert live is not None
     return {str(p.verdict) for _, p in prove_move(made.health().topology, live, want)}
+
+
+@pytest.mark.parametrize(
+    ("in_zoo_cfg", "stays"), [({"clientPort": "2181"}, True), ({"clientPort": "2200"}, False), ({}, False)]
+)
+def test_a_client_port_in_zoo_cfg_stays_there(in_zoo_cfg, stays):
+    line = msgspec.structs.replace(to(1), client=None)
+    wanted = wanted_line(line, host(1, quorum_port=2900), Disk(my_id=1, settings=in_zoo_cfg))
+    assert (wanted.address.quorum_port, wanted.client is None) == (2900, stays)
 
 
 def test_a_move_is_proved_and_the_proof_can_fail() -> None:

@@ -26,7 +26,16 @@ from zkprov.model.server_setup import HostSetup
 from zkprov.observe.host.reachability import read_reachability
 from zkprov.observe.host.server_setup import Wanted, read_local_setup, read_remote_setup
 from zkprov.observe.target import is_local_address
-from zkprov.operations.discover.values import Gap, Member, for_clients, line_of, members_on_disks, named, server_on
+from zkprov.operations.discover.values import (
+    Gap,
+    Member,
+    for_clients,
+    line_by_others,
+    line_of,
+    members_on_disks,
+    named,
+    server_on,
+)
 
 USUAL = {**DEFAULTS, **OF_VOTERS}
 """The settings that zkprov's template writes into zoo.cfg."""
@@ -62,6 +71,9 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> Found:
     if live is None and (live := members_on_disks(m.setup for m in members)):
         # without a quorum, no server reports the others
         members = reader.members([(line, None) for line in live.servers])
+    known_lines = [line_by_others(member, members) for member in members]
+    if known_lines != [member.line for member in members]:
+        members = reader.members([(line, m.facts) for line, m in zip(known_lines, members, strict=True)])
     _check_found(members, asked, access)
     return Found(
         _asked_again(ensemble, named(members)), live, tuple(_no_members(topology, asked)) if lines[0][0] else ()

@@ -16,6 +16,7 @@ from zkprov.model.config.zoo_cfg import HIDDEN, RULES, SUPER_DIGEST, why_not_set
 from zkprov.model.facts import ServerFacts
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
+from zkprov.model.own_line import means_itself
 from zkprov.model.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.server_setup import HostSetup, ServerSetup
 from zkprov.model.tls_mode import SUPER_DN, TlsMode
@@ -351,6 +352,16 @@ def members_on_disks(servers: Iterable[ServerSetup | None]) -> Members | None:
     """The newest configuration in the files of these servers. For an ensemble that reports none, because it has no quorum."""
     found = [s.acting.members for s in servers if s and s.acting and s.acting.members.servers]
     return max(found, key=lambda m: m.version, default=None)
+
+
+def line_by_others(member: Member, members: Sequence[Member]) -> Server | None:
+    """The member's line. If its own file has an address such as 0.0.0.0, the one on which the files of the others agree."""
+    line, own = member.line, members_on_disks([member.setup])
+    if line is None or own is None or (written := own.get(line.id)) is None or not means_itself(written, own):
+        return line
+    others = [found for other in members if other is not member and (found := members_on_disks([other.setup]))]
+    known = {theirs.addresses for found in others if (theirs := found.get(line.id))}
+    return msgspec.structs.replace(line, addresses=known.pop()) if len(known) == 1 else line
 
 
 def line_of(host: InventoryHost, live: Members, there: HostSetup, by_port: int | None) -> Server | None:

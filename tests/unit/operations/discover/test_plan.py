@@ -19,7 +19,7 @@ from zkprov.model.server_setup import HostSetup, OtherServer, ServerSetup
 from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.plan import Draft, Wish, draft_of, wrong_values
 from zkprov.operations.discover.request import USUAL, unfit
-from zkprov.operations.discover.values import Given, Member, line_of, members_on_disks, named, server_on
+from zkprov.operations.discover.values import Given, Member, line_by_others, line_of, members_on_disks, named, server_on
 
 LIVE = members((1, 2, 3))
 ACCESS = {"ansible_user": "ops", "ansible_become": True}
@@ -98,6 +98,16 @@ def test_kafka_s_file_and_unit_are_not_for_new_servers():
     assert {(host["zkprov_config_file"], host["zkprov_unit"]) for host in hosts.values()} == {(file, "zk-prod")}
     assert shared["zkprov_config_dir"] == "/data/zk.config"
     assert not {"zkprov_config_file", "zkprov_unit"} & shared.keys() and not draft.gaps
+
+
+@pytest.mark.parametrize("own", ["0.0.0.0", "127.0.1.1"])
+def test_a_member_has_the_address_that_the_others_know(own):
+    def with_file(one):
+        first = Server(1, (ServerAddress(own if one.my_id == 1 else "zk1.internal", 2888, 3888),))
+        return msgspec.structs.replace(one, acting=ListOnDisk(LIVE.with_server(first), "zoo.cfg"))
+
+    found = three(with_file)
+    assert [line_by_others(m, found).address.host for m in found] == ["zk1.internal", "10.0.0.2", "10.0.0.3"]
 
 
 def test_a_host_that_was_not_read_gets_the_values_of_the_others() -> None:

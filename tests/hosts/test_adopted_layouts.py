@@ -21,6 +21,8 @@ from tests.hosts.test_playbooks import tarball
 from tests.hosts.test_upgrade import sources
 from tests.hosts.vendor_layouts import BITNAMI, CONFLUENT, KAFKA
 from tests.real.driver import Load, Sampler, events_in, mode, wait_for, word
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.inventory.read import read_inventory
 from zkprov.model.inventory import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
@@ -110,6 +112,9 @@ class Years:
 def test_it_grows_and_is_upgraded_and_returns(make_machines: MakeMachines, tmp_path: Path, layout: Layout) -> None:
     old = Years(make_machines, tmp_path, layout, 4)
     zkprov, members = old.zkprov, old.hosts[:3]
+    with Ensemble(read_inventory(str(old.made.inventory)), timeout_s=20) as ensemble:
+        # their names do not resolve here, and none may be asked a second time as an unknown host
+        assert {facts.known_as for facts in ensemble.survey().servers} == {("inventory",)}
     with Load(members, per_s=50) as load, Sampler(SimpleNamespace(hosts=members)) as sampler:
         zkprov(*ADOPT, timeout_s=400).expect(0, "zkprov can change the members")
         assert old.running() == [old.adopted_release] * 3

@@ -366,14 +366,14 @@ class Ensemble:
         host = self._at(host)
         # the configuration does not say where remote clients are served
         hidden = host.posture.clients or host.client in self.tunnels
-        address = host.server_address if hidden else None
         return Target(
             host.name,
             host.client,
             host.admin,
             known_as=("inventory",),
             disk=partial(self._read_disk, host, disks),
-            address=address,
+            address=host.server_address if hidden else None,
+            tunnel_host=host.access.host if host.access and host.client in self.tunnels else "",
             disk_here=host.connection == "local",
         )
 

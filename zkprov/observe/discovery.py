@@ -85,6 +85,7 @@ class Discovery:
         named |= {t.client.host for t in self._targets if t.client} | {
             t.address.host for t in self._targets if t.address
         }
+        named |= {t.tunnel_host for t in self._targets if t.tunnel_host}
         at = [await self._dialer.endpoint(HostPort(host, 1)) for host in named]
         return frozenset(address for address, _ in filter(None, at)) | named
 

@@ -34,6 +34,8 @@ class Target(msgspec.Struct, frozen=True):
     """Why there is no client address, for a server that is only named by others."""
     disk_here: bool = False
     """Whether the disk is on this machine, where reading it takes milliseconds."""
+    tunnel_host: str = ""
+    """The SSH address of its host if it is asked through a tunnel, for which the name in `client` need not resolve here."""
 
     def merged(self, other: Target) -> Target:
         """Combine two targets with the same endpoint. The name of this one stays."""

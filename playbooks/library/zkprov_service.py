@@ -60,7 +60,8 @@ def retired(p: "dict[str, Any]", check: bool) -> bool:
 
 def to_move(folder: str) -> bool:
     """A mount point stays."""
-    return bool(content_of_folder(folder)) if os.path.ismount(folder) else os.path.lexists(folder)
+    mounted = os.path.ismount(folder) and not os.path.isfile(folder)
+    return bool(content_of_folder(folder)) if mounted else os.path.lexists(folder)
 
 
 def runs_by_command(p: "dict[str, Any]") -> bool:

@@ -201,28 +201,30 @@ def content_of_folder(folder: str) -> "List[str]":
 
 
 def set_aside(folders: "List[str]", label: str, is_mount: "Callable[[str], bool]" = os.path.ismount) -> "List[str]":
-    """Moves each folder to `<folder>.<label>`, in this order. It deletes nothing, and can be repeated after a crash.
+    """Moves each folder or file to `<path>.<label>`, in this order. It deletes nothing, and can be repeated after a crash.
 
     A mount point cannot be moved, and a copy may fill another disk, so its content goes to a folder within it. Returns the folders for
     which that was necessary. Raises `Problem`, and moves nothing, if a target exists.
     """
+    # on overlayfs, a file is on another device than its folder, so it looks like a mount point
+    mounts = [source for source in folders if is_mount(source) and is_folder(source)]
     for source in folders:
         check_not_system(source)
-        if is_mount(source):
+        if source in mounts:
             check_movable(source, f"{source}/{ASIDE}{label}", is_mount)
         elif is_there(source) and is_there(f"{source}.{label}"):
             raise conflict(source, f"{source}.{label}")
     for source in folders:
         if not is_there(source):
             continue
-        within = is_mount(source)
+        within = source in mounts
         if not within:
             try:
                 move(source, f"{source}.{label}")
                 sync_folder(os.path.dirname(source))
             except OSError as error:
-                # a bind mount of the same file system shows only here
-                within = error.errno == errno.EBUSY
+                # a bind mount of the same file system shows only here, and so does a folder in a lower layer of overlayfs
+                within = error.errno in (errno.EBUSY, errno.EXDEV)
                 if not within:
                     raise
         if within and content_of_folder(source):
@@ -243,7 +245,7 @@ def check_movable(source: str, target: str, is_mount: "Callable[[str], bool]") -
     for name in content_of_folder(source):
         if is_there(os.path.join(target, name)):
             raise conflict(os.path.join(source, name), os.path.join(target, name))
-        if is_mount(os.path.join(source, name)):
+        if is_mount(os.path.join(source, name)) and is_folder(os.path.join(source, name)):
             text = f"{source}/{name} is a mount point within another"
             raise Problem("unhealthy", text, "move its content manually")
 

@@ -12,6 +12,7 @@ from zkprov.model.inventory import InventoryHost
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.remote import read_remote
 from zkprov.remote.backup_files import config_files
+from zkprov.remote.host_state import set_aside
 
 __all__ = ["either", "remote"]
 NAME = "zookeeper.properties"
@@ -52,6 +53,11 @@ def test_a_removal_leaves_the_broker_s_files(host, either):
     names = {path.name for path in Path(host.zoo_cfg_dir).iterdir()}
     assert names == {"server.properties", f"{NAME}.old", f"{NAME}.dynamic.1", f"{NAME}.dynamic.next.old"}
     assert not either.exists()
+
+
+def test_a_file_on_overlayfs_is_no_mount_point(host):
+    set_aside([host.config_file], "old", is_mount=lambda _: True)
+    assert Path(f"{host.config_file}.old").is_file()
 
 
 def test_a_new_server_without_our_unit_gets_the_same_file(host, either):

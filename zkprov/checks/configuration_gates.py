@@ -129,7 +129,7 @@ def _wrong_on_disk(server_id: int, disk: Disk, live: Members) -> list[str]:
         what = f"after a restart it would use {held}; the ensemble has {live.config_text}"
         wrong.append(f"its zoo.cfg has lost its {POINTER} (R10): {what}")
     elif disk.acting is None:
-        wrong.append("no configuration on its disk")
+        wrong.append(": ".join(("no configuration on its disk", *disk.problems[:1])))
     elif not disk.acting.members.same_config(live):
         wrong.append(f"{disk.acting.source} has {disk.acting.members.config_text}; the ensemble has {live.config_text}")
     if disk.next is not None and disk.next.members.version > live.version:

@@ -127,8 +127,9 @@ class TestSameConfig:
 
     def test_no_list_on_disk(self) -> None:
         made = healthy(3)
-        disk = msgspec.structs.replace(disk_of(2, made.live), acting=None)
-        assert "no configuration on its disk" in told(of(configuration_gates.same_config, made.having(2, disk=disk)))
+        disk = msgspec.structs.replace(disk_of(2, made.live), acting=None, problems=("/etc/kafka: not a file",))
+        result = of(configuration_gates.same_config, made.having(2, disk=disk))
+        assert "no configuration on its disk: /etc/kafka: not a file" in told(result)
 
     @pytest.mark.parametrize(("my_id", "said"), [(None, "missing"), (7, "7")])
     def test_another_id_on_disk(self, my_id: int | None, said: str) -> None:

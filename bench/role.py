@@ -11,6 +11,9 @@ The role is in `bench/role/`. It adds a server as public roles do: it installs t
 the `zoo.cfg` of each other server and restarts it. `wait_for` waits for the client port, and then `srvr` is asked until the
 server has a mode. `role` runs with Ansible's default settings, and the goals are for that. `tuned role` collects no facts and
 uses pipelining, which make it faster.
+
+`bare handover` is the write pause that ZooKeeper itself needs for a change of leader: one `reconfig` after the followers have restarted,
+while no zkprov runs, with the client on the followers.
 """
 
 from __future__ import annotations
@@ -28,15 +31,19 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from kazoo.client import KazooClient
+
 from bench.add_node import Load, spread, word
 from bench.leaving import AT_ONCE
 from tests.hosts.archive import archive
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
-from tests.hosts.operator import QUICK, Operator
+from tests.hosts.operator import PASSWORD, QUICK, Operator
 
 ADD, RESTART, PAUSE = 1.0, 0.8, 1 / 3
 ADMIN = 8080
+HANDOVER_S = 4.0
+"""After this time, a handover has ended."""
 MEMBERS, ALL = 4, 5
 """With three members, the role gets stuck if it restarts the leader first: the other two elect one by their list of three, and are no
 quorum of the new list of four. So neither the former leader nor the new server follows (measured).
@@ -191,6 +198,27 @@ def restarted(bench: Bench, rounds: int) -> dict[str, list[Figures]]:
     return found
 
 
+def bare_handover(bench: Bench) -> float:
+    """The longest write pause, in seconds, while the leader becomes an observer. It gets its vote back afterwards."""
+    number, leader = next(
+        (n, m) for n, m in enumerate(bench.machines, 1) if b"Mode: leader" in word(2181, b"srvr", m.address)
+    )
+    followers = [m for m in bench.machines if m is not leader]
+    connect, line = ",".join(f"{m.address}:2181" for m in followers), f"server.{number}={leader.address}:2888:3888"
+    client = KazooClient(connect, auth_data=[("digest", f"super:{PASSWORD}")])
+    with Load(connect, AT_ONCE) as load:
+        bench.zkprov("restart", "--only", ",".join(m.name for m in followers), count=ALL)
+        client.start()
+        load.longest = 0.0
+        client.reconfig_async(f"{line}:observer;2181", None, None, -1)
+        time.sleep(HANDOVER_S)
+    client.reconfig(f"{line}:participant;2181", None, None)
+    client.stop()
+    client.close()
+    time.sleep(HANDOVER_S)
+    return load.longest
+
+
 def in_turn(ways: Iterable[str], number: int) -> list[str]:
     return list(ways)[:: 1 if number % 2 == 0 else -1]
 
@@ -220,7 +248,11 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as name, Machines(Path(name) / "machines", ALL) as machines:
         bench = Bench(machines, Path(name), settle)
         missed = compare("one added to four", added(bench, rounds), {"took": ADD})
-        missed |= compare("five restarted", restarted(bench, rounds), {"took": RESTART, "pause": PAUSE})
+        restarts = restarted(bench, rounds)
+        missed |= compare("five restarted", restarts, {"took": RESTART, "pause": PAUSE})
+        bare = [bare_handover(bench) for _ in range(rounds)]
+        ratio = statistics.median(f.pause for f in restarts["zkprov"]) / statistics.median(bare)
+        print(f"bare handover, longest write pause, s: {spread(bare)}; zkprov's ratio to it {ratio:.2f}")
     return int(missed)
 
 

@@ -222,15 +222,6 @@ class TestDigests:
         result = of(data_consistency.digests_equal, made, CHANGE)
         assert (result.verdict, result.stops) == (verdict, verdict is not PASS)
 
-    @pytest.mark.parametrize(("wrong_at", "new", "verdict"), [(128, 0, PASS), (128, 1, FAIL), (256, 0, FAIL)])
-    def test_only_the_first_digest_after_a_snapshot_may_be_wrong(self, wrong_at, new, verdict):
-        made, right = healthy(3), {128: 1, 256: 2}
-        for server in (1, 2, 3):
-            made = made.having(server, mntr={"zk_digest_mismatches_count": "0"}, hash=Digests(right))
-        counted = {"zk_digest_mismatches_count": "2"}
-        made = made.having(2, mntr=counted, hash=Digests(right | {wrong_at: 0xBAD}), new_mismatches=new)
-        assert of(data_consistency.digests_equal, made, CHANGE).verdict is verdict
-
     def test_a_mismatch_is_cleared_by_an_equal_digest_later(self) -> None:
         counted = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"})
         assert of(data_consistency.digests_equal, counted, CHANGE).verdict is PASS

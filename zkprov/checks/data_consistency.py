@@ -214,7 +214,7 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
         if before is not None and grown and _same_process(before, facts):
             failed.append(counted)
         elif facts.hash.value is None:
-            if facts.hash.outcome in UNTOLD and _matches_leader(facts, serving):
+            if _matches_leader(facts, serving):
                 continue
             interrupted = facts.new_mismatches.outcome in (*LOST, Outcome.NOT_SERVING) or _was_stopping(facts, earlier)
             if facts.hash.outcome in UNTOLD and not interrupted:
@@ -229,7 +229,7 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
         for f in serving
         if f.hash.outcome in LOST and (f.zabstate.value or f.leader.value) and not _mismatches(f)
     ]
-    with_digests = [(f, digests) for f in serving if (digests := _reliable_digests(f, serving))]
+    with_digests = [(f, f.hash.value.by_zxid) for f in serving if f.hash.value and f.hash.value.by_zxid]
     compared = 0
     for i, (one, left) in enumerate(with_digests):
         differ = dict[tuple[int, int], list[str]]()
@@ -261,23 +261,14 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
     )
 
 
-def _reliable_digests(facts: ServerFacts, serving: list[ServerFacts]) -> dict[int, int]:
-    """The server's digests by zxid. The first one is left out if its mismatches have ended.
-
-    A snapshot from the leader may contain later writes. Until a server has applied those too, its digest is wrong.
-    """
-    digests = sorted(facts.hash.value.by_zxid.items()) if facts.hash.value else []
-    return dict(digests[1:] if _matches_leader(facts, serving) else digests)
-
-
 def _matches_leader(facts: ServerFacts, serving: list[ServerFacts]) -> bool:
-    """Whether a server that has counted mismatches had the leader's digest after a new transaction.
+    """Whether a server without digests to report had the leader's digest after a new transaction.
 
     The leader must send digests. If it is this server, only the count of another one would show a difference.
     """
     comparing = [f for f in serving if _compares_digests(f)]
     compared = any(map(leads, comparing)) and len(comparing) >= min(2, len(serving))
-    return facts.new_mismatches.value == 0 and compared
+    return facts.hash.outcome in UNTOLD and facts.new_mismatches.value == 0 and compared
 
 
 def _compares_digests(facts: ServerFacts) -> bool:

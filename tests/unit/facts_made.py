@@ -194,6 +194,16 @@ class FakeSurvey(msgspec.Struct, frozen=True):
             made = made.having(i, **words, leader=None, hash=None, zabstate=ZabState(i, True, 7, ZXID, "ELECTION"))
         return made
 
+    def holding(self, znodes: int, **mntr: str) -> FakeSurvey:
+        """Each server that serves has so many znodes, and these values in `mntr`."""
+        made = self
+        for one in self.servers:
+            if one.srvr.value:
+                made = made.having(one.name, srvr=msgspec.structs.replace(one.srvr.value, znodes=znodes))
+            if one.mntr.value:
+                made = made.having(one.name, mntr={**one.mntr.value, **mntr})
+        return made
+
     def reading(
         self, server_id: int, *, mode: Mode | None = None, zxid: int | None = None, release: str = ""
     ) -> FakeSurvey:

@@ -1,0 +1,31 @@
+"""The size of the data, and the times that follow from it."""
+
+from __future__ import annotations
+
+from tests.unit.facts_made import healthy
+from zkprov.checks.data_size import DataSize, data_size, load_s, send_s, sync_s, write_s
+
+
+def test_srvr_alone_gives_the_znodes() -> None:
+    survey = healthy(3).holding(200_000).telling("srvr").survey
+    assert data_size(survey) == DataSize(200_000)
+
+
+def test_mntr_gives_bytes_and_the_time_of_a_snapshot() -> None:
+    mntr = {"zk_approximate_data_size": "4.39E8", "zk_avg_snapshottime": "2500.5"}
+    survey = healthy(3).holding(1000, **mntr).survey
+    assert data_size(survey) == DataSize(1000, 439_000_000, 2.5)
+
+
+def test_size_is_unknown_if_no_server_serves() -> None:
+    assert data_size(healthy(3).down(1, 2, 3).survey) is None
+
+
+def test_times_grow_with_znodes_and_with_bytes() -> None:
+    small, many, large = DataSize(1000, 10**6), DataSize(10**6, 10**6), DataSize(1000, 10**9)
+    for seconds in (write_s, send_s, load_s, sync_s):
+        assert seconds(small) < 0.1 < min(seconds(many), seconds(large))
+
+
+def test_a_slow_disk_counts_as_measured() -> None:
+    assert write_s(DataSize(1000, 10**6, written_in_s=9.0)) == 9.0

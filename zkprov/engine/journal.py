@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov.engine.events import Event
 from zkprov.engine.process_lock import lock_file
+from zkprov.engine.progress import ProgressSampler
 from zkprov.model.errors import BadInput, InterruptedRun, ZkprovError
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -85,6 +86,7 @@ class Journal:
 
     def __init__(self, path: Path, *, create: bool = True) -> None:
         self.path = path
+        self._sampler = ProgressSampler()
         with self._translating_errors():
             if create:
                 path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -185,7 +187,9 @@ class Journal:
         self._write("UPDATE run SET state=?, ended=? WHERE id=?", state, now, run)
 
     def record(self, event: Event) -> None:
-        self._write("INSERT INTO event (run, event) VALUES (?,?)", event.run, msgspec.json.encode(event))
+        """Records an event. Of the `progress` events, which come every second, only a sample is kept."""
+        if self._sampler.keeps(event):
+            self._write("INSERT INTO event (run, event) VALUES (?,?)", event.run, msgspec.json.encode(event))
 
     def runs(
         self, ensemble: str | None = None, states: Sequence[State] = tuple(State), *, kinds: Sequence[str] = ()

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from zkprov.cli import lab_busy
 from zkprov.cli.lab_break import break_, name_option, name_words
 from zkprov.cli.options import output_option
 from zkprov.cli.output import print_json
@@ -59,18 +60,47 @@ def lab() -> None:
     type=click.Choice(["none", "quorum", "clients", "both"]),
     help="SASL between servers, with clients, or both.  [default: none]",
 )
-def up(name: str, **asked: Any) -> None:
-    """Create a lab and start its servers, or start those that are down."""
+@click.option("--znodes", type=int, help="Fill the lab with this number of znodes.")
+@lab_busy.znode_size_option
+@click.option("--load", "rate", type=int, metavar="WRITES_PER_S", help="Keep the lab under this client load.")
+@lab_busy.sessions_option
+@lab_busy.duration_option
+def up(
+    name: str,
+    znodes: int | None,
+    znode_bytes: int | None,
+    rate: int | None,
+    sessions: int | None,
+    duration_s: float | None,
+    **asked: Any,
+) -> None:
+    """Create a lab and start its servers, or start those that are down.
+
+    To rehearse a change on a busy ensemble, add --znodes and --load. The heap and the time limits of all servers then
+    suit the data. `zkprov lab load` reports lost writes and the longest write pause.
+    """
     from zkprov.lab.asked import make_or_open
     from zkprov.lab.status import status_command
+    from zkprov.lab.traffic import load_of, start_load
 
-    found = make_or_open(name, **asked)
+    data = lab_busy.data_of(znodes, znode_bytes)
+    load = lab_busy.load_of("--load", rate, sessions, duration_s)
+    found = make_or_open(name, data=data, **asked)
     started = found.up()
+    filled = lab_busy.fill_with_progress(found, data) if data else ""
+    record = load_of(found).record()
+    has_this_load = record is not None and record.load == load and load_of(found).running
+    if load and not has_this_load:
+        start_load(found, load)
     status = found.status()
     ids = ", ".join(s.name for s in status.servers if s.up)
     click.echo(f"lab {found.name}: ZooKeeper {status.release}, {ids} {'are up' if started else 'were up already'}")
     click.echo(f"  inventory  {status.inventory}")
     click.echo(f"  connect    {status.connect}")
+    if filled:
+        click.echo(f"  data       {filled}")
+    if status.load:
+        click.echo(f"  load       {lab_busy.load_text(status.load)}")
     click.echo(f"next   {status_command(found)}")
 
 
@@ -90,7 +120,10 @@ def status(name: str, output: str) -> None:
         return
     click.echo(f"lab {found.name}: ZooKeeper {found.release}")
     click.echo(f"  inventory  {found.inventory}")
-    click.echo(f"  connect    {found.connect}\n")
+    click.echo(f"  connect    {found.connect}")
+    if found.load:
+        click.echo(f"  load       {lab_busy.load_text(found.load)}")
+    click.echo()
     click.echo(f"{'id':>3}  {'server':6}  {'up':5}  {'pid':>8}  {'client':>6}  {'quorum':>6}  {'admin':>6}  log")
     for s in found.servers:
         state = "yes" if s.up else "spare" if not Path(s.config_dir).exists() else "no"
@@ -117,7 +150,7 @@ def _end_runs(ctx: click.Context, removed: Lab) -> None:
 @click.option("--all", "everything", is_flag=True, help="Remove all your labs.")
 @click.pass_context
 def down(ctx: click.Context, /, name: str, everything: bool) -> None:
-    """Stop the servers of a lab and delete their data."""
+    """Stop the servers and the load of a lab, and delete its data."""
     from zkprov.lab.lab import Lab
 
     known = Lab.list()
@@ -147,4 +180,6 @@ def demo(settle: str) -> None:
     tour(settle)
 
 
+lab.add_command(lab_busy.fill)
+lab.add_command(lab_busy.load)
 lab.add_command(break_)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from zkprov.lab.busy.sizes import Data
 from zkprov.lab.home import folder_of
 from zkprov.lab.lab import DEFAULT_SERVERS, DEFAULT_TICK_MS, Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
@@ -22,6 +23,7 @@ def make_or_open(
     posture: str | None = None,
     sasl: str | None = None,
     also: Sequence[str] = (),
+    data: Data | None = None,
     home: Path | None = None,
 ) -> Lab:
     """The lab with that name, created if it does not exist. Raises `BadInput` if it differs from what is asked for."""
@@ -36,6 +38,7 @@ def make_or_open(
             posture=TlsMode(posture or "plain"),
             secured=SaslUse(sasl or "none"),
             also=also,
+            data=data,
             home=home,
         )
     others = sorted(set(state.hosts[0].releases) - {state.release})

@@ -20,11 +20,12 @@ from zkprov.hosts.local.processes import ServerProcess, end, running_servers
 from zkprov.inventory.super_user import hashed
 from zkprov.lab import certificates, founding, ports, sasl
 from zkprov.lab import names as name_servers
+from zkprov.lab.busy.sizes import Data, check_data, with_heap
 from zkprov.lab.home import folder_of, state_home
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
 from zkprov.lab.record import LabStatus, State, write_private
 from zkprov.lab.sasl import SaslUse
-from zkprov.lab.writers import stop_writers
+from zkprov.lab.writers import LOAD_MODULE, stop_writers
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory import STOPPED, InventoryHost, ReleaseSource
 from zkprov.model.members import Seat
@@ -68,6 +69,7 @@ class Lab:
         secured: SaslUse = SaslUse.NOTHING,
         seats: Sequence[Seat] = (),
         names: bool = False,
+        data: Data | None = None,
         home: Path | None = None,
     ) -> Lab:
         """Reserve ports, fetch the software and write the inventory. No server is started.
@@ -78,6 +80,7 @@ class Lab:
         `seats`: quorum groups and weights of the first servers.
         `names`: whether `server.N` lines have names in place of 127.0.0.1 (see `lab.names`).
         `posture`: the TLS mode. The plain client port is on 127.0.0.1 in any case.
+        `data`: what the heap and the time limits must suit. The lab is not filled.
 
         Raises `BadInput` for an invalid name or number, or if the lab exists, and what `provision` raises.
         """
@@ -86,6 +89,8 @@ class Lab:
             raise BadInput(f"a lab has 1 to {ports.SERVERS} servers, not {servers}", place="--servers")
         if not 50 <= tick_ms <= 60_000:
             raise BadInput(f"tickTime can be 50 to 60000 ms, not {tick_ms}", place="--tick")
+        if data:
+            check_data(data, servers)
         software = provision(release)
         others = [provision(other) for other in dict.fromkeys(also) if other != release]
         known = {s.release: ReleaseSource(s.classpath, s.java) for s in (software, *others)} if others else {}
@@ -115,6 +120,9 @@ class Lab:
             sasl.make(lab.folder, secured)
             base = ports.claim(lab.folder)
             common = founding.default_settings(release, tick_ms, hashed(f"super:{password}"), whitelist)
+            if data:
+                jvm_flags = with_heap(jvm_flags, data.heap_mb)
+                common |= {limit: str(ticks) for limit, ticks in data.limits(tick_ms).items()}
             merged = {**common, **(settings or {})}
             tls = lab.folder / "tls"
             subject = certificates.make(tls) if posture.quorum else ""
@@ -321,6 +329,7 @@ class Lab:
 
     def _end_all(self) -> None:
         stop_writers(self.folder)
+        stop_writers(self.folder, module=LOAD_MODULE)
         left = end(self.processes(), 0)
         if left:
             raise NotHealthyError(f"process {left[0].pid} does not end, even with SIGKILL", place=self.name)

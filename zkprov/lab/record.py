@@ -40,11 +40,32 @@ class ServerStatus(msgspec.Struct, frozen=True):
     log_dir: str
 
 
+class LoadStatus(msgspec.Struct, frozen=True):
+    """What the clients of a load have seen so far.
+
+    `state`: running, ended or killed. `writes_per_s`, `sessions`, `duration_s`: as requested. `unanswered_writes`: their
+    connection was lost, so they may or may not have been committed.
+    """
+
+    state: str
+    writes_per_s: int
+    sessions: int
+    duration_s: float
+    elapsed_s: float
+    connected: int
+    acknowledged_writes: int
+    unanswered_writes: int
+    sessions_opened: int
+    sessions_expired: int
+    watches_fired: int
+    longest_pause_s: float
+
+
 class LabStatus(msgspec.Struct, frozen=True):
     """The document of `lab status --output json`.
 
     `release`: several if the servers differ. `connect`: the servers that have files, up or not. `records`: the
-    acknowledged writes of each client that wrote to a broken lab.
+    acknowledged writes of each client that wrote to a broken lab. `load`: the last one that was started.
     """
 
     name: str
@@ -54,6 +75,7 @@ class LabStatus(msgspec.Struct, frozen=True):
     connect: str
     servers: tuple[ServerStatus, ...]
     records: tuple[str, ...] = ()
+    load: LoadStatus | None = None
     format: int = 1
 
 

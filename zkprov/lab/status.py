@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from zkprov.hosts.local.host import LocalHost
+from zkprov.lab.busy.background import BackgroundLoad
 from zkprov.lab.record import LabStatus, ServerStatus
-from zkprov.lab.writers import records
+from zkprov.lab.writers import LOAD_FOLDER, records
 
 if TYPE_CHECKING:
     from zkprov.lab.lab import Lab
@@ -31,4 +32,5 @@ def status_of(lab: Lab) -> LabStatus:
     running = {LocalHost(host).current(): None for host in lab.hosts if LocalHost(host).exists()}
     release = ", ".join(running) or lab.release
     inventory, kept = str(lab.inventory_path), tuple(str(record) for record in records(lab.folder))
-    return LabStatus(lab.name, release, str(lab.folder), inventory, lab.connect, servers, kept)
+    load = BackgroundLoad(lab.folder / LOAD_FOLDER).status()
+    return LabStatus(lab.name, release, str(lab.folder), inventory, lab.connect, servers, kept, load)

@@ -1,6 +1,7 @@
 """Starts, finds and kills the clients that write to a lab.
 
-Each side has one process, which is found by its command line, whatever else was lost.
+Each side of a broken lab has one process, and so has a load. A process is found by its command line, whatever else
+was lost.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ from zkprov.model.inventory import InventoryHost
 
 FOLDER = "writers"
 MODULE = "zkprov.lab.writer"
+LOAD_FOLDER = "load"
+LOAD_MODULE = "zkprov.lab.busy.process"
 _BEGUN = 16
 """This many acknowledgements show that a writer works."""
 _PROC = Path("/proc")
@@ -44,15 +47,21 @@ def start_writer(lab: Path, name: str, hosts: Sequence[InventoryHost], timeout_s
     folder = lab / FOLDER
     folder.mkdir(mode=0o700, exist_ok=True)
     record = folder / f"{name}.jsonl"
+    launch(MODULE, [str(record), ",".join(str(h.client) for h in hosts)], folder / f"{name}.err")
+    await_writes(record, _BEGUN, timeout_s)
+    return Writer(name, str(record), tuple(h.id or 0 for h in hosts))
+
+
+def launch(module: str, arguments: Sequence[str], errors: Path) -> subprocess.Popen[bytes]:
+    """Run a module in a process that outlives this one. Its output goes to `errors`."""
     environment = for_others(os.environ, {"PYTHONPATH": str(Path(zkprov.__file__).parents[1])})
-    command = [sys.executable, "-P", "-m", MODULE, str(record), ",".join(str(h.client) for h in hosts)]
-    with (folder / f"{name}.err").open("ab") as said:
+    command = [sys.executable, "-P", "-m", module, *arguments]
+    with errors.open("ab") as said:
         child = subprocess.Popen(
             command, env=environment, stdin=subprocess.DEVNULL, stdout=said, stderr=said, start_new_session=True
         )
     _children[:] = [*(c for c in _children if c.poll() is None), child]
-    await_writes(record, _BEGUN, timeout_s)
-    return Writer(name, str(record), tuple(h.id or 0 for h in hosts))
+    return child
 
 
 def await_writes(record: Path, more: int, timeout_s: float = 30.0) -> None:
@@ -86,35 +95,35 @@ def acknowledged(lab: Path) -> tuple[Acknowledged, ...]:
     return tuple(line for record in records(lab) for line in read(record))
 
 
-def running_writers(lab: Path) -> Iterator[int]:
+def running_writers(lab: Path, module: str = MODULE) -> Iterator[int]:
     for entry in os.scandir(_PROC):
-        if entry.name.isdigit() and _is_writer(int(entry.name), lab):
+        if entry.name.isdigit() and _is_writer(int(entry.name), lab, module):
             yield int(entry.name)
 
 
-def _is_writer(pid: int, lab: Path) -> bool:
+def _is_writer(pid: int, lab: Path, module: str) -> bool:
     try:
         words = (_PROC / str(pid) / "cmdline").read_bytes().split(b"\0")
     except OSError:
         return False
-    return MODULE.encode() in words and any(word.startswith(f"{lab}/".encode()) for word in words)
+    return module.encode() in words and any(word.startswith(f"{lab}/".encode()) for word in words)
 
 
-def stop_writers(lab: Path, timeout_s: float = 5.0) -> int:
-    """Kill all writers. Returns how many there were."""
+def stop_writers(lab: Path, timeout_s: float = 5.0, module: str = MODULE, how: signal.Signals = signal.SIGKILL) -> int:
+    """End the processes of `module`, and wait for that. Returns how many there were."""
     ended = 0
-    for pid in list(running_writers(lab)):
+    for pid in list(running_writers(lab, module)):
         with contextlib.suppress(ProcessLookupError):
             handle = os.pidfd_open(pid)
             try:
                 # opened before this check, because the process id may have been reused
-                if not _is_writer(pid, lab):
+                if not _is_writer(pid, lab, module):
                     continue
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+                signal.pidfd_send_signal(handle, how)
                 poll = select.poll()
                 poll.register(handle, select.POLLIN)
                 if not poll.poll(int(timeout_s * 1000)):
-                    what = f"the test client {pid} does not end, even with SIGKILL"
+                    what = f"the test client {pid} does not end after {how.name}"
                     raise NotHealthyError(what, place=str(lab))
                 ended += 1
             finally:

@@ -1,0 +1,76 @@
+"""Compares the record of a load with the data of every member."""
+
+from __future__ import annotations
+
+import asyncio
+
+import msgspec
+from kazoo.protocol import serialization as wire
+
+from zkprov.lab.busy.application import look_at
+from zkprov.lab.busy.client import Access, Endpoint, Rejected
+from zkprov.lab.busy.members import Members
+from zkprov.lab.busy.record import Loss, Record, lost_writes
+from zkprov.model.errors import NotHealthyError
+
+
+class Audit(msgspec.Struct, frozen=True):
+    """`compared`, `unreachable`: ids of members. `losses`: the largest one of each client, if members differ."""
+
+    compared: tuple[int, ...]
+    unreachable: tuple[int, ...]
+    losses: tuple[Loss, ...]
+
+
+def audit(access: Access, record: Record, timeout_s: float = 15.0) -> Audit:
+    """Look for the acknowledged writes on every member. Raises `NotHealthyError` if no member can be read."""
+    try:
+        result = asyncio.run(_audit(Members(access), record, timeout_s))
+    except (OSError, Rejected):
+        result = None
+    if result is None or not result.compared:
+        raise NotHealthyError(
+            "cannot determine whether writes were lost: no server opens a session",
+            remedy="zkprov status\nzkprov lab load    compares again",
+        )
+    return result
+
+
+async def _audit(members: Members, record: Record, timeout_s: float) -> Audit:
+    client = await members.connect_within(timeout_s)
+    try:
+        await members.read(client)
+    finally:
+        await client.close()
+    answers = await asyncio.gather(*(_losses_on(members, at, record, timeout_s) for at in members.endpoints.values()))
+    losses_of = dict(zip(members.endpoints, answers, strict=True))
+    largest: dict[str, Loss] = {}
+    for losses in answers:
+        for loss in losses or ():
+            if loss.path not in largest or loss.writes > largest[loss.path].writes:
+                largest[loss.path] = loss
+    return Audit(
+        compared=tuple(sorted(server for server, losses in losses_of.items() if losses is not None)),
+        unreachable=tuple(sorted(server for server, losses in losses_of.items() if losses is None)),
+        losses=tuple(largest.values()),
+    )
+
+
+async def _losses_on(members: Members, endpoint: Endpoint, record: Record, timeout_s: float) -> list[Loss] | None:
+    """The writes that one member lacks; None if it cannot be read."""
+    try:
+        client = await members.connect_within(timeout_s, endpoint)
+    except OSError:
+        return None
+    losses = []
+    try:
+        await client.ask(wire.Sync("/"))
+        for acknowledged in record.clients:
+            found = await look_at(client, acknowledged.path)
+            if lost := lost_writes(acknowledged, found, still_writing=not record.complete):
+                losses.append(Loss(acknowledged.path, "{}:{}".format(*endpoint), lost))
+    except (ConnectionError, Rejected):
+        return None
+    finally:
+        await client.close()
+    return losses

@@ -1,0 +1,132 @@
+"""Fills an ensemble with znodes whose paths and sizes resemble those of Kafka's topics.
+
+Each multi also writes the number of znodes so far, so an interrupted fill continues where it stopped.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import msgspec
+from kazoo.protocol import serialization as wire
+
+from zkprov.lab.busy.client import Access, Client, Rejected, create, reply_to
+from zkprov.lab.busy.members import Members
+from zkprov.lab.busy.sizes import Data
+from zkprov.model.errors import NotHealthyError
+
+ROOT = "/lab/apps"
+APPS = 16
+_ZNODES_OF_A_TOPIC = 100
+_MULTI_ZNODES = 250
+_MULTI_BYTES = 50_000
+_MULTIS_IN_FLIGHT = 8
+_CONNECT_S = 60.0
+_ATTEMPTS = 5
+
+
+class Filled(msgspec.Struct):
+    """What the fills so far have created. It is the data of `ROOT`."""
+
+    znodes: int = 0
+    data_bytes: int = 0
+
+    def grown_to(self, data: Data) -> Data:
+        """The whole data after a fill up to `data`. The znodes that exist keep their size."""
+        znodes = max(self.znodes, data.znodes)
+        data_bytes = self.data_bytes + (znodes - self.znodes) * data.znode_bytes
+        return Data(znodes, data_bytes // max(znodes, 1))
+
+
+def app_path(number: int) -> str:
+    return f"{ROOT}/app-{number % APPS:02}"
+
+
+def path_of(index: int) -> str:
+    """The path of the znode with this number. A parent has a lower number than its children."""
+    topic, within = divmod(index, _ZNODES_OF_A_TOPIC)
+    path = f"{app_path(topic)}/topics/events-{topic:05}"
+    if within == 0:
+        return path
+    if within == 1:
+        return f"{path}/partitions"
+    partition, is_state = divmod(within - 2, 2)
+    return f"{path}/partitions/{partition}/state" if is_state else f"{path}/partitions/{partition}"
+
+
+def filled(access: Access) -> Filled:
+    """What the ensemble was filled with so far. Raises `NotHealthyError`."""
+    return fill(access, Data(0))
+
+
+def fill(access: Access, data: Data, progress: Callable[[int], None] = lambda _: None) -> Filled:
+    """Create znodes until there are `data.znodes` of them. `progress` gets their number. Raises `NotHealthyError`."""
+    attempts_left = _ATTEMPTS
+    while True:
+        attempts_left -= 1
+        try:
+            return asyncio.run(_fill(access, data, progress))
+        except (ConnectionError, Rejected) as error:
+            if isinstance(error, _NoSession) or not attempts_left:
+                raise NotHealthyError(f"cannot fill the lab: {error}", remedy="zkprov status") from None
+
+
+class _NoSession(ConnectionError):
+    """No server opened a session in time."""
+
+
+async def _fill(access: Access, data: Data, progress: Callable[[int], None]) -> Filled:
+    try:
+        client = await Members(access).connect_within(_CONNECT_S)
+    except OSError:
+        raise _NoSession(f"no server opened a session within {_CONNECT_S:.0f} s") from None
+    try:
+        return await _fill_through(client, data, progress)
+    finally:
+        await client.close()
+
+
+async def _fill_through(client: Client, data: Data, progress: Callable[[int], None]) -> Filled:
+    for app in range(APPS):
+        await client.ensure(f"{app_path(app)}/topics")
+    stored, stat = await client.ask(wire.GetData(ROOT, None))
+    total = msgspec.json.decode(stored, type=Filled) if stored else Filled()
+    in_flight: deque[tuple[Any, asyncio.Future[bytes | None], int]] = deque()
+
+    async def await_oldest() -> None:
+        multi, reply, znodes = in_flight.popleft()
+        await reply_to(multi, reply)
+        progress(znodes)
+
+    for version, creates in enumerate(_batches(total.znodes, data), start=stat.version):
+        total.znodes += len(creates)
+        total.data_bytes += sum(len(request.data) for request in creates)
+        multi = wire.Transaction([wire.SetData(ROOT, msgspec.json.encode(total), version), *creates])
+        in_flight.append((multi, client.send(multi), total.znodes))
+        if len(in_flight) >= _MULTIS_IN_FLIGHT:
+            await await_oldest()
+    while in_flight:
+        await await_oldest()
+    return total
+
+
+def _batches(first: int, data: Data) -> Iterator[list[Any]]:
+    """The missing znodes, in batches for one multi. Their sizes vary from half to 1.5 times the average."""
+    chance = random.Random(first)  # noqa: S311
+    spread = data.znode_bytes // 2
+    creates: list[Any] = []
+    batch_bytes = 0
+    for index in range(first, data.znodes):
+        size = data.znode_bytes + chance.randint(-spread, spread)
+        creates.append(create(path_of(index), chance.randbytes(size)))
+        batch_bytes += size
+        if len(creates) >= _MULTI_ZNODES or batch_bytes >= _MULTI_BYTES:
+            yield creates
+            creates = []
+            batch_bytes = 0
+    if creates:
+        yield creates

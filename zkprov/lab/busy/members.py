@@ -1,0 +1,62 @@
+"""Follows the members of an ensemble, as a client does that watches `/zookeeper/config`."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import re
+import time
+
+from kazoo.protocol import serialization as wire
+
+from zkprov.lab.busy.client import Access, Client, Endpoint, Session
+
+CONFIG = "/zookeeper/config"
+_SERVER = re.compile(r"^server\.(\d+)=(?:([^:;\n]+):[^;\n]*;(?:([^:;\n]+):)?(\d+)$)?", re.MULTILINE)
+_ANY_ADDRESS = (None, "0.0.0.0")  # noqa: S104
+
+
+class Members:
+    """The client endpoints of the members, by id."""
+
+    def __init__(self, access: Access) -> None:
+        self._access = access
+        self._tls = access.tls_context()
+        self.endpoints = {server: access.endpoints[server] for server in access.members}
+
+    async def connect(self, session: Session, endpoint: Endpoint | None = None) -> Client:
+        """Connect to `endpoint`, or to a random member. Raises `OSError`."""
+        endpoint = endpoint or random.choice(list(self.endpoints.values()))  # noqa: S311
+        return await Client.open(endpoint, session, self._tls, self._access.sasl)
+
+    async def connect_within(self, timeout_s: float, endpoint: Endpoint | None = None) -> Client:
+        """Open a new session, with as many attempts as fit into `timeout_s`. Raises the last `OSError`."""
+        deadline = time.monotonic() + timeout_s
+        while True:
+            try:
+                return await self.connect(Session(), endpoint)
+            except OSError:
+                if time.monotonic() > deadline:
+                    raise
+            await asyncio.sleep(0.1)
+
+    async def read(self, client: Client, *, watch: bool = False) -> None:
+        """Take the members from the ensemble's configuration."""
+        await client.ask(wire.Sync(CONFIG))
+        config, _ = await client.ask(wire.GetData(CONFIG, watch))
+        self.endpoints = endpoints_in((config or b"").decode(), self._access) or self.endpoints
+
+
+def endpoints_in(config: str, access: Access) -> dict[int, Endpoint]:
+    """The client endpoints of the servers in a configuration.
+
+    A static configuration names no client ports, and no configuration names the port for TLS. `access` has those.
+    """
+    found = {}
+    for line in _SERVER.finditer(config):
+        server_id, address, client_address, port = int(line[1]), line[2], line[3], line[4]
+        if port and not access.tls:
+            found[server_id] = (address if client_address in _ANY_ADDRESS else client_address, int(port))
+        elif server_id in access.endpoints:
+            found[server_id] = access.endpoints[server_id]
+    return found

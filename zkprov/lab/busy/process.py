@@ -1,0 +1,133 @@
+"""The background process of a load: `python -m zkprov.lab.busy.process FOLDER`.
+
+It ends after its duration, on SIGTERM, or when its folder is removed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import resource
+import signal
+import sys
+import time
+from pathlib import Path
+
+import msgspec
+
+from zkprov.lab.busy.application import Application, Shared
+from zkprov.lab.busy.client import Access, Rejected, Session
+from zkprov.lab.busy.members import Members
+from zkprov.lab.busy.record import Record
+from zkprov.lab.busy.sizes import Load
+from zkprov.lab.record import write_private
+
+REQUEST_FILE = "request.json"
+RECORD_FILE = "record.json"
+_SAVE_EVERY_S = 0.5
+_SHORTEST_SLEEP_S = 0.01
+_MOST_BACKLOG_S = 0.1
+_CLOSE_S = 5.0
+
+
+class Request(msgspec.Struct, frozen=True):
+    """What the process is asked to do."""
+
+    access: Access
+    load: Load
+
+
+async def _pace(shared: Shared) -> None:
+    """Let the clients write at the requested rate. Writes that a pause has prevented are not made up for."""
+    interval_s = 1 / shared.record.load.writes_per_s
+    while not shared.idle:
+        await asyncio.sleep(_SHORTEST_SLEEP_S)
+    due = time.monotonic()
+    while True:
+        now = time.monotonic()
+        due = max(due, now - _MOST_BACKLOG_S)
+        while due <= now:
+            shared.write_is_due()
+            due += interval_s
+        await asyncio.sleep(max(due - now, _SHORTEST_SLEEP_S))
+
+
+async def _follow_members(members: Members, applications: list[Application]) -> None:
+    """Watch the configuration, and move the sessions of a server that has left it."""
+    changed = asyncio.Event()
+    while True:
+        try:
+            client = await members.connect(Session())
+        except OSError:
+            await asyncio.sleep(0.2)
+            continue
+        client.on_watch = client.on_lost = changed.set
+        try:
+            with contextlib.suppress(ConnectionError, Rejected):
+                while client.endpoint in members.endpoints.values():
+                    changed.clear()
+                    await members.read(client, watch=True)
+                    _leave_former_members(members, applications)
+                    if client.endpoint in members.endpoints.values():
+                        await changed.wait()
+        finally:
+            await client.close()
+
+
+def _leave_former_members(members: Members, applications: list[Application]) -> None:
+    for application in applications:
+        if application.client and application.client.endpoint not in members.endpoints.values():
+            application.client.drop()
+
+
+def _save(folder: Path, shared: Shared, applications: list[Application]) -> None:
+    record = shared.record
+    record.saved = time.time()
+    record.connected = sum(1 for one in applications if one.client and one.client.connected)
+    record.longest_pause_s = max(record.longest_pause_s, shared.pause_s)
+    write_private(folder / RECORD_FILE, msgspec.json.encode(record).decode())
+
+
+async def _run(folder: Path, request: Request) -> None:
+    stopped = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
+    members = Members(request.access)
+    shared = Shared(members, Record(request.load, began=time.time()))
+    applications = [Application(number, shared) for number in range(request.load.sessions)]
+    shared.record.clients = [application.acknowledged for application in applications]
+    deadline = time.monotonic() + request.load.duration_s
+
+    # If one task fails, the group ends the process, and the record remains incomplete.
+    async with asyncio.TaskGroup() as group:
+        writing = [group.create_task(application.run()) for application in applications]
+        pacing = group.create_task(_pace(shared))
+        following = group.create_task(_follow_members(members, applications))
+        while not stopped.is_set() and time.monotonic() < deadline:
+            _save(folder, shared, applications)
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(stopped.wait(), _SAVE_EVERY_S)
+
+        pacing.cancel()
+        following.cancel()
+        shared.end_pause()
+        shared.ending = True
+        for application in applications:
+            application.wake()
+        await asyncio.wait(writing, timeout=_CLOSE_S)
+        for task in writing:
+            task.cancel()
+    shared.record.complete = True
+    _save(folder, shared, [])
+
+
+def main() -> None:
+    folder = Path(sys.argv[1])
+    request = msgspec.json.decode((folder / REQUEST_FILE).read_bytes(), type=Request)
+    # each session needs a socket
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    asyncio.run(_run(folder, request))
+
+
+if __name__ == "__main__":
+    main()

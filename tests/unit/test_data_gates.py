@@ -1,4 +1,4 @@
-"""Whether all servers hold the same data: synced, one history, equal digests."""
+"""Whether all servers hold the same data: synced, and one history."""
 
 from __future__ import annotations
 
@@ -10,8 +10,6 @@ import pytest
 
 from tests.unit.facts_made import (
     OTHERS,
-    SESSION,
-    WORDS,
     ZXID,
     FakeSurvey,
     found,
@@ -21,12 +19,11 @@ from tests.unit.facts_made import (
 )
 from zkprov.checks import data_consistency
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.facts import IN_WORDS, Digests, Identity, Outcome, ZabState
+from zkprov.model.facts import Identity, Outcome, ZabState
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE
 CLIENT_PORT_ONLY = ("srvr", "config", "identity", "ledger")
-EQUAL = Digests({ZXID - 33: 0xD16E57})
 SESSIONS_ONLY = ("config", "identity", "ledger")
 
 
@@ -39,6 +36,16 @@ def told(result: GateResult) -> str:
 
 
 class TestSynced:
+    @pytest.mark.parametrize(("distance", "verdict"), [(-4000, PASS), (4000, PASS), (60_000, FAIL)])
+    def test_the_allowed_distance_grows_with_the_rate_of_writes(self, distance, verdict):
+        before = healthy(3)
+        now = msgspec.structs.replace(before, began=before.began + 20)
+        for member in (1, 2, 3):
+            now = now.reading(member, zxid=ZXID + 100_000)  # 5000 writes a second
+        now = now.reading(2, zxid=ZXID + 100_000 - distance)
+        assert of(data_consistency.synced, now, earlier=before.survey).verdict is verdict
+        assert of(data_consistency.synced, now).verdict is FAIL
+
     def test_a_follower_that_stands_still_is_behind(self) -> None:
         made = healthy(3).reading(2, zxid=ZXID - 656)
         assert of(data_consistency.synced, made).verdict is PASS  # within one look nothing is of one instant
@@ -184,179 +191,3 @@ class TestSameHistory:
 
     def test_excused(self) -> None:
         assert of(data_consistency.same_history, healthy(3).having(2, identity=OTHERS), excused={2}).verdict is PASS
-
-
-class TestDigests:
-    def test_they_differ(self) -> None:
-        made = healthy(3).having(2, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}))
-        result = of(data_consistency.digests_equal, made, LOOK)
-        assert (result.verdict, result.unsafe) == (FAIL, True)
-        assert "zk1: its data differs from zk2 at zxid 0x700000480 (digests 0xd16e57, 0xbad)" in told(result)
-
-    def test_servers_that_differ_alike_share_a_line(self) -> None:
-        made = healthy(4).having(1, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}))
-        assert told(of(data_consistency.digests_equal, made, LOOK)).count("differs") == 1
-
-    def test_a_mismatch_was_counted(self) -> None:
-        made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "4"}, hash=None)
-        result = of(data_consistency.digests_equal, made, LOOK)
-        assert (result.verdict, result.unsafe) == (FAIL, True)
-        assert told(result) == "zk2: zk_digest_mismatches_count is 4"
-
-    @pytest.mark.parametrize("server", [1, 2, 3])
-    @pytest.mark.parametrize(
-        ("new", "others_count", "verdict"),
-        [
-            (0, True, PASS),
-            (0, False, FAIL),
-            (1, True, FAIL),
-            (Outcome.ABSENT, True, FAIL),
-            (Outcome.TIMEOUT, True, UNKNOWN),
-        ],
-    )
-    def test_without_digests_a_new_transaction_decides(self, server, new, others_count, verdict):
-        made = healthy(3)
-        for other in {1, 2, 3} - {server}:
-            made = made.having(other, mntr={"zk_digest_mismatches_count": "0"} if others_count else Outcome.CLOSED)
-        made = made.having(server, mntr={"zk_digest_mismatches_count": "2"}, hash=None, new_mismatches=new)
-        result = of(data_consistency.digests_equal, made, CHANGE)
-        assert (result.verdict, result.stops) == (verdict, verdict is not PASS)
-
-    def test_a_mismatch_is_cleared_by_an_equal_digest_later(self) -> None:
-        counted = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"})
-        assert of(data_consistency.digests_equal, counted, CHANGE).verdict is PASS
-
-    def test_a_mismatch_is_cleared_by_a_digest_after_what_is_doubtful_only(self) -> None:
-        counted = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "180"})
-        equal = {ZXID - 33: 0xD16E57}
-        for twice, verdict in (({ZXID - 40}, PASS), ({ZXID - 20}, UNKNOWN)):
-            made = counted.having(2, hash=Digests(equal, frozenset(twice)))
-            assert of(data_consistency.digests_equal, made, CHANGE).verdict is verdict
-
-    def test_a_mismatch_is_not_cleared_until_a_digest_can_be_compared(self) -> None:
-        result = of(
-            data_consistency.digests_equal,
-            healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"}, hash=Digests({5: 5})),
-            CHANGE,
-        )
-        assert (result.verdict, result.stops, result.unsafe) == (UNKNOWN, True, False)
-
-    def test_a_count_that_grows_is_a_failure(self) -> None:
-        before = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"})
-        now = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "3"})
-        result = data_consistency.digests_equal(now.topology, CHANGE, before.survey)
-        assert (result.verdict, result.unsafe) == (FAIL, True)
-
-    @pytest.mark.parametrize(
-        "before",
-        [
-            healthy(3).down(2),
-            healthy(3).having(2, **dict.fromkeys((*WORDS, *SESSION), Outcome.NOT_SERVING)),
-            healthy(3).having(2, mntr=Outcome.TIMEOUT),
-            healthy(3).having(2, mntr={"zk_server_state": "follower"}),
-        ],
-        ids=["down", "without quorum", "mntr unread", "mntr without the count"],
-    )
-    @pytest.mark.parametrize("digests", [Digests({5: 5}), EQUAL], ids=["none common", "one equal"])
-    def test_a_count_grows_only_from_one_that_was_read(self, before: FakeSurvey, digests: Digests) -> None:
-        """A joiner that counted two while it caught up was down, or not read, one sample ago: that is not growth."""
-        now = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2", "zk_uptime": "900"}, hash=digests)
-        result = data_consistency.digests_equal(now.topology, CHANGE, before.survey)
-        expected = PASS if digests is EQUAL else UNKNOWN
-        assert (result.verdict, result.unsafe, result.stops) == (expected, False, expected is UNKNOWN)
-
-    @pytest.mark.parametrize(
-        ("uptime", "zxid", "expected"),
-        [
-            ("900", ZXID - 33, UNKNOWN),
-            ("900", ZXID + 128, PASS),
-            ("90000000", ZXID + 128, FAIL),
-            (None, ZXID + 128, FAIL),
-        ],
-        ids=["told before it grew", "told since", "the same process", "no uptime told"],
-    )
-    def test_what_another_process_counts_only_a_later_digest_clears(
-        self, uptime: str | None, zxid: int, expected: Verdict
-    ) -> None:
-        """Each change of role begins another process: a promotion must not pass on a digest of before."""
-        before = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "0", "zk_uptime": "86400000"})
-        mntr = {"zk_digest_mismatches_count": "2"} | ({"zk_uptime": uptime} if uptime else {})
-        now = healthy(3).having(2, mntr=mntr)
-        for i in (1, 2, 3):
-            now = now.having(i, hash=Digests({zxid: 7}))
-        result = data_consistency.digests_equal(now.topology, CHANGE, before.survey)
-        assert (result.verdict, result.unsafe) == (expected, expected is FAIL)
-
-    @pytest.mark.parametrize("before", [None, healthy(3)])
-    @pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.NOT_SERVING, Outcome.JUNK])
-    def test_digests_that_were_not_read_this_time_are_waited_for(
-        self, outcome: Outcome, before: FakeSurvey | None
-    ) -> None:
-        made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"}, hash=outcome)
-        result = data_consistency.digests_equal(made.topology, CHANGE)
-        assert (result.verdict, result.stops, result.unsafe) == (UNKNOWN, True, False)
-        assert (
-            told(result)
-            == f"zk2: zk_digest_mismatches_count is 2, and its digests could not be read (hash: {IN_WORDS[outcome]})"
-        )
-        if before is not None:
-            assert data_consistency.digests_equal(made.topology, CHANGE, before.survey).unsafe
-
-    @pytest.mark.parametrize("outcome", [Outcome.NOT_ASKED, Outcome.CLOSED, Outcome.REFUSED, Outcome.ABSENT])
-    def test_a_mismatch_that_no_digest_will_ever_clear(self, outcome: Outcome) -> None:
-        """Where it is no AdminServer that just ended: at this look, and where none answered at the one before."""
-        admin = (
-            dict.fromkeys(("zabstate", "leader", "voting_view"), Outcome.REFUSED) if outcome is Outcome.REFUSED else {}
-        )
-        made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"}, hash=outcome, **admin)
-        assert of(data_consistency.digests_equal, made, CHANGE).unsafe
-        assert data_consistency.digests_equal(made.topology, CHANGE, made.survey).unsafe
-
-    @pytest.mark.parametrize(
-        ("gone", "before"),
-        [
-            (("hash",), None),
-            (("hash", "config", "identity", "ledger"), None),
-            (("hash", "zabstate", "leader", "voting_view", "config"), None),
-            (("hash", "zabstate", "leader", "voting_view"), healthy(3)),
-        ],
-        ids=["told its state", "and its sessions", "its client port alone", "a look before"],
-    )
-    def test_one_that_is_stopped_while_it_is_asked_is_waited_for(
-        self, gone: tuple[str, ...], before: FakeSurvey | None
-    ) -> None:
-        """Seen on real servers, in a rolling restart with clients that write: it was called `merged`."""
-        refused = dict.fromkeys(gone, Outcome.REFUSED)
-        made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "1"}, **refused)
-        counted = before.having(2, mntr={"zk_digest_mismatches_count": "1"}).survey if before else None
-        result = data_consistency.digests_equal(made.topology, LOOK, counted)
-        assert (result.verdict, result.unsafe) == (UNKNOWN, False)
-        assert "its digests could not be read" in told(result)
-
-    @pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.TRUNCATED])
-    def test_an_answer_that_was_lost_may_hide_a_difference(self, outcome: Outcome) -> None:
-        result = of(data_consistency.digests_equal, healthy(3).having(2, hash=outcome))
-        assert (result.verdict, result.stops) == (UNKNOWN, True)
-        assert told(result) == f"zk2: its digests could not be read (hash: {IN_WORDS[outcome]})"
-
-    def test_an_admin_server_behind_a_firewall_is_not_waited_for(self) -> None:
-        shut = dict.fromkeys(("zabstate", "leader", "voting_view", "hash"), Outcome.TIMEOUT)
-        assert of(data_consistency.digests_equal, healthy(3).having(2, **shut)).verdict is PASS
-
-    def test_no_common_zxid(self) -> None:
-        made = healthy(2).having(2, hash=Digests({5: 5}))
-        result = of(data_consistency.digests_equal, made)
-        assert (result.verdict, result.stops) == (UNKNOWN, False)
-
-    def test_none(self) -> None:
-        result = of(data_consistency.digests_equal, healthy(3).telling(*CLIENT_PORT_ONLY))
-        assert (result.verdict, result.stops) == (UNKNOWN, False)
-
-    def test_one_of_three(self) -> None:
-        assert of(data_consistency.digests_equal, healthy(3).down(1, 2)).verdict is UNKNOWN
-
-    def test_a_joiner_that_holds_other_data(self) -> None:
-        """1→2 goes straight from non-voting follower to voter: there is no stage in which it is a member already."""
-        made = healthy(1)
-        joiner = msgspec.structs.replace(serving(2, made.live, 1), hash=found("hash", Digests({ZXID - 33: 7})))
-        assert of(data_consistency.digests_equal, made.also(joiner)).verdict is FAIL

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks import configuration_gates, data_consistency, gates
 from zkprov.checks.certificates import certificates
 from zkprov.checks.dependents import dependents_complete
+from zkprov.checks.digests import digests_equal
 from zkprov.checks.disk_space import enough_disk_space
 from zkprov.checks.incidents import Incident, find_incidents, incidents_gate
 from zkprov.checks.leaders import Leader, followers_elsewhere, leaders_of, one_leader
@@ -105,7 +106,7 @@ def check_health(
         gates.voting_as_planned(topology, purpose, excused),
         data_consistency.synced(topology, purpose, earlier, excused),
         data_consistency.same_history(topology, purpose, excused),
-        data_consistency.digests_equal(topology, purpose, earlier),
+        digests_equal(topology, purpose, earlier),
         gates.tolerates_failures(topology, purpose, excused),
         with_warnings(gates.release_allowed(topology, purpose, excused, releases), topology),
         certificates(topology, purpose, excused),

@@ -116,7 +116,7 @@ def find_incidents(
         what = f"{_groups(apart)} at {len(trees.differences)} of {trees.znodes} znodes"
         found = [_incident(Shape.MERGED, what, apart, _of_trees(trees), HEAL)]
     if not found and (bad := unsafe.get(DIGESTS) or unsafe.get(HISTORY)) is not None:
-        apart = by_data(topology)
+        apart = by_data(topology, earlier)
         led_by = f"one leader ({ours[0].name})" if len(ours) == 1 else "one ensemble"
         what = f"{led_by}, but {_groups(apart)}"
         found = [_incident(Shape.MERGED, what, apart, bad.evidence, TREES, HEAL)]

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from zkprov.checks.digest_comparison import Agreement, compare_digests, logged_digests
 from zkprov.checks.leaders import Leader, leaders_of
 from zkprov.checks.server_reports import epoch_of, member_at, own_list, two_histories
 from zkprov.checks.topology import ServerStanding, Topology
@@ -73,18 +74,18 @@ def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[Side, .
     return tuple(_side(LETTERS[n], x, group) for n, (x, group) in enumerate(sorted(groups, key=rank)[: len(LETTERS)]))
 
 
-def by_data(topology: Topology) -> tuple[Side, ...]:
+def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ...]:
     """The servers that serve, grouped by equal data.
 
-    Two servers differ if their digests at one zxid differ (`hash`, from 3.6), or if their znodes
+    Two servers differ if their digests prove it (`digest_comparison`, from 3.6), or if their znodes
     cannot belong to one history. There is one side if no difference is known. A server without a
     digest or identity joins the largest group.
     """
     serving = [f for f in topology.survey.servers if f.serving and f.name not in topology.beside]
-    comparable = [f for f in serving if (f.hash.value and f.hash.value.by_zxid) or f.identity.value]
+    comparable = [f for f in serving if logged_digests(f) or f.identity.value]
     groups: list[list[ServerFacts]] = []
     for facts in comparable:
-        home = next((g for g in groups if not any(_differ(facts, other) for other in g)), None)
+        home = next((g for g in groups if not any(_differ(facts, other, earlier) for other in g)), None)
         if home is None:
             groups.append([facts])
         else:
@@ -106,14 +107,11 @@ def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[Side
     return tuple(found)
 
 
-def _differ(one: ServerFacts, other: ServerFacts) -> bool:
+def _differ(one: ServerFacts, other: ServerFacts, earlier: Survey | None) -> bool:
     if two_histories(one, other):
         return True
-    left, right = (f.hash.value for f in (one, other))
-    if left is None or right is None:
-        return False
-    doubted = left.twice | right.twice
-    return any(left.by_zxid[z] != right.by_zxid[z] for z in left.by_zxid.keys() & right.by_zxid.keys() - doubted)
+    comparison = compare_digests(one, other, earlier)
+    return comparison is not None and comparison.agreement is Agreement.DIFFERENT
 
 
 def _leaderless(topology: Topology, taken: frozenset[str], led: Sequence[Leader]) -> list[list[ServerFacts]]:

@@ -11,6 +11,7 @@ from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.engine.events import Events, Value
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.next_digest import cause_digest
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.facts import Survey
 from zkprov.model.members import Members
@@ -175,6 +176,7 @@ class GateWaiter:
                     )
                 if health.condition is Condition.UNSAFE or self._clock.monotonic() > deadline:
                     raise GateFailed(failing)
+                cause_digest(self._ensemble, health)
             taken = self._clock.monotonic() - began
             self.pause(max(0.0, self._options.interval_s - taken) if good else POLL_S)
 

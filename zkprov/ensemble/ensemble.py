@@ -280,6 +280,11 @@ class Ensemble:
         """Whether the server opens a session within the time of a survey; None if anything else goes wrong."""
         return opens_session(self.sessions, at, self.timeout_s)
 
+    def zxid_at(self, at: HostPort) -> int | None:
+        """The last transaction that the server has applied; None if it does not report one."""
+        srvr = self._glance([Target(str(at), at)])[0].srvr.value
+        return srvr.zxid if srvr else None
+
     def quick_look(self, name: str) -> ServerFacts:
         """Whether one host serves, and in which mode. Only for waiting: decisions need a survey."""
         return self.quick_looks([name])[0]

@@ -11,6 +11,7 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.time_limits import patience_s
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.next_digest import cause_digest
 from zkprov.ensemble.write_session import writer
 from zkprov.model.errors import NotAllowed
 
@@ -37,6 +38,8 @@ def steady_health(
         check_health(survey, Purpose.CHANGE, excused=silent, releases=releases),
         began + patience_s(survey, REST_S),
     )
+    if cause_digest(ensemble, health):
+        deadline = time.monotonic() + patience_s(survey, REST_S)
     while (
         (gate := first_stop(health.gates))
         and not gate.unsafe

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from zkprov.checks.digests import awaits_digest
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.incidents import Shape
 from zkprov.checks.leaders import deposed_limit_s
@@ -12,6 +13,7 @@ from zkprov.checks.stuck_leader import SHUT_S
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.dependents import watch_brokers
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.next_digest import cause_digest
 from zkprov.model.facts import Mode, Survey
 from zkprov.model.znode_stats import Compared
 
@@ -111,7 +113,7 @@ class Watcher:
 
         The survey is also repeated if it cannot tell an incident from an election.
         """
-        health = self.once()
+        health = self._first_clear_survey()
         deadline = time.monotonic() + deposed_limit_s(health.topology.survey) + 2 * AGAIN_S
         looks = 1
         until = time.monotonic() + 2 * SHUT_S
@@ -120,6 +122,22 @@ class Watcher:
         ) and time.monotonic() < deadline:
             time.sleep(AGAIN_S)
             health, looks = self.once(), looks + 1
+        return health
+
+    def _first_clear_survey(self) -> Health:
+        """Like `once`, but surveys again if one survey cannot tell a fault from the effect of writes.
+
+        How far a follower may be behind depends on the rate of writes, which takes two surveys. A
+        digest that may date from a sync is decided by the next one.
+        """
+        health = self.once()
+        for _ in range(LOOKS):
+            may_be_in_sync = health.gate("synced").verdict is Verdict.FAIL and self._before is None
+            if not may_be_in_sync and not awaits_digest(health.gates):
+                break
+            cause_digest(self._ensemble, health)
+            time.sleep(AGAIN_S)
+            health = self.once()
         return health
 
     def doubts(self, health: Health) -> bool:

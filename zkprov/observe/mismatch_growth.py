@@ -1,22 +1,31 @@
 """Measures whether a server that has counted digest mismatches still counts them.
 
-A server compares its data with the leader's digest after every transaction (`DataTree.compareDigest`), also after the one that opens a
-session (`PrepRequestProcessor.pRequest2Txn`, 3.6 to 3.9). So the count grows for as long as the data differs. It never falls.
+A server compares its data with the leader's digest after every transaction (`DataTree.compareDigest`),
+also after the one that opens a session (`PrepRequestProcessor.pRequest2Txn`, 3.6 to 3.9). So the
+count grows for as long as the data differs. It never falls.
+
+The count also grows while a server applies the transactions that it missed during a sync, and it
+serves already then. So growth counts only after the server has answered a `sync`.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
-from typing import TypeVar
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.facts import MISMATCHES, Fact, Outcome
 from zkprov.model.server import HostPort
 from zkprov.observe.four_letter_words import ask, parse_mntr, parse_srvr
-from zkprov.observe.sessions import Sessions
+
+if TYPE_CHECKING:
+    from zkprov.observe.sessions import Sessions
 
 T = TypeVar("T")
+
+ROUNDS = 3
+"""The count must grow in so many rounds in a row. The first may still belong to a sync."""
 
 
 def mismatches_in(mntr: Mapping[str, str]) -> int | None:
@@ -25,25 +34,69 @@ def mismatches_in(mntr: Mapping[str, str]) -> int | None:
     return int(count[1]) if count else None
 
 
-async def new_mismatches(sessions: Sessions, dialer: Dialer, at: HostPort, counted: int) -> Fact[int]:
-    """By how much the count has grown from `counted` after a new transaction. ABSENT if the server has applied none."""
+class _Reading(NamedTuple):
+    """A count, and a zxid that was read after it."""
 
-    async def answer(word: str, parse: Callable[[str], T]) -> T:
-        fact = await ask(dialer, at, word, parse)
-        if fact.value is None:
-            raise Unanswered(fact.outcome, fact.detail)
-        return fact.value
+    mismatches: int
+    zxid: int
 
-    async def measure() -> int:
-        before = await answer("srvr", parse_srvr)
-        await sessions.open_anew(at, dialer)
-        after = await answer("srvr", parse_srvr)
-        count = mismatches_in(await answer("mntr", parse_mntr))
-        if after.zxid == before.zxid or count is None:
-            # with localSessionsEnabled, a session is no transaction
-            raise Unanswered(Outcome.ABSENT, "no transaction was compared")
+
+class MismatchGrowth:
+    """Remembers what it has measured, so that a steady count costs no transaction in later surveys.
+
+    Use it on the event loop of `sessions` only.
+    """
+
+    def __init__(self, sessions: Sessions) -> None:
+        self._sessions = sessions
+        self._steady: dict[HostPort, int] = {}
+        self._idle: dict[HostPort, _Reading] = {}
+
+    async def measure(self, dialer: Dialer, at: HostPort, counted: int) -> Fact[int]:
+        """By how much a new transaction raises the count, which was `counted`. ABSENT if the server has applied none."""
+        return await dialer.fact(f"mismatches@{at}", lambda: self._growth(dialer, at, counted))
+
+    async def _growth(self, dialer: Dialer, at: HostPort, counted: int) -> int:
+        if self._steady.get(at) == counted:
+            return 0
+        growth = 0
+        for _ in range(ROUNDS):
+            growth = await self._growth_by_one_transaction(dialer, at, counted)
+            if not growth:
+                self._steady[at] = counted
+                break
+            session = await self._sessions.session(at, dialer)
+            await session.sync()
+            counted = await self._count(dialer, at)
+        return growth
+
+    async def _growth_by_one_transaction(self, dialer: Dialer, at: HostPort, counted: int) -> int:
+        before = self._idle.pop(at, None)
+        if before is None or before.mismatches != counted:
+            before = _Reading(counted, await self._zxid(dialer, at))
+        await self._sessions.open_anew(at, dialer)
+        zxid = await self._zxid(dialer, at)
+        count = await self._count(dialer, at)
         if count < counted:
             raise Unanswered(Outcome.NOT_SERVING, "the server has restarted")
+        if zxid == before.zxid:
+            # with localSessionsEnabled a session is no transaction, so wait for one until a later survey
+            self._idle[at] = before
+            raise Unanswered(Outcome.ABSENT, "no transaction was compared")
         return count - counted
 
-    return await dialer.fact(f"mismatches@{at}", measure)
+    async def _zxid(self, dialer: Dialer, at: HostPort) -> int:
+        return _value_of(await ask(dialer, at, "srvr", parse_srvr)).zxid
+
+    async def _count(self, dialer: Dialer, at: HostPort) -> int:
+        mntr = _value_of(await self._sessions.long_answers.ask(dialer, at, "mntr", parse_mntr))
+        count = mismatches_in(mntr)
+        if count is None:
+            raise Unanswered(Outcome.ABSENT, "mntr has no count of mismatches")
+        return count
+
+
+def _value_of(fact: Fact[T]) -> T:
+    if fact.value is None:
+        raise Unanswered(fact.outcome, fact.detail)
+    return fact.value

@@ -21,7 +21,7 @@ from zkprov.observe.aliases import merge_aliases, server_id_of
 from zkprov.observe.answers import Answers, why_no_client_gets_in
 from zkprov.observe.dependents import read_state
 from zkprov.observe.discovery import Discovery
-from zkprov.observe.mismatch_growth import mismatches_in, new_mismatches
+from zkprov.observe.mismatch_growth import mismatches_in
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, merge
 from zkprov.observe.unlisted_servers import worth_telling
@@ -204,7 +204,7 @@ class Questions:
     async def _mismatches(self, number: int, at: HostPort) -> None:
         facts = self._facts[number]
         if self._want_sessions and "mntr" in facts and (counted := mismatches_in(facts["mntr"].value or {})):
-            facts["new_mismatches"] = await new_mismatches(self._sessions, self._dialer, at, counted)
+            facts["new_mismatches"] = await self._sessions.mismatch_growth.measure(self._dialer, at, counted)
 
     async def _recent_mntr(self, number: int, at: HostPort) -> Fact[dict[str, str]] | None:
         """A long `mntr` of the last seconds, if `srvr` still shows the same state."""

@@ -221,6 +221,10 @@ class Session:
         except (struct.error, ValueError, IndexError) as wrong:
             raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(wrong).__name__}") from None
 
+    async def sync(self) -> None:
+        """Returns when the server has applied all that its leader had committed before the call."""
+        await self._ask(wire.Sync("/"))
+
     async def data(self, path: str) -> tuple[bytes, Any] | None:
         """Data and stat (kazoo's `ZnodeStat`), or None if there is no such znode."""
         found = await self._ask(wire.GetData(path, False))

@@ -18,6 +18,7 @@ from zkprov.model.sasl import Sasl
 from zkprov.model.server import HostPort
 from zkprov.observe.admin_server import Connection
 from zkprov.observe.long_answers import END_S, LongAnswers
+from zkprov.observe.mismatch_growth import MismatchGrowth
 from zkprov.observe.session import CLOSE_S, Session
 from zkprov.observe.unlisted_servers import FailedGuesses
 
@@ -108,6 +109,7 @@ class Sessions:
         self._admin: dict[HostPort, Connection] = {}
         self.silent = FailedGuesses()
         self.long_answers = LongAnswers()
+        self.mismatch_growth = MismatchGrowth(self)
         self._shared, self.loop = loop is not None, loop or Loop()
 
     def dialer(self, timeout_s: float) -> Dialer:

@@ -8,6 +8,8 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.digests import GATE as DIGESTS
+from zkprov.checks.digests import awaits_digest
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents import Shape
 from zkprov.checks.leaders import one_leader
@@ -18,6 +20,7 @@ from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal import Journal
 from zkprov.ensemble.dependents import watch_brokers
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.next_digest import cause_digest
 from zkprov.ensemble.operator import new_provenance
 from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
@@ -58,12 +61,18 @@ def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Hea
         if (found := _survey_split(ensemble, first, health, remembered)) is not None:
             return found
         alone = one_side(health)
+        cause_digest(ensemble, health)
         # a server that has just stopped serving may be on another side without a leader; the next survey reads its disk
-        if alone and servers_without_leader(survey) <= servers_without_leader(first):
+        no_new_side = servers_without_leader(survey) <= servers_without_leader(first)
+        if alone and no_new_side and not awaits_digest(health.gates):
             return None
         first = survey
-    if alone:
+    if alone and not awaits_digest(health.gates):
         return None
+    if alone:
+        digests = health.gate(DIGESTS)
+        what = f"cannot determine whether all servers have the same data: {digests.summary}"
+        raise NotHealthyError(what, place="sides", remedy=digests.remedy)
     what = f"there is an incident, but only one side is visible: {health.gate('no incident').summary}"
     raise NotHealthyError(what, place="sides", remedy="zkprov status\nzkprov heal")
 
@@ -101,7 +110,7 @@ def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered:
         sides = tuple(s if s.leader else _with_history(s, disks) for s in shown)
     if len(sides) < 2:
         serving = {f.name for f in survey.servers if f.serving}
-        sides = tuple(s for s in by_data(topology) if serving & set(s.servers))
+        sides = tuple(s for s in by_data(topology, first) if serving & set(s.servers))
         told_by = BY_DATA
         kept = next((s for s in sides if s.leader), None)
         sides = tuple(msgspec.structs.replace(s, members=kept.members if kept else s.members) for s in sides)

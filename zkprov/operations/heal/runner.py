@@ -7,6 +7,7 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.digest_comparison import DIGEST_EVERY
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.connect.kazoo_client import close
 from zkprov.engine.active_run import ActiveRun
@@ -164,10 +165,8 @@ def _unfinished(run: str) -> BusyError:
     )
 
 
-DIGEST_EVERY = 128
-"""A server records a digest of its data at every zxid that is a multiple of this (`DataTree.logZxidDigest`)."""
 DIGEST_S = 2.0
-"""How long the servers may take to record it."""
+"""How long the servers may take to record a digest."""
 
 
 def confirm(run: ActiveRun, step: Step) -> str:

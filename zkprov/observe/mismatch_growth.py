@@ -12,15 +12,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple, Protocol, TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.facts import MISMATCHES, Fact, Outcome
 from zkprov.model.server import HostPort
 from zkprov.observe.four_letter_words import ask, parse_mntr, parse_srvr
-
-if TYPE_CHECKING:
-    from zkprov.observe.sessions import Sessions
+from zkprov.observe.long_answers import LongAnswers
+from zkprov.observe.session import Session
 
 T = TypeVar("T")
 
@@ -32,6 +31,15 @@ def mismatches_in(mntr: Mapping[str, str]) -> int | None:
     """None if `mntr` has no such number. With the metrics provider for Prometheus, it has a decimal point."""
     count = re.fullmatch(r"([0-9]{1,18})(\.0)?", mntr.get(MISMATCHES, "").strip())
     return int(count[1]) if count else None
+
+
+class _Sessions(Protocol):
+    """What is needed of `observe.sessions.Sessions`."""
+
+    long_answers: LongAnswers
+
+    async def session(self, at: HostPort, dialer: Dialer) -> Session: ...
+    async def open_anew(self, at: HostPort, dialer: Dialer) -> None: ...
 
 
 class _Reading(NamedTuple):
@@ -47,7 +55,7 @@ class MismatchGrowth:
     Use it on the event loop of `sessions` only.
     """
 
-    def __init__(self, sessions: Sessions) -> None:
+    def __init__(self, sessions: _Sessions) -> None:
         self._sessions = sessions
         self._steady: dict[HostPort, int] = {}
         self._idle: dict[HostPort, _Reading] = {}

@@ -18,6 +18,7 @@ from zkprov.checks.topology import Topology
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, gate_result
 from zkprov.model.disk_facts import Disk, DiskSpace
 from zkprov.model.facts import ServerFacts
+from zkprov.model.sizes import short_size
 
 GATE = "room"
 SOURCES = ("free space of dataDir and dataLogDir", "the server's log")
@@ -164,11 +165,4 @@ def nearly_full(one: DiskSpace) -> bool:
 
 
 def _free_space(one: DiskSpace) -> str:
-    return f"{_size(one.free)} of {_size(one.size)} free at {one.path}"
-
-
-def _size(number: int) -> str:
-    for unit, size in (("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)):
-        if number >= size:
-            return f"{number / size:.1f} {unit}"
-    return f"{number} B"
+    return f"{short_size(one.free)} of {short_size(one.size)} free at {one.path}"

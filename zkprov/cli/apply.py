@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from zkprov.cli.change_command import note_for_ci, show_and_run
+from zkprov.cli.change_command import exit_refused, note_for_ci, show_and_run
 from zkprov.cli.options import check_one_stdout, ci_options, events_option, operator_option, output_option, yes_option
 from zkprov.cli.target_options import ensemble_of, source_options, target_options
 
@@ -29,8 +29,11 @@ def apply(ctx: click.Context, /, file: Path, **given: Any) -> None:
     since. Then plan again.
     """
     from zkprov.engine.plan_file import load_plan
+    from zkprov.operations.capacity import why_outgrown
 
     check_one_stdout(given["output"], given["events"])
     made = note_for_ci(load_plan(file))
     with ensemble_of(given) as ensemble:
+        if refused := why_outgrown(ensemble, made):
+            exit_refused(refused, given["output"])
         show_and_run(ctx, ensemble, made, given)

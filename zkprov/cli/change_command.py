@@ -85,12 +85,15 @@ def _make_plan(ctx: click.Context, ensemble: Ensemble, given: dict[str, Any], ma
     """The plan, if its hosts have a Python for the playbooks. Ends the command without a plan or a step."""
     from zkprov.ensemble.brokers import check_brokers
     from zkprov.ensemble.host_pythons import check_pythons, hosts_of
+    from zkprov.operations.capacity import check_capacity
     from zkprov.plan.plan import Refusal
 
     ensemble.read_credential()
     made = make(TypedChange(ensemble, given))
     if made is not None and not isinstance(made, Refusal) and made.steps:
         made = check_brokers(ensemble, made)
+    if made is not None and not isinstance(made, Refusal) and made.steps:
+        made = check_capacity(ensemble, made)
     if isinstance(made, Refusal):
         exit_refused(_with_open_run(ctx, ensemble, made), given["output"])
     if made is None or not made.steps:

@@ -129,7 +129,9 @@ def real_reason(_ctx: click.Context, _param: click.Parameter, value: str) -> str
     return value
 
 
-def step_options(settle: str = "30s", overridable: str = "Ignore one rule (R4 or R13); needs --reason.") -> Decorator:
+def step_options(
+    settle: str = "30s", overridable: str = "Ignore one rule (R4, R13, R14 or R15); needs --reason."
+) -> Decorator:
     """The options for the steps of a plan. `overridable`: the help of `--override`."""
     return with_options(
         pace_options(settle),

@@ -52,10 +52,12 @@ def plan_configure_command(
     The list of members is never compared: the running ensemble decides it (R10). Exit codes: 3 if a rule forbids the new
     files, 4 if a host cannot be read.
     """
+    from zkprov.operations.capacity import size_for_drift
     from zkprov.operations.configure.request import find_drift
     from zkprov.reports.configure import drift_document, show
 
     with ensemble_of(given) as ensemble:
         drift = find_drift(ensemble, [name for given_at_once in limit for name in given_at_once.split(",") if name])
-    print_document(drift_document(drift), output, partial(show, diff=diff))
+        size, warnings = size_for_drift(ensemble, drift)
+    print_document(drift_document(drift, size, warnings), output, partial(show, diff=diff))
     ctx.exit(3 if drift.refused else 4 if drift.unread else 10 if detailed_exitcode and drift.differs else 0)

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TypeVar
 
 from zkprov.ensemble.ensemble import Ensemble, over_ssh
+from zkprov.model.capacity import HostCapacity
 from zkprov.model.certificates import Stores, client_tls, quorum_tls, tls_settings
 from zkprov.model.config.secrets import Seal
 from zkprov.model.facts import Fact
@@ -46,6 +47,15 @@ def read_jvms(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Jvm]:
 
     hosts = [h for n in names if (h := ensemble.inventory.host(n)) and (h.connection == "local" or over_ssh(h))]
     return _on_all(hosts, lambda host: read_jvm(host, lambda: ensemble.connections))
+
+
+def read_capacities(ensemble: Ensemble, names: Sequence[str]) -> dict[str, HostCapacity]:
+    """Host → its heap, memory and free disk space. A host that cannot be read is left out. All are read at once."""
+    from zkprov.observe.host.capacity import read_capacity
+
+    hosts = [h for n in names if (h := ensemble.inventory.host(n)) and (h.connection == "local" or over_ssh(h))]
+    found = _on_all(hosts, lambda host: read_capacity(host, lambda: ensemble.connections))
+    return {name: capacity for name, capacity in found.items() if capacity is not None}
 
 
 def read_last_error(ensemble: Ensemble, name: str, within_s: float) -> str:

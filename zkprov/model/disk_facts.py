@@ -46,6 +46,7 @@ class History(msgspec.Struct, frozen=True):
     `last`: last transaction of the newest log; only read if no server uses the disk
     `oldest_s`, `newest_s`: when the oldest and newest of these files were written, in seconds since
         1970 by the host's clock
+    `snapshot_bytes`: size of the newest complete snapshot, unless it is compressed
     """
 
     accepted: int | None = None
@@ -55,6 +56,7 @@ class History(msgspec.Struct, frozen=True):
     last: int | None = None
     oldest_s: float | None = None
     newest_s: float | None = None
+    snapshot_bytes: int | None = None
 
     @property
     def end(self) -> int | None:

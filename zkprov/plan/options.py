@@ -16,10 +16,10 @@ NEVER = {
     "R2": "newcomers are never a quorum",
     "R6": "a server that led or followed elsewhere is never promoted",
 }
-OVERRIDABLE = ("R4", "R13")
+OVERRIDABLE = ("R4", "R13", "R14", "R15")
 """The rules that an operator may override.
 
-For the others of R1 to R13, an override would have no meaning here.
+For the others of R1 to R15, an override would have no meaning here.
 """
 
 

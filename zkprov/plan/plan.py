@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.data_size import DataSize
 from zkprov.checks.newcomers import SEASON_S
 from zkprov.model.members import Members, Seat
 from zkprov.model.server import Role, Server
@@ -136,6 +137,7 @@ class Plan(msgspec.Struct, frozen=True):
     `unknown`: releases in this run that zkprov does not know, which the operator must accept
     `names`: id → name, for each member that the survey had
     `brokers`: Kafka broker → how many members it knows before the plan, and after each step
+    `data`: the size of the data when the plan was made; None if unknown
     """
 
     id: str
@@ -166,6 +168,7 @@ class Plan(msgspec.Struct, frozen=True):
     unknown: tuple[str, ...] = ()
     names: dict[int, str] = {}
     brokers: dict[str, tuple[int, ...]] = {}
+    data: DataSize | None = None
 
     @property
     def final(self) -> Members:

@@ -14,6 +14,7 @@ MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
 # A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
 HEAD, RECORD = 16, struct.Struct(">qiqiqqi")
+SNAPSHOT_END = b"\0\0\0\1/"
 
 
 def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
@@ -21,7 +22,7 @@ def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
 
     `accepted`, `current`: epochs. `damaged`: the files of epochs that have no number. `snapshots`, `logs`: the zxids in their names,
     rising, at most `MOST_FILES`. `oldest`, `newest`: times of these files, in seconds since 1970. `last`: the zxid of the last transaction,
-    if `read_log`; a log that is in use may be large.
+    if `read_log`; a log that is in use may be large. `snapshot_bytes`: see `newest_snapshot_bytes`.
     """
     found = {}  # type: dict[str, Any]
     for key, file in (("accepted", "acceptedEpoch"), ("current", "currentEpoch")):
@@ -40,11 +41,30 @@ def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
         found["oldest"], found["newest"] = min(times), max(times)
     for kind, key in ((b"snapshot.", "snapshots"), (b"log.", "logs")):
         found[key] = [zxid for zxid, _ in sorted(zxids[kind])[-MOST_FILES:]]
+    size = newest_snapshot_bytes([name for _, name in sorted(zxids[b"snapshot."])])
+    if size is not None:
+        found["snapshot_bytes"] = size
     if read_log and zxids[b"log."]:
         last = last_zxid(max(zxids[b"log."])[1])
         if last is not None:
             found["last"] = last
     return found
+
+
+def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
+    """The size of the newest complete snapshot among the last two of `paths`; None if there is none.
+
+    The last one may still be written. A compressed one never counts as complete.
+    """
+    for path in reversed(paths[-2:]):
+        try:
+            with open_file(path) as file:
+                file.seek(-len(SNAPSHOT_END), os.SEEK_END)
+                if file.read(len(SNAPSHOT_END)) == SNAPSHOT_END:
+                    return file.tell()
+        except (OSError, ValueError):
+            continue
+    return None
 
 
 def epoch_in(path: "str") -> "bytes | None":

@@ -1,17 +1,13 @@
 """Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
 
 import json
-import os
 import re
-import shlex
 from typing import Any, Dict, List, Optional
 
 if "." in __name__:
     from .host_state import text_in, unit_state
     from .java import heap_of, memory_kb
-    from .safe_files import open_file
-    from .server_owner import belongs_to, server_users
-    from .server_processes import is_zoo_cfg, server_commands
+    from .java_command import OURS, command_of_server, expanded
     from .zoo_cfg import zoo_cfg_in_use
 
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
@@ -24,30 +20,12 @@ UNSUITABLE = re.compile(
     r"|^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)"
     r"|^-Dzookeeper\.(?:log|jmx|root|console|tracelog|ssl|client|admin|authProvider)"
 )
-OURS = "Written by zkprov"
 
 
 def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
     """The suitable flags; None if no server is seen on this zoo.cfg."""
-    users = server_users(zoo_cfg, user, folders)
-    for pid, _, words, argument in server_commands():
-        try:
-            if is_zoo_cfg(pid, argument, zoo_cfg) and belongs_to(pid, users):
-                return suitable([flag for word in words[1:] for flag in expanded(os.fsdecode(word))])
-        except OSError:
-            continue
-    return None
-
-
-def expanded(word: str) -> List[str]:
-    """The word, or the flags in the file that it names, such as `@/etc/zookeeper/jvm_flags`."""
-    if not word.startswith("@/"):
-        return [word]
-    try:
-        with open_file(word[1:]) as file:
-            return shlex.split(file.read(100000).decode("utf-8", "replace"), comments=True)
-    except (OSError, ValueError):
-        return []
+    server = command_of_server(zoo_cfg, user, folders)
+    return suitable([flag for word in server[1] for flag in expanded(word)]) if server else None
 
 
 def suitable(flags: List[str]) -> List[str]:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from zkprov.checks.data_size import DataSize
 from zkprov.checks.health import Condition
 from zkprov.operations.configure.diff import RELEASE
 from zkprov.operations.configure.plan import Drift, HostDrift, Place
+from zkprov.reports.plan import data_text
 from zkprov.reports.text import console, labelled, paragraph, table
 
 if TYPE_CHECKING:
@@ -17,15 +19,20 @@ if TYPE_CHECKING:
 
 
 class DriftDocument(msgspec.Struct, frozen=True):
-    """`zkprov plan configure`. `next`: what to do, in the order of the hosts."""
+    """`zkprov plan configure`. `next`: what to do, in the order of the hosts.
+
+    `data`: the size of the data; None if unknown. `warnings`: where the new files leave too little space for it.
+    """
 
     drift: Drift
     next: tuple[str, ...]
     format: int = 1
+    data: DataSize | None = None
+    warnings: tuple[str, ...] = ()
 
 
-def drift_document(drift: Drift) -> DriftDocument:
-    return DriftDocument(drift, tuple(_next(drift)))
+def drift_document(drift: Drift, size: DataSize | None = None, warnings: Sequence[str] = ()) -> DriftDocument:
+    return DriftDocument(drift, tuple(_next(drift)), data=size, warnings=tuple(warnings))
 
 
 def show(document: DriftDocument, *, diff: bool = False) -> None:
@@ -46,7 +53,9 @@ def show(document: DriftDocument, *, diff: bool = False) -> None:
         out.print(f"members without a host in the inventory, not checked: {ids}")
     if diff:
         _diffs(out, drift)
-    labelled(out, [("next", step) for step in document.next])
+    data = [("data", data_text(document.data))] if document.data is not None and drift.restarts else []
+    warnings = [("warning", text) for text in document.warnings]
+    labelled(out, [*data, *warnings, *(("next", step) for step in document.next)])
 
 
 def _restart(host: HostDrift) -> str:

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from itertools import groupby, pairwise
 
+from zkprov.checks.data_size import DataSize, sync_s, write_s
 from zkprov.checks.kafka import grouped
+from zkprov.model.durations import short_duration
 from zkprov.model.split_brain import SideSeen
 from zkprov.plan.plan import RENEWAL, SET_ADDRESS, SET_ROLE, Plan
 from zkprov.plan.step import Step, StepKind
@@ -15,6 +17,7 @@ from zkprov.reports.words import counted, tolerated, wrapped
 
 CHANGES = {RENEWAL: "new disk for", SET_ROLE: "change the role of", SET_ADDRESS: "change the address of"}
 """What a plan does, if the name of its kind is not enough."""
+NOTICEABLE_S = 0.5
 
 
 def show_plan(made: Plan) -> None:
@@ -39,7 +42,16 @@ def show_plan(made: Plan) -> None:
     print_lines(out, (line for text in _proved(made) for line in wrapped(text, out.width, "", "  ")))
     brokers = [("brokers", text) for text in brokers_know(made)]
     missing = [("missing", lacking) for lacking in made.missing]
-    labelled(out, [*brokers, *missing, *(("note", note) for note in made.notes)])
+    data = [("data", data_text(made.data))] if made.data is not None else []
+    labelled(out, [*data, *brokers, *missing, *(("note", note) for note in made.notes)])
+
+
+def data_text(size: DataSize) -> str:
+    """The size of the data, and the estimated times if they matter."""
+    if sync_s(size) < NOTICEABLE_S:
+        return str(size)
+    write, sync = short_duration(write_s(size)), short_duration(sync_s(size))
+    return f"{size}; a snapshot takes about {write} to write, and {sync} to copy to another server"
 
 
 def leader_text(made: Plan) -> str:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from zkprov.remote.java import heap_of, memory_kb
-from zkprov.remote.jvm import expanded, flags_of_server, suitable
+from zkprov.remote.java_command import expanded
+from zkprov.remote.jvm import flags_of_server, suitable
 
 SUITABLE = ["-Xmx2g", "-Xms512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djute.maxbuffer=4194304",
             "-Dzookeeper.extendedTypesEnabled=true", "-Djava.net.preferIPv4Stack=true"]  # fmt: skip

@@ -283,7 +283,14 @@ class _Reading:
         data, logs = (folders[n] / "version-2" for n in (0, -1))
         found = self.files.history(data, logs)
         history = History(
-            found.accepted, found.current, found.snapshots, found.logs, found.last, found.oldest, found.newest
+            found.accepted,
+            found.current,
+            found.snapshots,
+            found.logs,
+            found.last,
+            found.oldest,
+            found.newest,
+            found.snapshot_bytes,
         )
         why = "is damaged: it must have the epoch as a number, as on the other members"
         return history, tuple(StartProblem(str(data / name), why) for name in found.damaged)

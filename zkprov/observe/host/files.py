@@ -46,6 +46,7 @@ class DataDirFacts(msgspec.Struct, frozen=True):
     oldest: float | None = None
     newest: float | None = None
     damaged: tuple[str, ...] = ()
+    snapshot_bytes: int | None = None
 
 
 class NotRead(Exception):

@@ -11,6 +11,7 @@ from zkprov.checks.inventory_mismatch import common_settings
 from zkprov.model.config.zoo_cfg import HIDDEN, is_secret, why_not_settable
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.jvm import DEFAULT_MAX_BUFFER, MAX_BUFFER, Jvm, max_buffer_in
+from zkprov.model.sizes import java_size
 
 EQUAL = ("tickTime", "initLimit", "syncLimit", "localSessionsEnabled")
 """Lines of zoo.cfg that must be the same on all servers, besides those that the rules decide; so must `jute.maxbuffer`."""
@@ -20,7 +21,6 @@ _OWN = re.compile(
     r"|(ssl|secureClient|client|sessionRequire|requireClient).*|peerType|observerMasterPort"
 )
 _HEAP = re.compile(r"-X(mx|ms|mn)")
-_UNITS = {"k": 1, "m": 1 << 10, "g": 1 << 20, "t": 1 << 30}
 IGNORE_UNKNOWN = "-XX:+IgnoreUnrecognizedVMOptions"
 """The new host may have another release of Java than the members."""
 
@@ -73,7 +73,7 @@ def _flags(host: InventoryHost, running: Sequence[Jvm], own: Jvm) -> tuple[tuple
     if host.jvm_flags:
         alike = [f for f in alike if f.startswith(MAX_BUFFER) and not max_buffer_in(host.jvm_flags)]
     heap = next((f.removeprefix("-Xmx") for f in alike if f.startswith("-Xmx")), "")
-    fits = not own.memory_kb or _kilobytes(heap) <= own.memory_kb * 3 // 4
+    fits = not own.memory_kb or (java_size(heap) or 0) // 1024 <= own.memory_kb * 3 // 4
     heap = heap if fits and not host.heap else ""
     flags = [f for f in alike if not _HEAP.match(f) or (heap and not f.startswith("-Xmx"))]
     if host.connection == "local" and heap:
@@ -81,11 +81,6 @@ def _flags(host: InventoryHost, running: Sequence[Jvm], own: Jvm) -> tuple[tuple
     if any(f.startswith("-XX:") for f in flags):
         flags.insert(0, IGNORE_UNKNOWN)
     return tuple(flags), heap
-
-
-def _kilobytes(size: str) -> int:
-    number = re.fullmatch(r"(\d+)([kmgt]?)", size.lower())
-    return int(number[1]) * _UNITS[number[2]] if number and number[2] else int(number[1]) >> 10 if number else 0
 
 
 def unequal(

@@ -1,0 +1,25 @@
+"""Reads the heap, the memory and the free disk space of a host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import msgspec
+
+from zkprov.connect.ssh.connections import Connections
+from zkprov.model.capacity import HostCapacity
+from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory import InventoryHost
+from zkprov.observe.host.jvm import server_arguments
+from zkprov.remote.capacity import capacity
+from zkprov.resources import program
+
+
+def read_capacity(host: InventoryHost, connections: Callable[[], Connections]) -> HostCapacity | None:
+    """None if the host cannot be read."""
+    wanted = server_arguments(host)
+    try:
+        said = capacity(wanted) if host.connection == "local" else connections().run(host, program("capacity"), wanted)
+        return msgspec.convert(said, HostCapacity)
+    except (ZkprovError, OSError, msgspec.ValidationError):
+        return None

@@ -1,0 +1,90 @@
+"""Reads what the hosts offer for the data, and lets `plan/capacity.py` judge a plan by it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+
+import msgspec
+
+from zkprov.checks.data_size import DataSize, data_size
+from zkprov.checks.health import Health, check_health
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.host_files import read_capacities
+from zkprov.operations.add_node.from_members import take_from_members
+from zkprov.operations.configure.plan import Drift
+from zkprov.operations.configure.request import render_files
+from zkprov.plan.capacity import is_small, started_hosts, with_capacity
+from zkprov.plan.next_start import NextStart, next_start
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.space_for_data import Space
+
+GROWN = 1.1
+"""A saved plan is judged again if the data has grown by this factor."""
+
+
+def check_capacity(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    """The plan with the size of the data, or why it is refused. A repair of a split is never refused for the size."""
+    if plan.split is not None:
+        return plan
+    health = check_health(ensemble.last or ensemble.survey())
+    size = data_size(health.topology.survey)
+    hosts = started_hosts(plan) if size is not None and not is_small(size) else {}
+    starts, proven = _read_starts(ensemble, health, hosts, configure=plan.options.configure)
+    return with_capacity(plan, size, health.topology, starts, proven)
+
+
+def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
+    """Why a saved plan is refused after all, because the data has grown since it was made."""
+    if plan.data is None:
+        return None
+    health = check_health(ensemble.survey(clients=False))
+    size, live = data_size(health.topology.survey), health.topology.live
+    if size is None or size.heap_bytes < GROWN * plan.data.heap_bytes:
+        return None
+    # the run says why a plan for another configuration or inventory is not applied
+    same_members = live is not None and live.same_config(plan.base)
+    if not same_members or plan.inventory_digest != ensemble.inventory.digest:
+        return None
+    for name in (name for name, empty in started_hosts(plan).items() if empty):
+        take_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
+    judged = check_capacity(ensemble, plan)
+    if not isinstance(judged, Refusal):
+        return None
+    return msgspec.structs.replace(judged, evidence=(f"the plan was made for {plan.data}", *judged.evidence))
+
+
+def size_for_drift(ensemble: Ensemble, drift: Drift) -> tuple[DataSize | None, list[str]]:
+    """The size of the data, and warnings about the heaps and disks that `restart --config` would start servers with."""
+    health = check_health(ensemble.last or ensemble.survey())
+    size = data_size(health.topology.survey)
+    if size is None or is_small(size):
+        return size, []
+    hosts = {row.host: False for row in drift.restarts if row.helped}
+    starts, proven = _read_starts(ensemble, health, hosts, configure=True)
+    space = Space(size, proven)
+    return size, [text for start in starts for text in space.warnings(start)]
+
+
+def _read_starts(
+    ensemble: Ensemble, health: Health, hosts: Mapping[str, bool], *, configure: bool
+) -> tuple[list[NextStart], list[int]]:
+    """How the servers on `hosts` will start, and the heaps with which members serve now.
+
+    `hosts`: name → whether it starts without data. `configure`: whether members get new files too.
+    """
+    if not hosts:
+        return [], []
+    serving = [facts.name for facts in health.topology.members if facts.serving]
+    seen = read_capacities(ensemble, list(dict.fromkeys([*hosts, *serving])))
+    starts = []
+    for name, empty in hosts.items():
+        host = ensemble.inventory_host(name)
+        written = _files_of(ensemble, health, name) if empty or configure else {}
+        starts.append(next_start(host, seen.get(name), health.topology.survey.disk(name), written, empty=empty))
+    proven = [heap for name in serving if name in seen and (heap := seen[name].present_heap)]
+    return starts, proven
+
+
+def _files_of(ensemble: Ensemble, health: Health, name: str) -> dict[str, str]:
+    return render_files(ensemble, health, ensemble.inventory_host(name)).files

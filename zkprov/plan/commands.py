@@ -1,0 +1,40 @@
+"""The command that makes a plan again, for the `next` lines of a refusal."""
+
+from __future__ import annotations
+
+from zkprov.model.server import Role
+from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, REVERT, ROLLING, SET_ADDRESS, SET_ROLE, UPGRADE, Plan
+
+
+def command_of(plan: Plan) -> str:
+    """The command with the servers that it names, and the options that decide what it changes."""
+    new = [x.host or str(x.server.id) for x in plan.joiners]
+    old = [x.host or str(x.server.id) for x in plan.leavers]
+    restarted = [x.host for x in plan.restarted]
+    release = next((step.release for step in reversed(plan.steps) if step.release), "")
+    role = ["--role", str(Role.OBSERVER)] if plan.options.role is Role.OBSERVER else []
+    words = {
+        "add": ["add-node", *new, *role],
+        "remove": ["remove-node", *old],
+        "replace": ["replace-node", *old, *new],
+        RENEWAL: ["replace-node", *restarted, "--same-host"],
+        SET_ROLE: ["set-role", *new, *old, str(Role.PARTICIPANT if new else Role.OBSERVER)],
+        SET_ADDRESS: ["set-address", *(x.host for x in plan.moved)],
+        ROLLING: ["restart", *_restart_options(plan)],
+        UPGRADE: ["upgrade", "--to", release],
+        DOWNGRADE: ["downgrade", "--to", release],
+        ADOPTION: ["adopt"],
+        REVERT: ["adopt", "--revert"],
+    }
+    return " ".join(["zkprov", *words.get(plan.kind, [plan.kind])])
+
+
+def _restart_options(plan: Plan) -> list[str]:
+    words = []
+    if len(plan.restarted) < len(plan.base.servers):
+        words += ["--only", ",".join(x.host for x in plan.restarted)]
+    if plan.options.configure:
+        words.append("--config")
+    if plan.options.reboot:
+        words.append("--reboot")
+    return words

@@ -1,0 +1,128 @@
+"""Refuses to start a server whose heap, memory or disk cannot hold the data (R14).
+
+The need is an estimate. A member that serves the data with a certain heap proves that this heap is enough.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from math import ceil
+
+from zkprov.checks.data_size import DataSize
+from zkprov.model.sizes import MIB, short_size
+from zkprov.plan.next_start import NextStart
+from zkprov.plan.plan import Refusal
+
+RULE = "R14"
+TIGHT = 1.5
+"""A heap below this multiple of the data leaves little for sessions, watches, the last writes and the collector."""
+TIGHT_AS_PROVEN = 1.2
+"""The same for a heap with which members serve."""
+AMPLE = 2
+"""The multiple of the data that zkprov suggests as a heap."""
+STEP = 64 * MIB
+SNAPSHOTS = 4
+"""A disk should hold the three snapshots that ZooKeeper keeps at least, and the next one."""
+COMPRESSION = "snapshot.compression.method"
+
+
+class Space:
+    """What the data needs of each server that a plan starts.
+
+    `proven`: the heaps in bytes with which members serve the data now
+    """
+
+    def __init__(self, size: DataSize, proven: Iterable[int]) -> None:
+        self._size = size
+        self._proven = min(proven, default=None)
+
+    def refusal(self, starts: Sequence[NextStart], command: str) -> Refusal | None:
+        """`command`: what to type again."""
+        forced = (f"{command} --override {RULE} --reason …", "if you know that the estimate is too high")
+        if small := [start for start in starts if self._lacks_memory(start)]:
+            evidence = (self._heap_needed(), *(f"{s.host} has {_mib(s.memory)} of memory" for s in small))
+            more = ("", f"give {_names(small)} more than {_mib(self._ample)} of memory, then:")
+            ways = (more, (command, ""), forced)
+            return Refusal(RULE, f"the memory of {_names(small)} cannot hold the data.", evidence, ways)
+        if small := [start for start in starts if self._lacks_heap(start)]:
+            evidence = (self._heap_needed(), *map(_heap_given, small))
+            # the files of a member change only with --config
+            write = any(not s.empty and not s.own_start for s in small) and "--config" not in command
+            first = [(f"zkprov restart --config --only {','.join(s.host for s in small)}", "applies that")]
+            remedies = [("", self._set_heap(start)) for start in small] + (first if write else [])
+            again = (*remedies, (command, "again, after that"), forced)
+            return Refusal(RULE, f"the heap of {_names(small)} cannot hold the data.", evidence, again)
+        if small := [start for start in starts if start.empty and self._lacks_disk(start)]:
+            free = (f"{s.host} has {short_size(s.free or 0)} free for its dataDir" for s in small)
+            evidence = (f"the data ({self._size}) makes a snapshot of {short_size(self._size.snapshot_bytes)}", *free)
+            more = ("", f"make {short_size(self._ample_disk)} free at zkprov_data_dir of {_names(small)}, then:")
+            ways = (more, (command, ""), forced)
+            return Refusal(RULE, f"the disk of {_names(small)} cannot hold the data.", evidence, ways)
+        return None
+
+    def warnings(self, start: NextStart) -> Iterator[str]:
+        """What is tight or unknown about one server."""
+        if start.heap is None:
+            why = "its own start command sets it" if start.own_start else "its host could not be read"
+            default = "; zkServer.sh gives it 1000 MiB by default" if start.own_start else ""
+            yield f"the heap of {start.host} is unknown, because {why}: it should have {_mib(self._ample)}{default}"
+        elif self._is_tight(start.heap):
+            yield f"{_heap_given(start)}, and {self._heap_needed()}: {self._set_heap(start)}"
+        if 0 < start.memory < self._size.heap_bytes * TIGHT:
+            yield f"{start.host} has only {_mib(start.memory)} of memory, and {self._heap_needed()}"
+        if start.free is None:
+            if start.empty:
+                yield f"the free disk space of {start.host} is unknown: it needs {short_size(self._ample_disk)}"
+        elif start.free < (self._ample_disk if start.empty else 2 * self._size.snapshot_bytes):
+            snapshot = short_size(self._size.snapshot_bytes)
+            yield f"{start.host} has only {short_size(start.free)} of free disk space, and each snapshot takes {snapshot}"
+
+    def _is_proven(self, heap: int) -> bool:
+        return self._proven is not None and heap >= self._proven
+
+    def _lacks_heap(self, start: NextStart) -> bool:
+        if start.heap is None or self._is_proven(start.heap):
+            return False
+        return start.heap < self._size.at_least.heap_bytes
+
+    def _lacks_memory(self, start: NextStart) -> bool:
+        if not start.empty or self._is_proven(start.memory):
+            return False
+        return 0 < start.memory < self._size.at_least.heap_bytes
+
+    def _lacks_disk(self, start: NextStart) -> bool:
+        if start.free is None or start.settings.get(COMPRESSION):
+            return False
+        return start.free < self._size.at_least.snapshot_bytes
+
+    def _is_tight(self, heap: int) -> bool:
+        if self._is_proven(heap):
+            return heap < self._size.at_least.heap_bytes * TIGHT_AS_PROVEN
+        return heap < self._size.heap_bytes * TIGHT
+
+    @property
+    def _ample(self) -> int:
+        return ceil(AMPLE * self._size.heap_bytes / STEP) * STEP
+
+    @property
+    def _ample_disk(self) -> int:
+        return SNAPSHOTS * self._size.snapshot_bytes
+
+    def _set_heap(self, start: NextStart) -> str:
+        return start.set_heap.format(host=start.host, heap=f"{self._ample // MIB}m")
+
+    def _heap_needed(self) -> str:
+        return f"the data ({self._size}) takes about {_mib(self._size.heap_bytes)} of heap"
+
+
+def _heap_given(start: NextStart) -> str:
+    return f"{start.host} would have a heap of {_mib(start.heap or 0)}"
+
+
+def _names(starts: Sequence[NextStart]) -> str:
+    return ", ".join(start.host for start in starts)
+
+
+def _mib(size: int) -> str:
+    """A heap in the unit of `-Xmx…m`."""
+    return f"{size / MIB:.0f} MiB"

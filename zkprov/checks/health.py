@@ -21,6 +21,7 @@ from zkprov.checks.one_quorum import one_quorum
 from zkprov.checks.releases import with_warnings
 from zkprov.checks.sasl import sasl
 from zkprov.checks.topology import Topology, topology_of
+from zkprov.checks.tree_comparison import equal_trees
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.facts import Survey
 from zkprov.model.quorum import tolerated_failures
@@ -125,6 +126,8 @@ def check_health(
     if survey.dependents and (purpose is Purpose.LOOK or survey.dependents[0].before is not None):
         results.append(dependents_complete(topology, purpose, excused))
     shapes = find_incidents(topology, leaders, results, earlier, confirmed, commits, trees, shut_s)
+    if trees is not None:
+        results.append(equal_trees(trees))
     results.append(incidents_gate(shapes, purpose))
     live, up = topology.live, gates.serving_voters(topology)
     left = tolerated_failures(live.quorums, up) if live else -1

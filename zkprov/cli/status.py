@@ -69,6 +69,16 @@ def status(
     ctx.exit({"safe": 0, "degraded": 0, "unsafe": 3, "unknown": 4}[str(health.condition)])
 
 
+def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None) -> str | None:
+    """The callback of `--subtree`. Returns the path without a slash at its end."""
+    if value is None or value == "/":
+        return value
+    path = value.removesuffix("/")
+    if not path.startswith("/") or {"", ".", ".."} & set(path.split("/")[1:]) or not path.isprintable():
+        raise click.BadParameter("write the whole path of a znode, such as /kafka/brokers")
+    return path
+
+
 @click.command()
 @target_options(connect=True)
 @click.option(
@@ -81,7 +91,11 @@ def status(
 @click.option(
     "--trees",
     is_flag=True,
-    help="Also compare the data of the members, up to 50,000 znodes. For releases without digests.",
+    help="Also compare the members znode by znode. For releases without digests, or to name the znodes that differ.",
+)
+@click.option("--subtree", metavar="PATH", callback=_znode_path, help="With --trees: only this znode and all below it.")
+@click.option(
+    "--max-znodes", type=click.IntRange(1), metavar="N", help="With --trees: stop after so many znodes. [default: all]"
 )
 @metrics_options
 @plugin
@@ -93,10 +107,13 @@ def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | 
 
     Each check (gate) prints pass, fail or unknown, with its evidence. Exit codes: 0 safe, 3 unsafe, 4 degraded or unknown.
     """
+    subtree, most = given.pop("subtree"), given.pop("max_znodes")
+    if (subtree or most) and not trees:
+        raise click.UsageError("--subtree and --max-znodes need --trees")
     with outlets(metrics_file, None) as out, _watcher(given) as look:
         health, compared = look.watch_until_clear(), None
         if trees:
-            health, compared = look.with_trees(health)
+            health, compared = _with_trees(look, health, subtree or "/", most)
         health = look.with_brokers(health)
     document = _print(health, output, gates=True, trees=compared)
     out.publish(health, document)
@@ -105,6 +122,12 @@ def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | 
 
         ctx.exit(nagios(document)[1])
     ctx.exit({"safe": 0, "degraded": 4, "unsafe": 3, "unknown": 4}[str(health.condition)])
+
+
+def _with_trees(look: Watcher, health: Health, root: str, most: int | None) -> tuple[Health, Compared]:
+    from zkprov.model.znode_stats import Scope
+
+    return look.with_trees(health, Scope(root, most), lambda done: None)
 
 
 def _watcher(given: dict[str, Any]) -> Watcher:

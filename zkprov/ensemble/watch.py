@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 
 from zkprov.checks.digests import awaits_digest
 from zkprov.checks.health import Condition, Health, check_health
@@ -15,7 +16,7 @@ from zkprov.ensemble.dependents import watch_brokers
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.next_digest import cause_digest
 from zkprov.model.facts import Mode, Survey
-from zkprov.model.znode_stats import Compared
+from zkprov.model.znode_stats import Compared, Scope
 
 AGAIN_S = 0.5
 LOOKS = 3
@@ -49,11 +50,14 @@ class Watcher:
             survey = self._ensemble.survey(clients=self._clients)
         return self.judge(survey)
 
-    def with_trees(self, health: Health) -> tuple[Health, Compared]:
-        """The same survey, judged again with a comparison of the members' trees."""
+    def with_trees(self, health: Health, scope: Scope, report: Callable[[int], None]) -> tuple[Health, Compared]:
+        """The same survey, judged again with a comparison of the members' trees.
+
+        `report`: takes the number of znodes that were read so far
+        """
         from zkprov.ensemble.compare_trees import compare
 
-        compared = compare(self._ensemble, health.topology)
+        compared = compare(self._ensemble, health.topology, scope, report)
         return self.judge(health.topology.survey, compared), compared
 
     def with_brokers(self, health: Health) -> Health:

@@ -2,35 +2,51 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 import msgspec
 
 
 class Znode(msgspec.Struct, frozen=True):
-    """A znode's stat as one server shows it. `length`: bytes of data."""
+    """A znode's stat as one server shows it.
+
+    `length`: bytes of data
+    `pzxid`: the last change of its children. It is not compared, because releases before 3.6 may get it wrong in a sync
+    """
 
     czxid: int
     mzxid: int
     version: int
     length: int
     children: int
+    pzxid: int = 0
+
+    @property
+    def compared(self) -> Znode:
+        """The part of the stat that must be equal on all servers."""
+        return msgspec.structs.replace(self, pzxid=0)
 
     def __str__(self) -> str:
         return f"czxid {self.czxid:#x}, mzxid {self.mzxid:#x}, version {self.version}, {self.length} bytes, {self.children} children"
 
 
-class Tree(msgspec.Struct, frozen=True):
-    """The znodes of one server.
+class Unread(StrEnum):
+    """Why a znode, or what is below it, was not compared."""
 
-    `unread`: number of paths that zkprov may not read
-    `whole`: whether all znodes were read
-    `problem`: why the tree was not read
-    """
+    DENIED = "zkprov may not read"
+    TOO_MANY = "too many children to list"
+    CHANGING = "changed too often to be compared"
 
-    server: str
-    znodes: dict[str, Znode] = {}
-    unread: int = 0
-    whole: bool = True
-    problem: str = ""
+
+Reading = Znode | Unread | None
+"""What one server shows at a path; None if it has no such znode."""
+
+
+class Scope(msgspec.Struct, frozen=True):
+    """What to compare: the znode `root` with all below it, but no more than `most` znodes."""
+
+    root: str = "/"
+    most: int | None = None
 
 
 class Difference(msgspec.Struct, frozen=True):
@@ -43,9 +59,13 @@ class Difference(msgspec.Struct, frozen=True):
 class Compared(msgspec.Struct, frozen=True):
     """The result of a comparison.
 
+    `servers`: those that were read to the end
+    `znodes`: how many were compared; 0 if nothing was, for example because only one server was read
     `alike`: the servers grouped by equal trees
-    `differences`: sorted by path; only those that two readings showed
+    `differences`: sorted by path; only those that no write explains
     `problems`: why not everything was compared
+    `root`: the path at which the comparison began
+    `failed`: the members that serve, but could not be read
     """
 
     servers: tuple[str, ...]
@@ -53,3 +73,5 @@ class Compared(msgspec.Struct, frozen=True):
     differences: tuple[Difference, ...] = ()
     alike: tuple[tuple[str, ...], ...] = ()
     problems: tuple[str, ...] = ()
+    root: str = "/"
+    failed: tuple[str, ...] = ()

@@ -106,8 +106,7 @@ class Session:
                 self._writer = writer
                 self._opened.set()
                 self._tasks.append(asyncio.get_running_loop().create_task(self._ping(patience / 3)))
-                while True:
-                    self._take(await read_frame(reader, patience))
+                await self._receive(reader, patience)
         except TimeoutError:
             self._fail(Unanswered(Outcome.TIMEOUT, "the server stopped answering"))
         except ssl.SSLError as error:
@@ -124,6 +123,11 @@ class Session:
             self._fail(Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(wrong).__name__}"))
         finally:
             self._fail(Unanswered(Outcome.TRUNCATED, "the session is closed"))
+
+    async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
+        """Take the replies until the connection ends."""
+        while True:
+            self._take(await read_frame(reader, patience_s))
 
     async def _handshake(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> float:
         """Open the session. Returns the timeout that the server grants, in seconds."""

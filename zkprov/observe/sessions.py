@@ -167,6 +167,10 @@ class Sessions:
         async with asyncio.timeout(timeout_s):
             return await self._new(kind, at, auth, Dialer(timeout_s, self._tls, self._tunnels))
 
+    async def open_as(self, kind: type[S], at: HostPort, timeout_s: float) -> S:
+        """Like `open_separate`, with the credential of the other sessions."""
+        return await self.open_separate(kind, at, self._auth, timeout_s)
+
     @contextlib.asynccontextmanager
     async def admin(self, at: HostPort) -> AsyncIterator[Connection]:
         """The connection to the AdminServer at `at`, for one survey at a time.

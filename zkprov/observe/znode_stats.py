@@ -1,95 +1,165 @@
-"""Reads the stats of znodes on several servers, each through its own session, to compare their trees."""
+"""Reads the stats and children of many znodes at once on several servers, each through its own session."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import TypeVar
+import struct
+from collections.abc import Iterator, Mapping, Sequence
 
-from zkprov.model.facts import Fact
+from kazoo.protocol import serialization as wire
+
+from zkprov.connect.dial import Unanswered
+from zkprov.model.facts import Fact, Outcome
 from zkprov.model.server import HostPort
-from zkprov.model.znode_stats import Tree, Znode
-from zkprov.observe.session import Session, ZooKeeperError
+from zkprov.model.znode_stats import Reading, Unread, Znode
+from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
 from zkprov.observe.sessions import Sessions
 
-T = TypeVar("T")
+ANSWER_S = 20.0
+"""Time limit for one batch of questions."""
+MOST_BYTES = 24_000_000
+"""The longest list of children that is kept in memory: about a million names of 20 characters."""
+BATCH_XID = 0x7FFFFFF0
+"""All questions of a batch have this number. A server answers in the order of the questions."""
+PIECE = 1 << 16
+NO_AUTH = -102
+_EXPECTED = frozenset({0, NO_NODE, NO_AUTH})
+_REQUEST = struct.Struct(">iiii")  # length, xid, type, length of the path
+_REPLY = struct.Struct(">iiqi")  # length, xid, zxid, error
+_STAT = struct.Struct(">qq16xi16xiiq")  # czxid, mzxid, version, length of the data, children, pzxid
+_LENGTH = struct.Struct(">i")
+_HEADER_BYTES = _REPLY.size - _LENGTH.size
 
-MOST = 50_000
-"""Znodes a server. Each takes 100 bytes and one question, or two if it has children."""
-AT_ONCE = 200
-OWN = "/zookeeper"
-"""Left out, because it may differ: with a static configuration, each server shows what its snapshot held."""
+Reply = tuple[int, bytes | bytearray | None]
+"""The error code, and the body; None if that is longer than `MOST_BYTES`."""
 
 
-def read_trees(sessions: Sessions, at: Mapping[str, HostPort], timeout_s: float, most: int = MOST) -> tuple[Tree, ...]:
-    """Read the trees of all servers at the same time. Never raises for what a server does."""
-    found = _on_each(sessions, at, timeout_s, lambda name, session: _tree(name, session, most))
-    return tuple(fact.value or Tree(name, whole=False, problem=str(fact)) for name, fact in found.items())
+class BatchSession(Session):
+    """A session that sends many questions at once and waits only once. A task for each question would be far slower."""
+
+    _replies: list[Reply]
+    _expected = 0
+
+    async def ask_all(self, questions: Sequence[bytes]) -> list[Reply]:
+        """The replies to questions that `_question` has encoded. Only one batch may be open at a time."""
+        self._replies, self._expected = [], len(questions)
+        complete = self._waiting[BATCH_XID] = asyncio.get_running_loop().create_future()
+        if self._writer is None or not self.alive:
+            raise Unanswered(Outcome.TRUNCATED, "the session is closed")
+        self._writer.write(b"".join(questions))
+        await complete
+        replies, self._replies = self._replies, []
+        return replies
+
+    async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
+        while True:
+            head = await reader.readexactly(_REPLY.size)
+            length, xid, _, error = _REPLY.unpack(head)
+            size = length - _HEADER_BYTES
+            body = await (reader.readexactly(size) if size <= PIECE else _read_long(reader, size))
+            if xid != BATCH_XID:
+                self._take(head[_LENGTH.size :] + (body or b""))
+                continue
+            self._replies.append((error, body))
+            if len(self._replies) == self._expected and not self._waiting[BATCH_XID].done():
+                self._waiting[BATCH_XID].set_result(b"")
 
 
-def read_paths(
-    sessions: Sessions, at: Mapping[str, HostPort], paths: Sequence[str], timeout_s: float
-) -> dict[str, dict[str, Znode | None]]:
-    """Server → path → its present stat, or None if there is no such znode. A server that does
-    not answer in time is left out.
+async def _read_long(reader: asyncio.StreamReader, size: int) -> bytearray | None:
+    """`size` bytes without a second copy of them; None if they are too many to keep."""
+    body = bytearray(size) if size <= MOST_BYTES else None
+    for at in range(0, size, PIECE):
+        piece = await reader.readexactly(min(PIECE, size - at))
+        if body is not None:
+            body[at : at + len(piece)] = piece
+    return body
+
+
+class TreeReader:
+    """Reads znodes on the servers in `at`. Use it with `with`. Never raises for what a server does.
+
+    `failed`: server → why it does not answer. A server that fails is left out of the result.
     """
 
-    async def read(_: str, session: Session) -> dict[str, Znode | None]:
-        found: dict[str, Znode | None] = {}
-        for begin in range(0, len(paths), AT_ONCE):
-            some = paths[begin : begin + AT_ONCE]
-            found |= zip(some, await asyncio.gather(*(_stat(session, p) for p in some)), strict=True)
-        return found
+    def __init__(self, sessions: Sessions, at: Mapping[str, HostPort]) -> None:
+        self._sessions, self._at = sessions, at
+        self._open: dict[str, BatchSession] = {}
+        self.failed: dict[str, str] = {}
 
-    stats = _on_each(sessions, at, timeout_s, read)
-    return {name: fact.value for name, fact in stats.items() if fact.value is not None}
+    def __enter__(self) -> TreeReader:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        async def close() -> None:
+            await asyncio.gather(*(session.close() for session in self._open.values()))
+
+        self._sessions.run(close(), ANSWER_S)
+
+    def stats(self, paths: Sequence[str]) -> dict[str, list[Reading]]:
+        """Server → its znode at each path, after the server has applied all that the leader had committed."""
+        questions = [_question(wire.Sync.type, "/", b""), *(_question(wire.Exists.type, path) for path in paths)]
+        servers = [name for name in self._at if name not in self.failed]
+        answers = self._ask(dict.fromkeys(servers, questions))
+        return {name: [_reading(*reply) for reply in replies[1:]] for name, replies in answers.items()}
+
+    def children(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None:
+        """The names of each path's children on one server, in no order; None if the server has failed."""
+        questions = [_question(wire.GetChildren.type, path) for path in paths]
+        replies = self._ask({server: questions}).get(server)
+        return None if replies is None else [_children(*reply) for reply in replies]
+
+    def _ask(self, questions: Mapping[str, Sequence[bytes]]) -> dict[str, list[Reply]]:
+        async def ask_each() -> list[Fact[list[Reply]]]:
+            return await asyncio.gather(*(self._ask_twice(name, asked) for name, asked in questions.items()))
+
+        facts = dict(zip(questions, self._sessions.run(ask_each(), 4 * ANSWER_S), strict=True))
+        self.failed |= {name: str(fact) for name, fact in facts.items() if fact.value is None}
+        return {name: fact.value for name, fact in facts.items() if fact.value is not None}
+
+    async def _ask_twice(self, server: str, questions: Sequence[bytes]) -> Fact[list[Reply]]:
+        """A session that has worked and is lost, as in a long pause of the server, is opened again once."""
+        had_session = server in self._open
+        fact = await self._ask_once(server, questions)
+        return await self._ask_once(server, questions) if fact.value is None and had_session else fact
+
+    async def _ask_once(self, server: str, questions: Sequence[bytes]) -> Fact[list[Reply]]:
+        async def ask() -> list[Reply]:
+            if server not in self._open:
+                self._open[server] = await self._sessions.open_as(BatchSession, self._at[server], ANSWER_S)
+            replies = await self._open[server].ask_all(questions)
+            if error := next((code for code, _ in replies if code not in _EXPECTED), 0):
+                raise ZooKeeperError(error)
+            return replies
+
+        fact = await self._sessions.dialer(ANSWER_S).fact(f"tree@{self._at[server]}", ask)
+        if fact.value is None and server in self._open:
+            self._open.pop(server).cut()
+        return fact
 
 
-def _on_each(
-    sessions: Sessions, at: Mapping[str, HostPort], timeout_s: float, read: Callable[[str, Session], Awaitable[T]]
-) -> dict[str, Fact[T]]:
-    async def one(name: str, where: HostPort) -> Fact[T]:
-        dialer = sessions.dialer(timeout_s)
-
-        async def question() -> T:
-            return await read(name, await sessions.session(where, dialer))
-
-        return await dialer.fact(f"tree@{where}", question)
-
-    async def every() -> dict[str, Fact[T]]:
-        return dict(zip(at, await asyncio.gather(*map(one, at, at.values())), strict=True))
-
-    return sessions.run(every(), timeout_s + 10)
+def _question(kind: int, path: str, watch: bytes = b"\0") -> bytes:
+    """A request with its length. `watch`: the flag that sets no watch; empty if the request has none."""
+    encoded = path.encode("utf-8", "surrogateescape")
+    length = _REQUEST.size - _LENGTH.size + len(encoded) + len(watch)
+    return _REQUEST.pack(length, BATCH_XID, kind, len(encoded)) + encoded + watch
 
 
-async def _tree(name: str, session: Session, most: int) -> Tree:
-    found: dict[str, Znode] = {}
-    unread = 0
-    rest = ["/"]
-    while rest and len(found) < most:
-        some, rest = rest[:AT_ONCE], rest[AT_ONCE:]
-        stats = await asyncio.gather(*(_stat(session, path) for path in some))
-        found |= {path: stat for path, stat in zip(some, stats, strict=True) if stat is not None}
-        parents = [path for path in some if path in found and found[path].children]
-        for path, names in zip(parents, await asyncio.gather(*(_children(session, p) for p in parents)), strict=True):
-            if names is None:
-                unread += 1
-                continue
-            own = path.rstrip("/")
-            rest += [below for n in names if (below := f"{own}/{n}") != OWN]
-    return Tree(name, found, unread, whole=not rest)
+def _reading(error: int, body: bytes | bytearray | None) -> Reading:
+    if error == NO_AUTH:
+        return Unread.DENIED
+    return Znode(*_STAT.unpack_from(body)) if body and len(body) >= _STAT.size else None
 
 
-async def _stat(session: Session, path: str) -> Znode | None:
-    stat = await session.stat(path)
-    if stat is None:
-        return None
-    return Znode(stat.czxid, stat.mzxid, stat.version, stat.dataLength, stat.numChildren)
+def _children(error: int, body: bytes | bytearray | None) -> Iterator[str] | Unread:
+    if error == NO_AUTH:
+        return Unread.DENIED
+    return Unread.TOO_MANY if body is None else _names(body)
 
 
-async def _children(session: Session, path: str) -> list[str] | None:
-    """The names of the children, or None if the session may not read them."""
-    try:
-        return await session.children(path) or []
-    except ZooKeeperError:
-        return None
+def _names(body: bytes | bytearray) -> Iterator[str]:
+    """The names in a reply, one at a time: a million strings would take three times the memory of the reply."""
+    at = _LENGTH.size
+    while at + _LENGTH.size <= len(body):
+        start = at + _LENGTH.size
+        at = start + max(0, _LENGTH.unpack_from(body, at)[0])
+        yield body[start:at].decode("utf-8", "surrogateescape")

@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.checks.health import Condition
 from zkprov.checks.incidents import Shape
+from zkprov.checks.tree_comparison import equal_trees
 from zkprov.model.printable import printable
 from zkprov.reports.documents import StatusDocument
 
@@ -98,6 +99,8 @@ def nagios(document: StatusDocument) -> tuple[str, int]:
     }
     summary = f"ZOOKEEPER {WORDS[code]} - {_plain(head.name)}: {head.verdict!s}, {_plain(head.headline)}"
     lines = [f"{summary}|{' '.join(f'{name}={value}' for name, value in figures.items())}"]
+    if document.trees is not None:
+        lines.append(_plain(f"data: {equal_trees(document.trees).summary}"))
     lines += [_plain(e) for i in document.incidents for e in i.evidence]
     lines += [_plain(f"next: {step}") for step in document.next]
     return "\n".join(lines[: MOST_LINES + 1]), code

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from zkprov.checks.gates import QUORUM_LOST
+from zkprov.checks.tree_comparison import equal_trees
 from zkprov.checks.verdict import Verdict
 from zkprov.model.facts import Outcome
 from zkprov.model.printable import printable
@@ -17,8 +18,6 @@ from zkprov.reports.words import counted, tolerated, wrapped
 
 if TYPE_CHECKING:
     from rich.console import Console
-
-    from zkprov.model.znode_stats import Compared
 
 WIDE = 110
 """Columns of a terminal that shows all facts about each server."""
@@ -116,7 +115,7 @@ def _facts(document: StatusDocument, *, lost: bool) -> Iterator[str]:
     if head.clients_beside and not apart:
         yield f"{counted(head.clients_beside, 'client session')} on servers outside the ensemble"
     if document.trees is not None:
-        yield _trees(document.trees)
+        yield f"data: {equal_trees(document.trees).summary}"
     if head.paused is not None:
         yield f"paused: {head.paused}"
 
@@ -240,9 +239,3 @@ def _without_place(reason: str) -> str:
     """The reason without the address. Without a session, the question does not matter either."""
     _, missing, why = reason.partition("no session: ")
     return missing + why if missing else PLACE.sub(r"\1: ", reason)
-
-
-def _trees(compared: Compared) -> str:
-    differ = f"{counted(len(compared.differences), 'znode')} differ" if compared.differences else "no difference"
-    problems = "".join(f"; {p}" for p in compared.problems)
-    return f"data: {compared.znodes} znodes on each of {len(compared.servers)} servers, {differ}{problems}"

@@ -38,6 +38,7 @@ nav:
       - Adopt an existing ensemble: adopting.md
       - Add, remove and replace servers: members.md
       - Restart, patch and upgrade: restarting.md
+      - Large and busy ensembles: large-ensembles.md
       - Back up and restore: backup.md
       - CI and runbooks: automation.md
       - Many ensembles: fleet.md

@@ -77,3 +77,9 @@ def test_an_epoch_that_is_junk(tmp_path: Path, text: str) -> None:
     assert "accepted" not in found
     # ZooKeeper reads any number, and does not start with anything else
     assert found.get("damaged", []) == ([] if text == "-1" else ["acceptedEpoch"])
+
+
+def test_size_of_the_newest_complete_snapshot(tmp_path: Path) -> None:
+    (tmp_path / "snapshot.1").write_bytes(b"ZKSN" + bytes(91) + b"\0\0\0\1/")
+    (tmp_path / "snapshot.2").write_bytes(b"ZKSN, and still being written")
+    assert history_at(str(tmp_path), str(tmp_path), False)["snapshot_bytes"] == 100

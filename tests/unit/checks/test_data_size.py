@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from tests.unit.facts_made import healthy
+from tests.unit.facts_made import FakeSurvey, disk_of, healthy
 from zkprov.checks.data_size import DataSize, data_size, load_s, send_s, sync_s, write_s
+from zkprov.model.disk_facts import History
 
 
 def test_srvr_alone_gives_the_znodes() -> None:
@@ -29,3 +30,19 @@ def test_times_grow_with_znodes_and_with_bytes() -> None:
 
 def test_a_slow_disk_counts_as_measured() -> None:
     assert write_s(DataSize(1000, 10**6, written_in_s=9.0)) == 9.0
+
+
+def with_snapshot(made: FakeSurvey, size: int) -> FakeSurvey:
+    return made.having(1, disk=disk_of(1, made.live, history=History(snapshot_bytes=size)))
+
+
+def test_a_snapshot_on_disk_gives_the_bytes_without_mntr() -> None:
+    assert data_size(with_snapshot(healthy(3).holding(1000), 576_000).survey) == DataSize(1000, 500_000)
+    assert data_size(with_snapshot(healthy(3).holding(1000), 500).survey) == DataSize(1000)
+
+
+def test_a_fast_snapshot_counts_only_if_it_had_the_present_size() -> None:
+    made = healthy(3).holding(5000, zk_approximate_data_size="500000000", zk_max_snapshottime="300")
+    recent, old = (data_size(with_snapshot(made, size).survey) for size in (490_000_000, 1_000_000))
+    assert recent is not None and old is not None
+    assert write_s(recent) == 0.6 and write_s(old) > 2

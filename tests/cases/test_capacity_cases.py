@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
@@ -21,7 +22,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.plan import data_text
 
 FILES = sorted((Path(__file__).parent / "capacity").glob("*.txt"))
-PLANNERS = {
+PLANNERS: dict[str, Callable[[FakeSurvey, list[str]], Plan | Refusal | None]] = {
     "add": plans.added,
     "remove": plans.removed,
     "replace": plans.replaced,

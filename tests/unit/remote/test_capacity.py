@@ -19,7 +19,13 @@ from zkprov.resources import program
 def test_the_program_runs_alone_and_prints_only_flags_of_the_heap(tmp_path: Path) -> None:
     (tmp_path / "jvm_flags").write_text("-Dzookeeper.ssl.keyStore.password=c4nary\n-Xmx2g\n")
     folder = str(tmp_path)
-    wanted = {"zoo_cfg": f"{folder}/zoo.cfg", "config_dir": folder, "user": "", "folders": [f"{folder}/new"], "unit": ""}
+    wanted = {
+        "zoo_cfg": f"{folder}/zoo.cfg",
+        "config_dir": folder,
+        "user": "",
+        "folders": [f"{folder}/new"],
+        "unit": "",
+    }
     text = f"ARGUMENTS = {wanted!r}\n{program('capacity')}"
     done = subprocess.run([sys.executable, "-I", "-"], input=text, capture_output=True, text=True, check=True)
     found = msgspec.convert(json.loads(done.stdout), HostCapacity)

@@ -69,8 +69,11 @@ def fill_with_progress(lab: Lab, data: Data) -> str:
     """Fill the lab. Returns what it has now, in words."""
     from zkprov.lab.traffic import fill_lab
 
+    def announce_restart(whole: Data) -> None:
+        click.echo(f"restarting the servers with a heap of {whole.heap_mb:,} MB", err=True)
+
     with _progress(data.znodes) as progress:
-        total = fill_lab(lab, data, progress)
+        total = fill_lab(lab, data, progress, announce_restart)
     return f"{total.znodes:,} znodes with {total.data_bytes / 1e6:,.1f} MB of data"
 
 
@@ -113,6 +116,8 @@ def fill(name: str, znodes: int, znode_bytes: int | None) -> None:
     """Fill a running lab with znodes.
 
     The znodes are below /lab/apps. Those of an earlier fill count towards the number, and keep their size.
+
+    If the heap of the servers is too small for the data, they restart one at a time with a larger one.
     """
     from zkprov.lab.lab import Lab
 

@@ -20,7 +20,7 @@ from zkprov.hosts.local.processes import ServerProcess, end, running_servers
 from zkprov.inventory.super_user import hashed
 from zkprov.lab import certificates, founding, ports, sasl
 from zkprov.lab import names as name_servers
-from zkprov.lab.busy.sizes import Data, check_data, with_heap
+from zkprov.lab.busy.sizes import Data, check_data, check_memory, with_heap
 from zkprov.lab.home import folder_of, state_home
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
 from zkprov.lab.record import LabStatus, State, write_private
@@ -90,7 +90,8 @@ class Lab:
         if not 50 <= tick_ms <= 60_000:
             raise BadInput(f"tickTime can be 50 to 60000 ms, not {tick_ms}", place="--tick")
         if data:
-            check_data(data, servers)
+            check_data(data)
+            check_memory(data, servers)
         software = provision(release)
         others = [provision(other) for other in dict.fromkeys(also) if other != release]
         known = {s.release: ReleaseSource(s.classpath, s.java) for s in (software, *others)} if others else {}
@@ -242,9 +243,10 @@ class Lab:
     def set_jvm_flags(self, server_id: int, flags: Sequence[str]) -> None:
         """Change the JVM flags of one server, such as `-Dzkprov.log.level=DEBUG`, from its next start on."""
         changed = msgspec.structs.replace(self.host(server_id), jvm_flags=tuple(flags))
-        state = self._state()
-        hosts = tuple(changed if host.id == server_id else host for host in state.hosts)
-        self._write(msgspec.structs.replace(state, hosts=hosts))
+        self.set_hosts([changed if host.id == server_id else host for host in self.hosts])
+
+    def set_hosts(self, hosts: Sequence[InventoryHost]) -> None:
+        self._write(msgspec.structs.replace(self._state(), hosts=tuple(hosts)))
 
     @property
     def connect(self) -> str:

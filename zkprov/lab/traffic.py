@@ -10,8 +10,9 @@ from zkprov.lab import certificates, sasl
 from zkprov.lab.busy.background import BackgroundLoad, LoadReport
 from zkprov.lab.busy.client import Access
 from zkprov.lab.busy.fill import Filled, fill, filled
-from zkprov.lab.busy.sizes import Data, Load, check_data, check_load
+from zkprov.lab.busy.sizes import Data, Load, check_data, check_load, check_memory
 from zkprov.lab.lab import Lab
+from zkprov.lab.resize import resize, suits
 from zkprov.lab.writers import LOAD_FOLDER
 from zkprov.model.errors import BadInput, NotHealthyError
 
@@ -35,17 +36,23 @@ def load_of(lab: Lab) -> BackgroundLoad:
     return BackgroundLoad(lab.folder / LOAD_FOLDER)
 
 
-def fill_lab(lab: Lab, data: Data, progress: Callable[[int], None] = lambda _: None) -> Filled:
-    """Fill the lab up to `data.znodes`. Raises `BadInput` if that is too much for its servers."""
+def fill_lab(
+    lab: Lab,
+    data: Data,
+    progress: Callable[[int], None] = lambda _: None,
+    before_restart: Callable[[Data], None] = lambda _: None,
+) -> Filled:
+    """Fill the lab up to `data.znodes`. Raises `BadInput` if that is too much for this machine.
+
+    If the heap is too small, the servers restart with a larger one. `before_restart` then gets the whole future data.
+    """
     access = access_to(lab)
-    check_data(data, len(access.members))
+    check_data(data)
     whole = filled(access).grown_to(data)
-    if f"-Xmx{data.heap_mb}m" not in lab.hosts[0].jvm_flags and whole.znodes > 20_000:
-        raise BadInput(
-            f"the heap of the lab {lab.name!r} is too small for {data.znodes:,} znodes",
-            place="--znodes",
-            remedy=f"zkprov lab up --name OTHER --znodes {data.znodes}",
-        )
+    if not suits(lab, whole):
+        check_memory(whole, len(access.members))
+        before_restart(whole)
+        resize(lab, whole)
     return fill(access, data, progress)
 
 

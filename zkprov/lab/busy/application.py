@@ -23,11 +23,22 @@ from zkprov.lab.busy.client import (
 )
 from zkprov.lab.busy.fill import app_path
 from zkprov.lab.busy.members import Members
-from zkprov.lab.busy.record import ITEM, LOCK, Acknowledged, Found, Loss, Pause, Record, lost_writes, sequence_of
+from zkprov.lab.busy.record import (
+    ITEM,
+    LOCK,
+    SHORTEST_PAUSE_S,
+    Acknowledged,
+    Found,
+    Loss,
+    Pause,
+    Record,
+    lost_writes,
+    sequence_of,
+)
 
 _MOST_ITEMS = 3
 _DATA_BYTES = 100
-_NOTICEABLE_PAUSE_S = 0.02
+
 _KEPT_PAUSES = 2000
 _chance = random.Random()  # noqa: S311
 
@@ -62,7 +73,7 @@ class Shared:
         pause_s = self.pause_s
         self._due_since = None
         self.record.longest_pause_s = max(self.record.longest_pause_s, pause_s)
-        if pause_s >= _NOTICEABLE_PAUSE_S:
+        if pause_s >= SHORTEST_PAUSE_S:
             self.record.pauses.append(Pause(time.time() - pause_s, pause_s))
             del self.record.pauses[:-_KEPT_PAUSES]
 

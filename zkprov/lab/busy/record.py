@@ -14,6 +14,8 @@ from zkprov.lab.busy.sizes import Load
 
 ITEM = "item-"
 LOCK = "lock-"
+SHORTEST_PAUSE_S = 0.02
+"""Shorter pauses are not listed in a record."""
 _SEQUENCE_DIGITS = 10
 
 

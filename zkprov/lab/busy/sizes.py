@@ -65,10 +65,14 @@ class Load(msgspec.Struct, frozen=True):
     duration_s: float = DEFAULT_DURATION_S
 
 
-def check_data(data: Data, servers: int) -> None:
-    """Raises `BadInput` if a number is out of range, or if the servers and one joiner do not fit into the memory."""
+def check_data(data: Data) -> None:
+    """Raises `BadInput` if a number is out of range."""
     _check_range(data.znodes, 0, MOST_ZNODES, "a lab can be filled with {} znodes", "--znodes")
     _check_range(data.znode_bytes, 0, MOST_ZNODE_BYTES, "a znode can have {} bytes", "--znode-size")
+
+
+def check_memory(data: Data, servers: int) -> None:
+    """Raises `BadInput` if the servers and one joiner do not fit into the memory of this machine."""
     needed_mb = (servers + 1) * data.heap_mb
     memory_mb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // MB
     if needed_mb > memory_mb:

@@ -172,8 +172,8 @@ def down(ctx: click.Context, /, name: str, everything: bool) -> None:
 def demo(settle: str) -> None:
     """Run a guided tour on real servers.
 
-    The tour starts three servers, adds more, and shows a refused change. Then it creates a second leader on purpose, and
-    shows how zkprov reports it. At the end it stops all of its servers.
+    The tour starts three servers with data and a client load, adds more servers, and shows a refused change.
+    Then it creates a second leader on purpose, and shows how zkprov reports it. At the end it stops all of its servers.
     """
     from zkprov.cli.lab_demo import tour
 

@@ -14,6 +14,8 @@ import click
 
 from zkprov.model.environment import for_others
 
+_BUSY = ("--znodes", "50000", "--load", "200", "--sessions", "100")
+
 
 class UnexpectedExit(Exception):
     """A command of the tour had another exit code than expected."""
@@ -54,8 +56,8 @@ def _remove(*names: str) -> list[str]:
 
 
 def _tour(one: str, other: str, settle: str) -> None:
-    _say("Start three real ZooKeeper servers on this machine")
-    inventory = _up(one)
+    _say("Start three real ZooKeeper servers on this machine, with data and clients")
+    inventory = _up(one, *_BUSY)
     _run(["status"], inventory)
     _say("Add two servers, one at a time; zkprov checks the ensemble before each step")
     _run(["add-node", "zk4", "zk5", "--yes", "--settle", settle], inventory)
@@ -65,6 +67,8 @@ def _tour(one: str, other: str, settle: str) -> None:
     _say("Refuse a fourth: four of seven voters could elect a leader on their own")
     _run(["add-node", "zk7", "--yes"], inventory, expect=3)
     _run(["prove"], inventory)
+    _say("The clients wrote all the time; look for their writes on every server")
+    _run(["lab", "load", "--stop", "--name", one], None)
     _run(["lab", "down", "--name", one], None)
     _say("Create the outage on purpose: four new servers elect a second leader")
     inventory = _up(other)
@@ -80,10 +84,10 @@ def _say(text: str) -> None:
     click.echo(f"\n# {text}")
 
 
-def _up(name: str) -> str:
+def _up(name: str, *options: str) -> str:
     from zkprov.lab.lab import Lab
 
-    _run(["lab", "up", "--name", name], None)
+    _run(["lab", "up", "--name", name, *options], None)
     return str(Lab.open(name).inventory_path)
 
 

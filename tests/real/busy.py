@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from tests.real.driver import mode, wait_for, word
+from tests.real.driver import live_config, mode, wait_for, word
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import traffic
-from zkprov.lab.busy.background import BackgroundLoad
+from zkprov.lab.busy.background import BackgroundLoad, LoadReport
 from zkprov.lab.busy.record import Record
 from zkprov.lab.busy.sizes import LONGEST_S, Data, Load
 from zkprov.lab.lab import Lab
@@ -89,6 +89,27 @@ class SnapshotSyncs:
             is_same_process = self._process_of(host) == process
             sent += max(0, _snapshots_sent(host) - (before if is_same_process else 0))
         return sent
+
+
+@contextmanager
+def synced_under_writes(load: BackgroundLoad, syncs: SnapshotSyncs) -> Iterator[None]:
+    """Fails unless a leader sends a snapshot within the block, and the load writes both before and after it."""
+    fresh_record(load)
+    yield
+    assert syncs.count() > 0, "no server has received a snapshot"
+    fresh_record(load)
+
+
+def assert_nothing_lost(report: LoadReport) -> None:
+    assert report.load.acknowledged_writes > 0 and not report.unreachable, report
+    assert report.lost_writes == 0, report
+
+
+def members_of(lab: Lab) -> list[InventoryHost]:
+    """The servers in the live configuration."""
+    serving = [host for host in lab.hosts if mode(host)]
+    ids = re.findall(r"^server\.(\d+)=", live_config(*serving), re.MULTILINE)
+    return [host for host in lab.hosts if str(host.id) in ids]
 
 
 def _snapshots_sent(host: InventoryHost) -> int:

@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo test test-all soak outcomes screens lint docs wheel bench lock clean
+.PHONY: setup demo test test-all soak series outcomes screens lint docs wheel bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -22,9 +22,14 @@ test: $(STAMP)
 test-all: $(STAMP)
 	@.ci/test --whole
 
-# Random changes under random faults on real ensembles: SEED=7 MINUTES=60 make soak.
+# Random changes under random faults on busy ensembles: SEED=7 MINUTES=60 ZNODES=200000 make soak.
 soak: $(STAMP)
-	@$(PY) -m tests.soak --seed $(or $(SEED),1) --minutes $(or $(MINUTES),10)
+	@$(PY) -m tests.soak --seed $(or $(SEED),1) --minutes $(or $(MINUTES),10) $(if $(ZNODES),--znodes $(ZNODES))
+
+# 50 changes in a row on one busy ensemble, without faults: CHANGES=6 ZNODES=1000000 RELEASE=3.8.6 make series.
+series: $(STAMP)
+	@$(PY) -m tests.soak.series $(if $(CHANGES),--changes $(CHANGES)) $(if $(ZNODES),--znodes $(ZNODES)) \
+	  $(if $(RELEASE),--release $(RELEASE))
 
 # Every known way to a second ensemble, broken, seen and healed: the table of docs/incidents.md.
 outcomes: $(STAMP)

@@ -1,4 +1,4 @@
-"""`make soak`: rounds of random changes under random faults, for a seed and a time."""
+"""`make soak`: rounds of random changes under random faults on busy ensembles, for a seed and a time."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ from tests.soak.play import Failed, Play
 from tests.soak.rounds import Round, draw
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
 
+ZNODES = 50_000
+
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.soak", description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--minutes", type=float, default=10, help="start no round after this time")
+    parser.add_argument("--znodes", type=int, default=ZNODES, help="of each ensemble; 0 also leaves out the load")
     parser.add_argument("--round", type=int, help="play this round only")
     parser.add_argument("--only", help="play these actions of it only, such as 0,2")
     parser.add_argument(
@@ -36,7 +39,7 @@ def main() -> int:
     set_pace()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = given.folder or Path(tempfile.mkdtemp(prefix="zkprov-soak-"))
-    soak = Soak(folder)
+    soak = Soak(folder, given.znodes)
     try:
         if given.round is None:
             soak.rounds(given.seed, given.minutes)
@@ -54,8 +57,9 @@ def main() -> int:
 class Soak:
     """`counts`: commands, faults and exit codes by kind, and acknowledged writes."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, znodes: int) -> None:
         self.folder = folder
+        self.znodes = znodes
         self.counts: Counter[str] = Counter()
         self.played = self.failed = 0
 
@@ -91,7 +95,7 @@ class Soak:
             fewer = tuple(other for other in needed if other != number)
             if self._play(drawn, fewer) is not None:
                 needed = fewer
-        print(f"  fewest  {_again(drawn, needed)}", flush=True)
+        print(f"  fewest  {self._again(drawn, needed)}", flush=True)
 
     def _play(self, drawn: Round, chosen: tuple[int, ...]) -> int | None:
         name = f"{drawn.seed}-{drawn.number}-{''.join(map(str, chosen))}"
@@ -105,13 +109,13 @@ class Soak:
                 out.write(f"{time.monotonic() - began:6.1f} {line}\n")
                 out.flush()
 
-            play = Play(drawn._replace(actions=tuple(drawn.actions[n] for n in chosen)), place, tell)
+            play = Play(drawn._replace(actions=tuple(drawn.actions[n] for n in chosen)), place, tell, self.znodes)
             try:
                 play.play()
             except Failed as problem:
                 tell(f"FAILED in action {problem.action}: {problem}")
                 print(f"round {name} FAILED in action {chosen[problem.action]}: {str(problem)[:600]}")
-                print(f"  record  {record}\n  again   {_again(drawn, chosen)}", flush=True)
+                print(f"  record  {record}\n  again   {self._again(drawn, chosen)}", flush=True)
                 return chosen[problem.action]
             finally:
                 self.counts.update(play.counts)
@@ -120,9 +124,9 @@ class Soak:
         print(f"round {name} passed after {time.monotonic() - began:.0f} s: {actions}", flush=True)
         return None
 
-
-def _again(drawn: Round, chosen: tuple[int, ...]) -> str:
-    return f"python -m tests.soak --seed {drawn.seed} --round {drawn.number} --only {','.join(map(str, chosen))}"
+    def _again(self, drawn: Round, chosen: tuple[int, ...]) -> str:
+        only = ",".join(map(str, chosen))
+        return f"python -m tests.soak --znodes {self.znodes} --seed {drawn.seed} --round {drawn.number} --only {only}"
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.real.busy import make_busy
 from tests.real.driver import edited_inventory, mode
 from tests.soak.faults import Faults
 from tests.soak.members import Members, possible
@@ -20,13 +21,15 @@ from tests.soak.rounds import Action, Round
 from tests.soak.world import World, lines_in, wait_until
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import end
-from zkprov.lab import outage
+from zkprov.lab import outage, traffic
+from zkprov.lab.busy.sizes import LONGEST_S, Data, Load
 from zkprov.lab.lab import Lab
 
 FOLLOWED = 14
 """How many commands an operator types before it counts as a dead end."""
 LOOKS = ("status", "check", "history", "report", "prove", "pause")
 """Suggested commands that bring nothing forward."""
+LOAD = Load(writes_per_s=200, sessions=100, duration_s=LONGEST_S)
 _LEAVING = ("--drain", "0s", "--no-backup")
 
 
@@ -39,26 +42,31 @@ class Failed(Exception):
 
 
 class Play:
-    """`counts`: commands, faults and exit codes by kind. `told`: the record of the round."""
+    """`counts`: commands, faults and exit codes by kind. `told`: the record of the round. `znodes`: 0 for a nearly idle lab."""
 
-    def __init__(self, of: Round, folder: Path, tell: Callable[[str], None]) -> None:
+    def __init__(self, of: Round, folder: Path, tell: Callable[[str], None], znodes: int) -> None:
         self.round, self.folder, self.tell = of, folder, tell
+        self._data = Data(znodes) if znodes else None
         self.counts: Counter[str] = Counter()
         self.written = 0
         self._settings = 0
 
     def play(self) -> None:
         """Raises `Failed` at the first false word, lost write, second leader or dead end. The lab's files stay then."""
-        lab = Lab.create("soak", self.round.servers, home=self.folder / "labs")
+        lab = Lab.create("soak", self.round.servers, home=self.folder / "labs", data=self._data)
         self.inventory = lab.inventory_path
         try:
-            lab.up()
+            if self._data:
+                make_busy(lab, self._data, LOAD)
+            else:
+                lab.up()
             with World(lab) as world, Network(lab) as network:
                 self.ensemble, self.faults = world, Faults(world, network)
                 for number, action in enumerate(self.round.actions):
                     self._act(number, action)
-                self.written = len(world.load.acknowledged)
+                self.written = len(world.load.acknowledged) + world.background_writes()
         except BaseException:  # also an interrupt leaves no server running
+            traffic.load_of(lab).stop()
             end(lab.processes(), 0)
             raise
         lab.down()

@@ -13,9 +13,11 @@ from typing import Any
 from kazoo.exceptions import KazooException
 
 from tests.pace import paced, patient
+from tests.real.busy import assert_nothing_lost, fresh_record
 from tests.real.driver import Load, Sampler, client, lists_on_disk, live_config, mode, word
 from tests.soak.members import Members
 from zkprov.hosts.local.processes import ServerProcess, running_servers
+from zkprov.lab import traffic
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory import InventoryHost
 
@@ -85,7 +87,19 @@ class World:
         for host in hosts:
             lost = self.load.missing(host)
             assert not lost, f"{host.name} lacks {len(lost)} acknowledged writes, such as {min(lost)}"
+        self._background_load_lost_nothing()
         self._one_leader_at_a_time()
+
+    def background_writes(self) -> int:
+        """The acknowledged writes of the lab's own load; 0 if the lab is not busy."""
+        record = traffic.load_of(self.lab).record()
+        return record.writes if record else 0
+
+    def _background_load_lost_nothing(self) -> None:
+        background = traffic.load_of(self.lab)
+        if background.record():
+            fresh_record(background)
+            assert_nothing_lost(background.report(traffic.access_to(self.lab)))
 
     def _flaw(self, members: Members, hosts: list[InventoryHost]) -> str:
         """What is wrong with the ensemble: not one leader that all others follow, or not one configuration."""

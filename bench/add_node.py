@@ -1,7 +1,8 @@
 """Compares `zkprov add-node` with a bare script that starts the server and calls reconfig twice.
 
 `python -m bench.add_node [ROUNDS]`: each round adds one server to a lab of three, in both ways,
-while a client writes 100 times a second.
+while a client writes 100 times a second. The time has no goal here, because the ensemble is
+empty; `bench.busy` has that goal.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from kazoo.client import KazooClient
 
 SAMPLES, INTERVAL_S = 3, 0.5
 SAMPLING_S = (SAMPLES - 1) * INTERVAL_S
-RATIO, GAPS, MEMORY_MB = 1.2, 2, 120
+GAPS, MEMORY_MB = 2, 120
 
 
 class Load:
@@ -114,6 +115,7 @@ def script(made) -> tuple[float, float, float, float]:
     client.reconfig(server.line, None, None)
     await_voters(made, 4)
     took = time.monotonic() - began
+    local.unfence("bench")
     client.stop()
     client.close()
     return took, took, 0.0, 0.0
@@ -185,7 +187,7 @@ def main() -> int:
     elections, and the longest write gap.
 
     Three samples are configured, half a second apart. Seconds beyond sampling are given twice. The
-    limit applies to the first figure, which leaves out the two pauses. The second one leaves out
+    first figure leaves out the two pauses. The second one leaves out
     the whole sampling, from the start of the first survey to the end of the last.
     """
     rounds = int(sys.argv[1]) if len(sys.argv) > 1 else 3
@@ -206,7 +208,7 @@ def main() -> int:
     ratio, gaps = over(beyond, script_s), over([f.gap for f in ours], [f.gap for f in figures["script"]])
     memory, elections = max(f.memory for f in ours), sum(f.elections for f in ours)
     print(f"bare script, s:                    {spread(script_s)}")
-    print(f"zkprov's run less the pauses, s:   {spread(beyond)}   ratio of medians {ratio:.2f}   (goal {RATIO})")
+    print(f"zkprov's run less the pauses, s:   {spread(beyond)}   ratio of medians {ratio:.2f}")
     print(f"zkprov's run less the samples, s:  {spread(without)}   ratio of medians {over(without, script_s):.2f}")
     print(f"zkprov's whole command, s:         {spread([f.whole for f in ours])}")
     for name, each in figures.items():
@@ -214,7 +216,7 @@ def main() -> int:
         print(f"{name}: longest write gap, ms: {told}; elections {sum(f.elections for f in each)}")
     print(f"ratio of write gaps:               {gaps:.2f}   (goal {GAPS})")
     print(f"memory of a run, MB:               {memory:.0f}   (goal {MEMORY_MB})")
-    return int(ratio > RATIO or gaps > GAPS or memory > MEMORY_MB or elections > 0)
+    return int(gaps > GAPS or memory > MEMORY_MB or elections > 0)
 
 
 def over(ones: list[float], others: list[float]) -> float:

@@ -22,6 +22,7 @@ from bench.leaving import AT_ONCE
 from tests.real.busy import SnapshotSyncs, leader_among
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import traffic
+from zkprov.lab.busy.record import SHORTEST_PAUSE_S
 from zkprov.lab.founding import server_of
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory import InventoryHost
@@ -86,7 +87,7 @@ def measure(lab: Lab, way: Callable[[InventoryHost, KazooClient], None]) -> Figu
     client.stop()
     client.close()
     long_pauses = [pause for pause in pauses if pause >= LONG_PAUSE_S]
-    return Figures(max(pauses, default=0.0), sum(long_pauses), took, syncs.count())
+    return Figures(max(pauses, default=SHORTEST_PAUSE_S), sum(long_pauses), took, syncs.count())
 
 
 def compare(lab: Lab, rounds: int) -> None:

@@ -2,7 +2,7 @@
 restarts five servers.
 
 `python -m bench.role [ROUNDS] [SETTLE]`: adding a server may take as long as with the role. The rolling restart may take
-0.8 of its time, and have a third of its longest write pause.
+0.8 of its time. The write pause has no goal, because it is at ZooKeeper's own limit (`bare handover`).
 
 Both are measured from the start of the command to its end. Of zkprov's time, the repeated surveys and the waits until the
 ensemble is stable are left out and printed apart, because the role has neither. Everything else that zkprov checks counts.
@@ -40,7 +40,7 @@ from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
 from tests.hosts.operator import PASSWORD, QUICK, Operator
 
-ADD, RESTART, PAUSE = 1.0, 0.8, 1 / 3
+ADD, RESTART = 1.0, 0.8
 ADMIN = 8080
 HANDOVER_S = 4.0
 """After this time, a handover has ended."""
@@ -249,7 +249,7 @@ def main() -> int:
         bench = Bench(machines, Path(name), settle)
         missed = compare("one added to four", added(bench, rounds), {"took": ADD})
         restarts = restarted(bench, rounds)
-        missed |= compare("five restarted", restarts, {"took": RESTART, "pause": PAUSE})
+        missed |= compare("five restarted", restarts, {"took": RESTART})
         bare = [bare_handover(bench) for _ in range(rounds)]
         ratio = statistics.median(f.pause for f in restarts["zkprov"]) / statistics.median(bare)
         print(f"bare handover, longest write pause, s: {spread(bare)}; zkprov's ratio to it {ratio:.2f}")

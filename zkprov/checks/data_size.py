@@ -11,7 +11,7 @@ import msgspec
 
 from zkprov.checks.leaders import number_in
 from zkprov.checks.topology import topology_of
-from zkprov.model.facts import ServerFacts, Survey
+from zkprov.model.facts import Mode, ServerFacts, Survey
 from zkprov.model.sizes import short_size
 
 RECORD_BYTES = 76
@@ -45,8 +45,8 @@ class DataSize(msgspec.Struct, frozen=True):
     """The size of the tree that each server holds in memory.
 
     `bytes`: all paths and values; None if unknown
-    `written_in_s`: how long the slowest member took for a snapshot, on average; None if unknown
-    `written_within_s`: the longest time of the members that have written a snapshot of about the
+    `written_in_s`: how long the slowest voter took for a snapshot, on average; None if unknown
+    `written_within_s`: the longest time of the voters that have written a snapshot of about the
         present size; None if none has
     `loaded_in_s`: how long the slowest member took to load its snapshot at its start; None if unknown
     """
@@ -89,10 +89,12 @@ def data_size(survey: Survey) -> DataSize | None:
     if not counts:
         return None
     size = DataSize(max(counts), _bytes(members, max(counts)))
-    up_to_date = [facts for facts in members if _snapshot_bytes(facts) >= SAME_SIZE * size.snapshot_bytes]
+    # the disk of an observer does not matter for a new leader
+    voters = [facts for facts in members if facts.srvr.value and facts.srvr.value.mode is not Mode.OBSERVER]
+    up_to_date = [facts for facts in voters if _snapshot_bytes(facts) >= SAME_SIZE * size.snapshot_bytes]
     return msgspec.structs.replace(
         size,
-        written_in_s=_longest_s(members, "zk_avg_snapshottime"),
+        written_in_s=_longest_s(voters, "zk_avg_snapshottime"),
         written_within_s=_longest_s(up_to_date, "zk_max_snapshottime"),
         loaded_in_s=_longest_s(members, "zk_max_startup_snap_load_time"),
     )

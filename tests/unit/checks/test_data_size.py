@@ -46,3 +46,9 @@ def test_a_fast_snapshot_counts_only_if_it_had_the_present_size() -> None:
     recent, old = (data_size(with_snapshot(made, size).survey) for size in (490_000_000, 1_000_000))
     assert recent is not None and old is not None
     assert write_s(recent) == 0.6 and write_s(old) > 2
+
+
+def test_a_slow_observer_does_not_count_for_a_new_leader() -> None:
+    made = healthy(3, observers=(4,)).having(4, mntr={"zk_avg_snapshottime": "9000"})
+    size = data_size(made.survey)
+    assert size is not None and size.written_in_s is None

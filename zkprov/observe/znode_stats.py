@@ -43,35 +43,59 @@ class BatchSession(Session):
     async def ask_all(self, questions: Sequence[bytes]) -> list[Reply]:
         """The replies to questions that `_question` has encoded. Only one batch may be open at a time."""
         self._replies, self._expected = [], len(questions)
-        complete = self._waiting[BATCH_XID] = asyncio.get_running_loop().create_future()
         if self._writer is None or not self.alive:
             raise Unanswered(Outcome.TRUNCATED, "the session is closed")
+        complete = self._waiting[BATCH_XID] = asyncio.get_running_loop().create_future()
         self._writer.write(b"".join(questions))
         await complete
         replies, self._replies = self._replies, []
         return replies
 
     async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
+        """Take all replies that have arrived at once. The caller of `ask_all` has the time limit."""
+        rest = b""
         while True:
-            head = await reader.readexactly(_REPLY.size)
-            length, xid, _, error = _REPLY.unpack(head)
-            size = length - _HEADER_BYTES
-            body = await (reader.readexactly(size) if size <= PIECE else _read_long(reader, size))
-            if xid != BATCH_XID:
-                self._take(head[_LENGTH.size :] + (body or b""))
-                continue
-            self._replies.append((error, body))
-            if len(self._replies) == self._expected and not self._waiting[BATCH_XID].done():
-                self._waiting[BATCH_XID].set_result(b"")
+            piece = await reader.read(PIECE)
+            if not piece:
+                raise asyncio.IncompleteReadError(rest, None)
+            rest = self._take_complete(rest + piece)
+            if len(rest) > PIECE:
+                length, xid, _, error = _REPLY.unpack_from(rest)
+                body = await _read_long(reader, rest[_REPLY.size :], length - _HEADER_BYTES)
+                if xid == BATCH_XID:
+                    self._replies.append((error, body))
+                rest = b""
+            complete = self._waiting.get(BATCH_XID)
+            if complete is not None and not complete.done() and len(self._replies) >= self._expected:
+                complete.set_result(b"")
+
+    def _take_complete(self, data: bytes) -> bytes:
+        """Take the complete replies in `data`. Returns the beginning of the next one."""
+        at = 0
+        while at + _REPLY.size <= len(data):
+            length, xid, _, error = _REPLY.unpack_from(data, at)
+            if length < _HEADER_BYTES:
+                raise ValueError(f"a reply of {length} bytes")
+            end = at + _LENGTH.size + length
+            if end > len(data):
+                break
+            if xid == BATCH_XID:
+                self._replies.append((error, data[at + _REPLY.size : end]))
+            else:
+                self._take(data[at + _LENGTH.size : end])
+            at = end
+        return data[at:]
 
 
-async def _read_long(reader: asyncio.StreamReader, size: int) -> bytearray | None:
-    """`size` bytes without a second copy of them; None if they are too many to keep."""
+async def _read_long(reader: asyncio.StreamReader, beginning: bytes, size: int) -> bytearray | None:
+    """A body of `size` bytes, without a second copy of it; None if it is too long to keep."""
     body = bytearray(size) if size <= MOST_BYTES else None
-    for at in range(0, size, PIECE):
-        piece = await reader.readexactly(min(PIECE, size - at))
+    at, piece = 0, beginning
+    while piece:
         if body is not None:
             body[at : at + len(piece)] = piece
+        at += len(piece)
+        piece = await reader.readexactly(min(PIECE, size - at))
     return body
 
 
@@ -100,7 +124,12 @@ class TreeReader:
         questions = [_question(wire.Sync.type, "/", b""), *(_question(wire.Exists.type, path) for path in paths)]
         servers = [name for name in self._at if name not in self.failed]
         answers = self._ask(dict.fromkeys(servers, questions))
-        return {name: [_reading(*reply) for reply in replies[1:]] for name, replies in answers.items()}
+        found: dict[str, list[Reading]] = {}
+        for name, replies in answers.items():
+            # mostly all servers give the same bytes, which are decoded once
+            same = next((found[other] for other in found if answers[other] == replies), None)
+            found[name] = same or [_reading(*reply) for reply in replies[1:]]
+        return found
 
     def children(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None:
         """The names of each path's children on one server, in no order; None if the server has failed."""

@@ -142,8 +142,19 @@ def _when(anew: Sequence[ServerFacts], newest: float, down: str) -> Iterator[Evi
 
 
 def _younger(facts: ServerFacts, left: History) -> bool:
-    oldest_s = facts.disk.value.history.oldest_s if facts.disk.value else None
-    return oldest_s is not None and left.newest_s is not None and oldest_s > left.newest_s
+    """Whether the server began with an empty disk after the last write in `left`."""
+    history = facts.disk.value.history if facts.disk.value else History()
+    if history.oldest_s is None or left.newest_s is None:
+        return False
+    return history.oldest_s > left.newest_s and not _was_purged(history)
+
+
+def _was_purged(history: History) -> bool:
+    """Whether older files were purged. On a busy server, the files that are left may be only minutes old.
+
+    A purge keeps the log that began before the oldest snapshot. On a disk that was empty, a snapshot comes first.
+    """
+    return bool(history.logs and history.snapshots) and history.logs[0] <= history.snapshots[0]
 
 
 def _continued_from(history: History, end: int) -> int | None:

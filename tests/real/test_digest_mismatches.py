@@ -1,4 +1,4 @@
-"""A member without an AdminServer has counted digest mismatches. That is unsafe only while its data differs."""
+"""A member has counted digest mismatches. That is unsafe only while its data differs."""
 
 import re
 import struct
@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.real.busy import make_busy
 from tests.real.driver import Zkprov, client, mode, wait_for, word
 from zkprov.hosts.local.host import LocalHost
+from zkprov.lab.busy.sizes import Data, Load
 
 pytestmark = pytest.mark.real
 FILE_HEADER, RECORD_HEADER = 16, struct.Struct(">qi")
@@ -25,8 +27,8 @@ def change_logged_data(host, old, new):
         log.write_bytes(content)
 
 
-def test_the_count_is_harmless_once_the_data_is_equal_again(make_lab, tmp_path):
-    lab = make_lab()
+def damage_a_follower(lab, more_settings=""):
+    """Restarts a follower with other data in `/app`, and returns it."""
     follower = next(host for host in lab.founders if mode(host) == "follower")
     with client(follower) as session:
         session.create("/app", b"the right data")
@@ -35,9 +37,29 @@ def test_the_count_is_harmless_once_the_data_is_equal_again(make_lab, tmp_path):
     LocalHost(follower).stop(5)
     change_logged_data(follower, b"the right data", b"the wrong data")
     with Path(follower.zoo_cfg).open("a") as zoo_cfg:
-        zoo_cfg.write("admin.enableServer=false\n")
+        zoo_cfg.write(more_settings)
     LocalHost(follower).start()
-    wait_for(lambda: mode(follower) == "follower", what="its return")
+    wait_for(lambda: mode(follower) == "follower", 90, what="its return")
+    return follower
+
+
+def test_data_that_differs_is_unsafe_on_a_busy_ensemble(make_lab, tmp_path):
+    data = Data(20_000)
+    # without a snapshot meanwhile, the follower reads the damaged log and receives only what it has missed
+    lab = make_lab(start=False, data=data, settings={"snapshotSizeFactor": "1000", "snapCount": "10000000"})
+    make_busy(lab, data, Load(writes_per_s=200, sessions=20))
+    follower = damage_a_follower(lab)
+    with client(follower) as session:
+        assert session.get("/app")[0] == b"the wrong data"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    zkprov("check", "--timeout", "20").expect(3, "merged", follower.name)
+    zkprov("add-node", "zk4", "--yes", "--timeout", "20").expect(3)
+    zkprov("heal", "--plan", "--timeout", "20").expect(0, f"fence {follower.name}")
+
+
+def test_the_count_is_harmless_once_the_data_is_equal_again(make_lab, tmp_path):
+    lab = make_lab()
+    follower = damage_a_follower(lab, "admin.enableServer=false\n")
     zkprov = Zkprov(lab, tmp_path / "runs")
     zkprov("check", "--timeout", "20").expect(3, f"{follower.name}: zk_digest_mismatches_count is")
 

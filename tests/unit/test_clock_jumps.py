@@ -52,6 +52,7 @@ def engine(clock: Jumping, told: list[Event], **parts: Any) -> Any:
     events = Events("4f1c00", clock.now, [told.append])
     stop = threading.Event()
     found = SimpleNamespace(clock=clock, events=events, stop=stop, plan=plan(options=Options(interval_s=1.0)), **parts)
+    found.ensemble = SimpleNamespace(size=None)
     found.checkpoint = lambda: None
     found.promoted_at = {}
     return found
@@ -72,10 +73,15 @@ def test_a_gate_is_waited_for_as_long_as_the_step_may_take(clock: Jumping, monke
     told: list[Event] = []
     run = engine(clock, told)
     failing = GateResult("synced", Verdict.FAIL, "4 is behind")
-    judged = SimpleNamespace(gates=(failing,), leaders=(), condition="degraded", topology=SimpleNamespace(live=None))
+    judged = SimpleNamespace(
+        gates=(failing,),
+        leaders=(),
+        condition="degraded",
+        topology=SimpleNamespace(live=None, survey=Survey("kafka", 0.0, 0.0, ())),
+    )
     monkeypatch.setattr(engine_gates, "check_health", lambda *_, **__: judged)
     survey = Survey("kafka", 0.0, 0.0, ())
-    world: Any = SimpleNamespace(survey=lambda names=None, clients=True: survey)
+    world: Any = SimpleNamespace(survey=lambda names=None, clients=True: survey, size=None)
     gates = GateWaiter(world, Options(step_timeout_s=20.0), run.events, run.clock, run.stop)
     with pytest.raises(GateFailed, match="4 is behind"):
         gates.wait_until_passed()

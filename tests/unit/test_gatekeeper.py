@@ -32,7 +32,7 @@ class Scene:
         self.judged: list[tuple[float, float | None]] = []
         stop = threading.Event()
         clock: Any = SimpleNamespace(monotonic=lambda: self.time, now=lambda: self.time, wait=self.wait)
-        world: Any = SimpleNamespace(survey=self.survey)
+        world: Any = SimpleNamespace(survey=self.survey, size=None)
         options = Options(interval_s=0.5, samples=3)
         self.gates = GateWaiter(world, options, Events("4f1c00", clock.now, []), clock, stop)
         monkeypatch.setattr(engine_gates, "check_health", self.judge)
@@ -64,6 +64,7 @@ class Scene:
     def settled(self, wait_s: float, limit_s: float) -> str:
         options = Options(interval_s=0.5, step_timeout_s=limit_s)
         run: Any = SimpleNamespace(
+            ensemble=SimpleNamespace(size=None),
             gates=self.gates, clock=self.gates._clock, plan=plan(options=options), checkpoint=lambda: None,
             events=SimpleNamespace(emit=lambda *_, **__: None),
         )  # fmt: skip

@@ -25,7 +25,7 @@ class Scene:
         self.time, self.surveys, self.answer_s, self.write_s = 0.0, 0, answer_s, write_s
         self.made: FakeSurvey = healthy(3)
         clock: Any = SimpleNamespace(monotonic=lambda: self.time, now=lambda: self.time, wait=lambda *_: False)
-        world: Any = SimpleNamespace(survey=self.survey)
+        world: Any = SimpleNamespace(survey=self.survey, size=None)
         stop = threading.Event()
         self.gates = GateWaiter(world, Options(), Events("4f1c00", clock.now, []), clock, stop)
         self.run: Any = SimpleNamespace(

@@ -87,7 +87,10 @@ def engine(host: Host, seen: FakeSurvey, plan: Plan) -> Any:
         told=told,
         events=Events(RUN, lambda: 0.0, [lambda event: told.append(str(event.evidence["what"]))]),
         ensemble=SimpleNamespace(
-            host=lambda _: host, survey=survey, quick_look=lambda _: SimpleNamespace(serving="start" in host.done)
+            size=None,
+            host=lambda _: host,
+            survey=survey,
+            quick_look=lambda _: SimpleNamespace(serving="start" in host.done),
         ),
         clock=SimpleNamespace(monotonic=lambda: 0.0),
         gates=SimpleNamespace(pause=pause),

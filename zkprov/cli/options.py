@@ -118,7 +118,9 @@ def pace_options(settle: str) -> Decorator:
             "--samples", click.IntRange(1, 1000), 3, "Healthy checks in a row before each change of members."
         ),
         duration_option("--sample-interval", "0.5", "Time between two checks."),
-        duration_option("--step-timeout", "60s", "Stop the run if a gate does not pass within this time."),
+        duration_option(
+            "--step-timeout", "60s", "Stop the run if a wait shows no progress for this long. Large data adds to it."
+        ),
     )
 
 

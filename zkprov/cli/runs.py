@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from zkprov.cli import CHANGES
-from zkprov.cli.options import ci_options, events_option, output_option, real_reason, with_options
+from zkprov.cli.options import Duration, ci_options, events_option, output_option, real_reason, with_options
 from zkprov.cli.output import print_json
 from zkprov.cli.run_command import journal_path, run_with_journal
 from zkprov.cli.suggested import typed_target
@@ -35,8 +35,14 @@ def one_run(argument: str | None, option: str) -> str:
 
 
 def _end_run(ctx: click.Context, given: dict[str, Any], work: Callable[[Runner], Result | None]) -> NoReturn:
+    from zkprov.engine.time_limit import NewLimits
+
+    def with_limits(runner: Runner) -> Result | None:
+        runner.limits = NewLimits(given["step_timeout_s"], given.get("reboot_timeout_s"))
+        return work(runner)
+
     with ensemble_of(given) as ensemble:
-        code = run_with_journal(ctx, ensemble, work, given)
+        code = run_with_journal(ctx, ensemble, with_limits, given)
     if code is None:
         click.echo(f"{ensemble.inventory.ensemble}: nothing to {ctx.info_name}", err=True)
         if given["output"] == "json":
@@ -51,11 +57,23 @@ _ending = with_options(
     target_options(),
     source_options("that the plan was made with"),
     output_option,
+    click.option(
+        "--step-timeout",
+        "step_timeout_s",
+        type=Duration(),
+        help="A new time limit for each wait of a step. [default: that of the run]",
+    ),
 )
 
 
 @click.command()
 @_ending
+@click.option(
+    "--reboot-timeout",
+    "reboot_timeout_s",
+    type=Duration(),
+    help="A new time limit for a host to return from its reboot. [default: that of the run]",
+)
 @events_option
 @click.option("--run", "only", default="", hidden=True, help="Only this run; exit 5 if another one is unfinished.")
 @ci_options
@@ -64,6 +82,8 @@ def resume(ctx: click.Context, /, run: str | None, only: str, **given: Any) -> N
     """Continue an interrupted run.
 
     This works from any machine that has the same inventory and templates, because the ensemble stores the plan.
+
+    A server that has restarted meanwhile is not stopped again.
 
     A run that any client of the ensemble can have written is shown first. Without a terminal, name it: zkprov resume RUN.
     """
@@ -81,8 +101,8 @@ def resume(ctx: click.Context, /, run: str | None, only: str, **given: Any) -> N
 def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only: bool, **given: Any) -> None:
     """End an interrupted run and undo what is safe to undo.
 
-    A server that was being added and has no vote yet is removed and stopped, and its data is moved aside. Completed steps
-    remain.
+    A server that was being added and has no vote yet is removed and stopped, and its data is moved aside. A former leader
+    that is still an observer gets its vote back. Completed steps remain.
 
     After an upgrade, members return to the former release one at a time, if it can read the new data. After an adoption
     that changed units, they return to these too.

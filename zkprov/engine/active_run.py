@@ -12,6 +12,7 @@ from zkprov.engine.events import Event, Events
 from zkprov.engine.gates import GateWaiter
 from zkprov.engine.journal import Journal
 from zkprov.engine.run_texts import paused_text
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger, RunDocument
@@ -126,7 +127,7 @@ class PlanRun(BaseRun):
 
     def survey_until(self, done: Callable[[Survey], bool]) -> Survey | None:
         """The first survey that is `done`; None if the time limit of a step is over before."""
-        deadline = self.clock.monotonic() + self.plan.options.step_timeout_s
+        deadline = time_limit(self).deadline
         while not done(survey := self.ensemble.survey(clients=False)):
             if self.clock.monotonic() > deadline:
                 return None

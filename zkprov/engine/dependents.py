@@ -14,6 +14,7 @@ from zkprov.checks.stray_clients import clients_on_members
 from zkprov.checks.topology import topology_of
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.subprocesses import run as execute
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.brokers import why_stranded
 from zkprov.model.dependents import Dependent, Watch
 from zkprov.model.errors import BadInput, InterruptedRun
@@ -85,7 +86,7 @@ class LostClients:
             run.events.emit("expiring", systems=systems, left_s=round(left_s, 1))
             run.pause(left_s)
         self._stopped_at = None
-        deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+        deadline = time_limit(run).deadline
         while (found := run.gates.health().gate(GATE)).stops:
             if run.clock.monotonic() > deadline:
                 raise InterruptedRun(found.summary, remedy=REMEDY)
@@ -108,7 +109,7 @@ def _check_clients(run: ActiveRun, step: Step | None) -> None:
 
 def _ask_brokers(run: ActiveRun, step: Step) -> None:
     """Raises `InterruptedRun` if the step would leave a Kafka broker without members that it knows (R13)."""
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     while True:
         try:
             refused = why_stranded(run.ensemble, run.plan, step)

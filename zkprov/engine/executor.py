@@ -9,6 +9,8 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from zkprov.checks.verdict import GateResult
 from zkprov.connect.kazoo_client import reconnect_to
 from zkprov.engine.active_run import ActiveRun, RunContext
@@ -84,7 +86,8 @@ class Executor(ActiveRun):
                 return self.stopped_result(step, InterruptedRun("stopped by a signal", remedy="zkprov resume"))
             assert step is not None  # noqa: S101 — only a step raises these
             if isinstance(wrong, GateFailed):
-                return self._fail(step, wrong.gate.summary, wrong.gate, code=3 if wrong.gate.unsafe else 4)
+                failed = self._fail(step, wrong.gate.summary, wrong.gate, code=3 if wrong.gate.unsafe else 4)
+                return self._with_time_limit(failed, wrong)
             return self._fail(
                 step, str(wrong), None, wrong.remedy, wrong.exit_code if isinstance(wrong, BusyError) else 4
             )
@@ -202,6 +205,17 @@ class Executor(ActiveRun):
         stands = self.handler.left_standing(self, step)
         following = (*advice, "zkprov resume", *others)
         return Result(self.plan.id, State.STOPPED, code_if_stopped, headline, evidence, undone or "", stands, following)
+
+    def _with_time_limit(self, result: Result, failure: GateFailed) -> Result:
+        """The result of a failed step, which names the time limit if that has ended it."""
+        limit = failure.limit
+        if limit is None:
+            return result
+        following = result.next
+        if failure.more_time_helps:
+            again = {"zkprov resume", *self._members_now()[1]}
+            following = tuple(f"{way} {limit.longer_option}" if way in again else way for way in following)
+        return msgspec.structs.replace(result, evidence=(*result.evidence, str(limit)), next=following)
 
     def _members_now(self) -> tuple[str, tuple[str, ...]]:
         """The current members in words, and the command for what the run has not done."""

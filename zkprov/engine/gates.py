@@ -9,6 +9,8 @@ from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.time_limits import QUICK_S, allowed_age_s, patience_s
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.engine.events import Events, Value
+from zkprov.engine.start_meter import BacklogMeter
+from zkprov.engine.time_limit import TimeLimit
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.next_digest import cause_digest
@@ -18,7 +20,7 @@ from zkprov.model.members import Members
 from zkprov.plan.plan import Options
 
 POLL_S = 0.05
-"""Time between two surveys while a gate fails."""
+"""Shortest time between two surveys while a gate fails."""
 KEPT_S = 0.5
 """How long a survey may be kept for the next gate. It is then no older than a slow survey would be."""
 MOST_EVIDENCE = 20
@@ -26,11 +28,15 @@ MOST_EVIDENCE = 20
 
 
 class GateFailed(Exception):
-    """A gate that a step needs did not pass in time."""
+    """A gate that a step needs did not pass.
 
-    def __init__(self, gate: GateResult) -> None:
+    `limit`: the time limit, if that has ended the wait
+    `more_time_helps`: whether a server was still at work then
+    """
+
+    def __init__(self, gate: GateResult, limit: TimeLimit | None = None, *, more_time_helps: bool = False) -> None:
         super().__init__(gate.summary)
-        self.gate = gate
+        self.gate, self.limit, self.more_time_helps = gate, limit, more_time_helps
 
 
 class GateWaiter:
@@ -138,7 +144,8 @@ class GateWaiter:
 
         Raises `GateFailed` when time runs out, or at once if the ensemble is unsafe.
         """
-        deadline = self._clock.monotonic() + self._options.step_timeout_s
+        limit = TimeLimit(self._clock, self._options.step_timeout_s, self._ensemble.size)
+        backlog = BacklogMeter(self._events, self._clock, limit)
         good, reported = 0, ""
         self.failure, self.failing_s, failing_since = None, 0.0, 0.0
         while True:
@@ -172,13 +179,17 @@ class GateWaiter:
                         verdict=str(failing.verdict),
                         summary=failing.summary,
                         evidence=[str(e) for e in failing.evidence[:MOST_EVIDENCE]],
+                        limit_s=round(limit.seconds, 1),
                         **leader_fields(health),
                     )
-                if health.condition is Condition.UNSAFE or self._clock.monotonic() > deadline:
+                if health.condition is Condition.UNSAFE:
                     raise GateFailed(failing)
+                is_catching_up = backlog.see(health.topology.survey)
+                if limit.is_over:
+                    raise GateFailed(failing, limit, more_time_helps=is_catching_up)
                 cause_digest(self._ensemble, health)
             taken = self._clock.monotonic() - began
-            self.pause(max(0.0, self._options.interval_s - taken) if good else POLL_S)
+            self.pause(max(0.0, self._options.interval_s - taken) if good else limit.pause_s(POLL_S))
 
     def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
         """The first gate that stops the run."""

@@ -32,6 +32,7 @@ from zkprov.engine.staleness import (
     check_same_sources,
     check_unchanged,
 )
+from zkprov.engine.time_limit import NewLimits
 from zkprov.engine.write_access import acting_on, locked, not_paused
 from zkprov.ensemble import reconfig
 from zkprov.ensemble.canary.numbered_writes import NumberedWrites
@@ -80,6 +81,8 @@ class Runner:
         """How long to wait for another run's lock. With 0, only as long as the lock of a dead run can remain."""
         self.until: float | None = None
         """When the run must pause, in seconds since 1970."""
+        self.limits = NewLimits()
+        """The time limits for an unfinished run that is resumed or aborted."""
         ensemble.stop = stop
         self.acceptance = Acceptance(ensemble, journal, handlers)
         self._current_run = ""
@@ -261,7 +264,7 @@ class Runner:
         handler = self.handlers.get(record.kind) if record is not None else None
         if record is None or handler is None or handler.own_run is None:
             return None
-        return handler.own_run(self, record.plan), record
+        return handler.own_run(self, self.limits.applied_to(record.plan)), record
 
     def continue_heal(self, plan: Plan, head: int, attempt: int, more: Callable[[Result], Result]) -> Result:
         """Runs the rest of a plan that began without a quorum. Now there is one, so this takes the lock and uses the ledger.
@@ -335,10 +338,10 @@ class Runner:
 
     def _take_over(self, standing: RunDocument, ledger: Ledger) -> tuple[Plan, int]:
         """Records another attempt of a run here, before anything is done. Returns its plan and the number of the attempt."""
-        attempt = standing.attempt + 1
-        self.begin(standing.plan, standing.head, attempt)
-        look_where_it_is(self.ensemble, standing.plan, ledger.live())
-        return standing.plan, attempt
+        plan, attempt = self.limits.applied_to(standing.plan), standing.attempt + 1
+        self.begin(plan, standing.head, attempt)
+        look_where_it_is(self.ensemble, plan, ledger.live())
+        return plan, attempt
 
     def begin(self, plan: Plan, head: int, attempt: int) -> None:
         """Records an attempt in the journal, before anything is done. Raises `BusyError` like `take_process_lock`."""

@@ -12,6 +12,8 @@ from zkprov.checks.joiner import joiner_follows
 from zkprov.checks.topology import topology_of
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.engine.gates import GateFailed
+from zkprov.engine.start_meter import StartMeter
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.host_files import read_last_error
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.facts import Outcome
@@ -74,9 +76,9 @@ def _await(
     run: ActiveRun, host: Host, step: Step, name: str, serves: Callable[[], GateResult], since: float | None
 ) -> GateResult:
     """Waits until the server serves and the gate `serves` passes. `name`: of the gate that fails if it does not serve."""
-    now = run.clock.monotonic()
-    began = now - START_S if since is None else since
-    deadline, process = now + run.plan.options.step_timeout_s, Process(host, run.clock)
+    began = run.clock.monotonic() - START_S if since is None else since
+    limit, process = time_limit(run), Process(host, run.clock)
+    meter = StartMeter(run.ensemble, step.host, run.clock, limit, run.events)
     asleep = True
     while True:
         facts = run.ensemble.quick_look(step.host)
@@ -90,13 +92,28 @@ def _await(
                 asleep = False
             remedy = log_of(run.ensemble.inventory_host(step.host))
             gate = GateResult(name, Verdict.FAIL, f"{step.host}: {facts.srvr}", remedy=remedy)
+        meter.see(facts)
         if process.ended():
             ended = f"{step.host}: the server exited after its start"
             gate = msgspec.structs.replace(gate, verdict=Verdict.FAIL, summary=ended)
             raise GateFailed(_with_cause(run, step, gate, began))
-        if run.clock.monotonic() > deadline:
-            raise GateFailed(_with_cause(run, step, gate, began))
-        run.gates.pause(REFUSED_S if facts.srvr.outcome is Outcome.REFUSED else GLANCE_S)
+        if limit.is_over:
+            if not facts.serving:
+                gate = msgspec.structs.replace(gate, summary=meter.why_not_serving(facts))
+            raise GateFailed(_with_cause(run, step, gate, began), limit, more_time_helps=not facts.serving)
+        run.gates.pause(limit.pause_s(REFUSED_S if facts.srvr.outcome is Outcome.REFUSED else GLANCE_S))
+
+
+def serves_in_time(run: ActiveRun, host: Host, name: str) -> bool:
+    """Waits until a server that runs serves. Returns False if it exits, or when the time limit is over."""
+    limit, process = time_limit(run), Process(host, run.clock)
+    meter = StartMeter(run.ensemble, name, run.clock, limit, run.events)
+    while not (facts := run.ensemble.quick_look(name)).serving:
+        meter.see(facts)
+        if limit.is_over or process.ended():
+            return False
+        run.gates.pause(limit.pause_s(REFUSED_S))
+    return True
 
 
 def _with_cause(run: ActiveRun, step: Step, gate: GateResult, began: float) -> GateResult:

@@ -18,6 +18,7 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.resume.uncommitted_reconfig import commit_pending
 from zkprov.engine.run_texts import member_name
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble import reconfig
 from zkprov.model.durations import short_duration
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -154,7 +155,7 @@ def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int
 def settle(run: ActiveRun, step: Step) -> str:
     """Waits until the ensemble was healthy for `wait_s` seconds without a break. It may be unhealthy for the step's time limit in all."""
     began = run.clock.monotonic()
-    count, bad_s, limit_s = 0, 0.0, run.plan.options.step_timeout_s
+    count, bad_s, limit_s = 0, 0.0, time_limit(run).seconds
     while (left := step.wait_s - (run.clock.monotonic() - began)) > 0 or count == 0:
         run.gates.wait_until_passed(expect=step.after)
         if run.gates.failure is not None:
@@ -162,7 +163,7 @@ def settle(run: ActiveRun, step: Step) -> str:
             if bad_s > limit_s:
                 again = (
                     f"{run.gates.failure.summary}: not healthy for {short_duration(round(bad_s, 1))} "
-                    f"of this wait; the limit is {short_duration(limit_s)}"
+                    f"of this wait; the limit is {short_duration(limit_s)} (--step-timeout)"
                 )
                 raise GateFailed(msgspec.structs.replace(run.gates.failure, summary=again))
             began, count, left = run.clock.monotonic(), 0, step.wait_s

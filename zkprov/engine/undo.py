@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from zkprov.checks.digests import awaits_digest
+from zkprov.checks.health import Condition, Health
 from zkprov.checks.one_quorum import prove_step
 from zkprov.checks.stop_or_remove import current_blockers
+from zkprov.engine.gates import POLL_S
+from zkprov.engine.start_meter import BacklogMeter
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble import reconfig
+from zkprov.ensemble.next_digest import cause_digest
 from zkprov.model.errors import InterruptedRun, StaleError
 from zkprov.model.members import Members
 from zkprov.model.server import Server
@@ -23,7 +29,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> 
     It must serve, and there must be no second quorum. ZooKeeper refuses this (-13) if there is only one other voter, because an observer
     does not count for the new quorum.
     """
-    health = run.gates.health()
+    health = _await_stable(run, step)
     seen = health.topology.member(step.server)
     seat = run.plan.base.seat(meant.id)
     why_not = next((str(r) for r in current_blockers(health)), "")
@@ -44,6 +50,24 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> 
         raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
     run.fence(step.number)
     return f"{step.host} votes again" if run.ledger.live().get(step.server) == meant else None
+
+
+def _await_stable(run: ActiveRun, step: Step) -> Health:
+    """Surveys until there is one leader and the server has caught up, or the ensemble is unsafe, or time runs out."""
+    limit = time_limit(run)
+    backlog = BacklogMeter(run.events, run.clock, limit)
+    while True:
+        health = run.gates.health()
+        seen = health.topology.member(step.server)
+        is_down = seen is None or not seen.up
+        has_caught_up = seen is not None and seen.config.value is not None and not awaits_digest(health.gates)
+        backlog.see(health.topology.survey)
+        if is_down or health.condition is Condition.UNSAFE or limit.is_over:
+            return health
+        if has_caught_up and not current_blockers(health):
+            return health
+        cause_digest(run.ensemble, health)
+        run.gates.pause(limit.pause_s(POLL_S))
 
 
 def config_line_of(plan: Plan, live: Members, server_id: int) -> Server | None:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
+from zkprov.checks.data_size import DataSize, data_size
 from zkprov.checks.time_limits import QUICK_S, cut_short
 from zkprov.connect.tls import Tls, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
@@ -95,6 +96,8 @@ class Ensemble:
         self._disks = LocalDisks([h for h in inventory.hosts if h.connection == "local"])
         self._acting: WeakSet[KazooClient] = WeakSet()
         self.last: Survey | None = None
+        self.size: DataSize | None = None
+        """The size of the data in the last full survey that showed one."""
         self._last_at, self._has_clients = float("-inf"), False
         self.places: dict[str, Server] = {}
         """Host → the line that tells where to look for its server, in place of the inventory."""
@@ -274,6 +277,7 @@ class Ensemble:
             self.retired = tuple(sorted(fresh, key=lambda r: r.id))
             return True
         self.last, self._last_at = survey, time.monotonic()
+        self.size = data_size(survey) or self.size
         return False
 
     def opens_session(self, at: HostPort) -> bool | None:
@@ -381,6 +385,10 @@ class Ensemble:
             tunnel_host=host.access.host if host.access and host.client in self.tunnels else "",
             disk_here=host.connection == "local",
         )
+
+    def disk_of(self, name: str) -> Disk | None:
+        """The files and the process of one host, without a question to its server; None if they cannot be read."""
+        return self._read_disk(self._at(self.inventory_host(name)), self._disks.of_look()).value
 
     def _read_disk(self, host: InventoryHost, disks: LocalLook) -> Fact[Disk]:
         if host.connection == "local":

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace, FailedWrite, Peer
+from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace, FailedWrite, Peer, ProcessFacts
 from zkprov.model.facts import Fact
 from zkprov.model.inventory import InventoryHost
 
@@ -77,6 +77,7 @@ class LocalLook:
             fact.value,
             active=active,
             written_since=written,
+            process=_facts_of(runs[0]) if runs else None,
             written_by_server=bool(itself),
             peers=peers,
             rooms=rooms,
@@ -95,6 +96,12 @@ class LocalLook:
         from zkprov.hosts.local.processes import running_servers
 
         return tuple(running_servers())
+
+
+def _facts_of(server: ServerProcess) -> ProcessFacts:
+    from zkprov.remote.server_processes import bytes_read
+
+    return ProcessFacts(f"{server.pid}@{server.started}", bytes_read(server.pid))
 
 
 def _rooms(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:

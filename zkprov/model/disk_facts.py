@@ -99,6 +99,17 @@ class FailedWrite(msgspec.Struct, frozen=True):
     ago_s: float
 
 
+class ProcessFacts(msgspec.Struct, frozen=True):
+    """The process of a running server.
+
+    `id`: its number and its start, which tell it from every other process of the host
+    `bytes_read`: from files and connections since its start; None if zkprov may not see that
+    """
+
+    id: str
+    bytes_read: int | None = None
+
+
 class Disk(msgspec.Struct, frozen=True):
     """One server's files.
 
@@ -129,6 +140,7 @@ class Disk(msgspec.Struct, frozen=True):
     `written_since`: whether zoo.cfg was written after the running server was started; None if
         unknown
     `written_by_server`: whether ZooKeeper itself wrote it last, together with a new configuration
+    `process`: that of the running server; None if none runs or it cannot be seen
     """
 
     my_id: int | None
@@ -156,6 +168,7 @@ class Disk(msgspec.Struct, frozen=True):
     server_file: str = ""
     config_writable: bool | None = None
     written_by_server: bool = False
+    process: ProcessFacts | None = None
 
     @property
     def effective(self) -> dict[str, str]:

@@ -283,6 +283,11 @@ class Plan(msgspec.Struct, frozen=True):
         steps = (msgspec.structs.replace(s, begun=s.begun or s.number == number) for s in self.steps)
         return msgspec.structs.replace(self, steps=tuple(steps))
 
+    def with_step(self, step: Step) -> Plan:
+        """The plan with `step` in place of the one with its number."""
+        steps = tuple(step if other.number == step.number else other for other in self.steps)
+        return msgspec.structs.replace(self, steps=steps)
+
     def begun_step(self, number: int) -> bool:
         """Whether a server may have been stopped for step `number`."""
         return any(s.begun for s in self.steps if s.number == number)

@@ -89,6 +89,8 @@ class Step(msgspec.Struct, frozen=True):
     `reboots`: whether the host is rebooted while its server is stopped
     `layout`: how the unit starts the server after the restart: by the release in `current`
         (`current`), or as before the adoption (`former`); empty: the same
+    `stopped_process`: the process that ran before the step stopped it (`ProcessFacts.id`); empty if unknown
+    `files_written`: whether the step has written all its files and settings
     """
 
     number: int
@@ -110,6 +112,8 @@ class Step(msgspec.Struct, frozen=True):
     begun: bool = False
     reboots: bool = False
     layout: str = ""
+    stopped_process: str = ""
+    files_written: bool = False
 
     @property
     def title(self) -> str:

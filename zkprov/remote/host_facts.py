@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from .host_commands import read_unit, split, start, start_unit_query, wait_for
     from .safe_files import Refused, list_folder, may_read, open_file, status_of
     from .server_owner import belongs_to, may_write, server_users
-    from .server_processes import flags, full_path, is_zoo_cfg, server_commands, unit_of
+    from .server_processes import bytes_read, flags, full_path, is_zoo_cfg, server_commands, unit_of
     from .tcp_peers import connected, established
     from .zoo_cfg import properties
 
@@ -209,6 +209,7 @@ def running_servers(
             "flags": flags(words[1:]),
         }
         if here:
+            server["bytes_read"] = bytes_read(pid)
             server["writes"] = may_write(pid, encoded(os.path.dirname(real_path(zoo_cfg))))
         found.append(server)
     # everybody may read every command line, unless /proc hides them (hidepid)

@@ -38,6 +38,16 @@ def process_state(pid: int) -> "Tuple[bytes, int]":
     return fields[0], int(fields[19])
 
 
+def bytes_read(pid: int) -> "int | None":
+    """How much a process has read from files and connections; None if this user may not see that."""
+    try:
+        with open("/proc/%d/io" % pid, "rb") as file:
+            name, _, value = file.readline().partition(b":")
+        return int(value) if name == b"rchar" else None
+    except (OSError, ValueError):
+        return None
+
+
 def is_zoo_cfg(pid: int, argument: bytes, zoo_cfg: str) -> bool:
     """Whether the argument of a process is this zoo.cfg, perhaps as a relative path or by a link."""
     path = zoo_cfg.encode("utf-8", "surrogateescape")

@@ -31,6 +31,7 @@ from tests.unit.facts_made import (
     woken,
 )
 from zkprov.checks import configuration_gates, data_consistency, gates
+from zkprov.checks.digests import digests_equal
 from zkprov.checks.verdict import Purpose
 from zkprov.model.facts import IN_WORDS, Mode, Outcome, Srvr, ZabState
 
@@ -41,7 +42,7 @@ EVERY: dict[str, Gate] = {
     "voting": gates.voting_as_planned,
     "synced": data_consistency.synced,
     "same history": data_consistency.same_history,
-    "digests": data_consistency.digests_equal,
+    "digests": digests_equal,
     "spare": gates.tolerates_failures,
     "release": gates.release_allowed,
     "no rogue": gates.no_rogue,

@@ -33,7 +33,7 @@ class Scene:
 
     def __init__(self, made: FakeSurvey) -> None:
         self.told: list[Event] = []
-        world: Any = SimpleNamespace(survey=lambda *_, **__: made.survey)
+        world: Any = SimpleNamespace(survey=lambda *_, **__: made.survey, size=None)
         clock = SystemClock()
         options = Options(samples=2, interval_s=0.0, step_timeout_s=0.0)
         self.events = Events("4f1c00", clock.now, [self.told.append])

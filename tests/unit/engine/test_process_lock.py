@@ -53,6 +53,7 @@ def world(hosts: dict[str, Member]) -> Any:
     served: FakeSurvey = healthy(3)
     nobody = served.down(1, disk=True).down(2, disk=True).down(3, disk=True)
     return SimpleNamespace(
+        size=None,
         inventory=SimpleNamespace(path="hosts.yml", ensemble=back().ensemble, hosts=()),
         host=lambda name: hosts[name],
         survey=lambda **_: served.survey if any("start" in h.done for h in hosts.values()) else nobody.survey,

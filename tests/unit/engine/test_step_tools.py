@@ -81,7 +81,7 @@ def engine(host: Any, live: Members, *, attempt: int = 0, fences: int = 1000) ->
         attempt=attempt,
         clock=SimpleNamespace(monotonic=lambda: 0.0),
         canary=None,
-        ensemble=SimpleNamespace(host=lambda _: host),
+        ensemble=SimpleNamespace(host=lambda _: host, size=None),
         ledger=SimpleNamespace(live=lambda: live),
         gates=SimpleNamespace(
             health=lambda: survey,
@@ -223,6 +223,8 @@ def giving_back(
         run.plan, kind="remove", joiners=(), leavers=(Leaver("zk3", voter, True),), steps=(step,), base=base or before
     )
     run.gates.health = lambda: made.health(Purpose.CHANGE)
+    pauses = list[float]()
+    run.gates.pause, run.clock.monotonic = pauses.append, lambda: sum(pauses)
 
     def join(_: Any, want: Server, __: Members, seat: Seat | None, **___: Any) -> reconfig.Outcome:
         asked.append(want.id)

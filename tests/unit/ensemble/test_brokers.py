@@ -74,7 +74,9 @@ def test_a_password_that_others_can_read_is_not_used(ensemble, tmp_path) -> None
 def test_a_run_stops_before_it_strands_a_broker(ensemble, monkeypatch) -> None:
     plan, now = removing(1), [0.0]
     clock = SimpleNamespace(monotonic=lambda: now[0])
-    run = SimpleNamespace(ensemble=None, plan=plan, clock=clock, pause=lambda s: now.__setitem__(0, now[0] + s))
+    run = SimpleNamespace(
+        ensemble=SimpleNamespace(size=None), plan=plan, clock=clock, pause=lambda s: now.__setitem__(0, now[0] + s)
+    )
     ways = (("", "restart first: k1"), ("zkprov remove-node zk1", "again"))
     for code, waited in ((3, False), (4, True)):
         refusal = Refusal("R13", "too few.", ("k1",), ways, code)

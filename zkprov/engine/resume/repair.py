@@ -12,6 +12,7 @@ from zkprov.engine.journal import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
 from zkprov.engine.resume.stopped_server import start_stopped
 from zkprov.engine.resume.uncommitted_reconfig import commit_pending, start_joiner
+from zkprov.engine.time_limit import NewLimits
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.moved_members import look_where_they_are
 from zkprov.model.errors import NotHealthyError
@@ -20,6 +21,8 @@ from zkprov.plan.step import StepKind
 
 
 class _Runner(RunContext, Protocol):
+    limits: NewLimits
+
     def take_process_lock(self, run: str, attempt: int) -> None: ...
 
 
@@ -27,7 +30,7 @@ class InterruptedPlanRun(PlanRun):
     """An interrupted run, as this machine's journal has it."""
 
     def __init__(self, runner: _Runner, record: Run) -> None:
-        super().__init__(record.plan, runner, record.attempt)
+        super().__init__(runner.limits.applied_to(record.plan), runner, record.attempt)
         self._runner = runner
 
     def ensure_alone(self) -> None:

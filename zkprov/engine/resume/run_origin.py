@@ -12,6 +12,7 @@ from zkprov.engine.journal import Run
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.step import Step
 
 
 def as_recorded(found: RunDocument, recorded: Run | None) -> RunDocument | None:
@@ -24,21 +25,23 @@ def as_recorded(found: RunDocument, recorded: Run | None) -> RunDocument | None:
 
 
 def same_change(one: Plan, other: Plan) -> bool:
-    """Whether both plans do the same to the same servers. A run may change the order of its restarts, and notes which it has begun."""
+    """Whether both plans do the same to the same servers.
+
+    A run may change the order of its restarts, and notes how far it has come. `resume` may change its time limits.
+    """
     return _essence(one) == _essence(other)
 
 
 def _essence(plan: Plan) -> tuple[bytes, list[bytes]]:
-    steps = sorted(
-        msgspec.json.encode(
-            msgspec.structs.replace(
-                s, number=0, spare_after=0, proofs=(), asks=(), undo="", hands_over=False, begun=False
-            )
-        )
-        for s in plan.steps
-    )
+    steps = sorted(msgspec.json.encode(_essence_of_step(step)) for step in plan.steps)
     restarted = tuple(msgspec.structs.replace(r, up=True) for r in plan.restarted)
-    return msgspec.json.encode(msgspec.structs.replace(plan, steps=(), restarted=restarted)), steps
+    options = msgspec.structs.replace(plan.options, step_timeout_s=0.0, reboot_timeout_s=0.0)
+    return msgspec.json.encode(msgspec.structs.replace(plan, steps=(), restarted=restarted, options=options)), steps
+
+
+def _essence_of_step(step: Step) -> Step:
+    unordered = msgspec.structs.replace(step, number=0, spare_after=0, proofs=(), asks=(), undo="", hands_over=False)
+    return msgspec.structs.replace(unordered, begun=False, stopped_process="", files_written=False)
 
 
 def why_unconfirmed(found: RunDocument, recorded: Run | None) -> str:

@@ -12,6 +12,7 @@ from zkprov.checks.own_disk import why_not_start
 from zkprov.checks.topology import topology_of
 from zkprov.engine.active_run import PlanRun
 from zkprov.engine.former_release import next_start_differs, restore_next_start
+from zkprov.engine.time_limit import time_limit
 from zkprov.model.durations import short_duration
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.facts import Survey
@@ -73,7 +74,7 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
         except ZkprovError as problem:
             results.append(f"{member.host}: {problem.problem}")
     if awaited and not results:
-        limit = short_duration(run.plan.options.step_timeout_s)
+        limit = short_duration(time_limit(run).seconds)
         what = f"no member serves, although the servers of this run are running: waiting up to {limit} for an election"
         run.events.emit("mend", what=what)
     if awaited and (served := run.survey_until(member_serves)) is not None:

@@ -13,6 +13,7 @@ from zkprov.checks.stuck_leader import SHUT_S
 from zkprov.checks.topology import topology_of
 from zkprov.checks.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.active_run import LOOK_S, PlanRun
+from zkprov.engine.time_limit import time_limit
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.facts import ServerFacts, Survey
@@ -30,7 +31,7 @@ def commit_pending(run: PlanRun, step: Step, survey: Survey) -> Survey:
     """
     clock = run.clock
     since = clock.monotonic()
-    deadline = since + run.plan.options.step_timeout_s
+    deadline = since + time_limit(run).seconds
     was: object = None
     while (leader := _leader(survey)) and (found := pending_reconfig(topology_of(survey), leader.name)):
         opens = run.ensemble.opens_session(leader.client) if leader.client is not None else None

@@ -19,7 +19,7 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model import disk_mark
 from zkprov.model.certificates import LOCATIONS, Stores, tls_settings
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace, FailedWrite, Peer
+from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace, FailedWrite, Peer, ProcessFacts
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.inventory import InventoryHost
@@ -73,6 +73,7 @@ class RunningServer(msgspec.Struct, frozen=True):
     flags: tuple[str, ...] = ()
     writes: bool | None = None
     path: str = ""
+    bytes_read: int | None = None
 
     def __str__(self) -> str:
         return f"a ZooKeeper server runs there on {self.zoo_cfg} ({self.unit or f'process {self.pid}'})"
@@ -227,6 +228,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         active=active,
         unit=runs.unit if runs else "",
         written_since=since,
+        process=ProcessFacts(f"{runs.pid}@{runs.started}", runs.bytes_read) if runs else None,
         written_by_server=bool(since) and 0 < together < written + TOGETHER_S and written < together + TOGETHER_S,
         peers=tuple(Peer(address, port) for address, port in answer.connected),
         config_writable=runs.writes if runs else None,

@@ -39,6 +39,7 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
+from zkprov.engine.time_limit import time_for_data_s, time_limit
 from zkprov.engine.undo import config_line_of
 from zkprov.ensemble.preflight import run_preflight
 from zkprov.ensemble.server_files import render_joiner
@@ -149,7 +150,7 @@ def _await_permission(run: ActiveRun, step: Step, want: Server) -> Members | Non
         return None if gate.verdict is Verdict.PASS else gate
 
     samples = run.plan.options.samples if want.role is Role.PARTICIPANT else 1
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     while True:
         # asked before the samples are taken: an earlier time makes a newcomer younger, never older
         now_ms = run.ledger.now_ms() if want.role is Role.PARTICIPANT else 0
@@ -219,10 +220,11 @@ class AddHandler(Handler):
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         if undone is None and step.kind is StepKind.PROMOTE:
             # its newcomer period begins with its record, and only a server that serves gets one
-            deadline, told = run.clock.monotonic() + SERVES_S, False
+            limit_s = SERVES_S + time_for_data_s(run.ensemble.size)
+            deadline, told = run.clock.monotonic() + limit_s, False
             while not run.ensemble.quick_look(step.host).serving and run.clock.monotonic() < deadline:
                 if not told:
-                    limit = short_duration(SERVES_S)
+                    limit = short_duration(limit_s)
                     run.events.emit("undo", what=f"{step.host} is a voter: waiting up to {limit} until it serves")
                 told = True
                 run.gates.pause(GLANCE_S)

@@ -20,6 +20,8 @@ from zkprov.engine.active_run import BaseRun
 from zkprov.engine.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.engine.server_start import GLANCE_S, log_of
+from zkprov.engine.start_meter import StartMeter
+from zkprov.engine.time_limit import TimeLimit
 from zkprov.ensemble.host_files import read_last_error
 from zkprov.ensemble.ledger import Ledger
 from zkprov.ensemble.server_files import render_first_server
@@ -41,17 +43,21 @@ FOUNDER_S = 60.0
 
 def await_first_leader(run: BaseRun, name: str) -> None:
     """Wait until the host's server leads. Raises NotHealthyError if it does not, InterruptedRun after a signal."""
-    deadline = run.clock.monotonic() + FOUNDER_S
+    limit = TimeLimit(run.clock, FOUNDER_S, run.ensemble.size)
+    meter = StartMeter(run.ensemble, name, run.clock, limit)
     while True:
-        srvr = run.ensemble.quick_look(name).srvr
+        facts = run.ensemble.quick_look(name)
+        srvr = facts.srvr
         if srvr.value is not None and srvr.value.mode is Mode.LEADER:
             return
         run.checkpoint()
-        if run.clock.monotonic() > deadline:
-            log, error = log_of(run.ensemble.inventory_host(name)), read_last_error(run.ensemble, name, FOUNDER_S)
+        meter.see(facts)
+        if limit.is_over:
+            log = log_of(run.ensemble.inventory_host(name))
+            error = read_last_error(run.ensemble, name, limit.seconds)
             what = f"the first server does not lead: {srvr}" + f"; its log says: {error}" * bool(error)
             raise NotHealthyError(what, place=name, remedy=log)
-        run.clock.wait(run.stop, GLANCE_S)
+        run.clock.wait(run.stop, limit.pause_s(GLANCE_S))
 
 
 @contextlib.contextmanager

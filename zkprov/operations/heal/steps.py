@@ -24,6 +24,7 @@ from zkprov.engine.active_run import PlanRun, RunContext
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.server_start import log_of
 from zkprov.engine.step_tools import check_one_quorum, take_fence
+from zkprov.engine.time_limit import time_for_data_s, time_limit
 from zkprov.ensemble.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S, Host
@@ -138,7 +139,7 @@ class HealSteps(PlanRun):
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""
         fenced = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
-        deadline = self.clock.monotonic() + self.plan.options.step_timeout_s
+        deadline = time_limit(self).deadline
         while True:
             gate = self._check_alone(fenced)
             if gate.verdict is Verdict.PASS:
@@ -189,8 +190,9 @@ class HealSteps(PlanRun):
         """Wait until a quorum of the kept side follows one leader. Start its servers again if necessary."""
         if step.files:
             self._correct_configuration(step)
-        began, limit_s = self.clock.monotonic(), self.plan.options.step_timeout_s
-        deadline, patience = began + limit_s, began + min(ELECTION_S, limit_s / 2)
+        began, limit_s = self.clock.monotonic(), time_limit(self).seconds
+        election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + time_for_data_s(self.ensemble.size)
+        deadline, patience = began + limit_s, began + election_s
         reported, restarted = "", False
         while True:
             topology = topology_of(self.ensemble.survey(clients=False), self.members)

@@ -26,6 +26,7 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
+from zkprov.engine.time_limit import time_limit
 from zkprov.engine.undo import config_line_of
 from zkprov.ensemble import reconfig
 from zkprov.hosts.host import STOP_S, Host, place_aside
@@ -74,7 +75,7 @@ def remove(run: ActiveRun, step: Step) -> str:
 
 def _reconfigure(run: ActiveRun, step: Step) -> None:
     """Reconfigure until the step is done. A leader becomes an observer first, also if it leads only since now."""
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     samples, tries = run.plan.options.samples, 0
     while True:
         health = run.gates.wait_until_passed(samples=samples)

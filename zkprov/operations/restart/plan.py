@@ -130,7 +130,9 @@ def leader_last(plan: Plan, number: int, leader: int | None) -> Plan:
         turn = turns.pop(0) if restarts else turn
         files, over = (turn.files, plan.reconfigures and turn.server == leader) if restarts else ((), False)
         moved = {"server": turn.server, "host": turn.host, "begun": restarts and turn.begun}
-        moved |= {"layout": turn.layout, "settings": turn.settings} if restarts else {}
+        if restarts:
+            moved |= {"layout": turn.layout, "settings": turn.settings}
+            moved |= {"stopped_process": turn.stopped_process, "files_written": turn.files_written}
         found.append(msgspec.structs.replace(step, **moved, files=files, hands_over=over))
     return msgspec.structs.replace(plan, steps=tuple(found))
 

@@ -195,7 +195,7 @@ def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str])
             why = problem.problem
         now = run.clock.monotonic()
         if now - began > limit_s:
-            what = f"{step.host} is not back after {short_duration(limit_s)}: {why}"
+            what = f"{step.host} is not back after {short_duration(limit_s)}: {why} (the limit is --reboot-timeout)"
             remedy = f"bring {step.host} back, then: zkprov resume"
             raise GateFailed(GateResult("reboot", Verdict.FAIL, what, remedy=remedy))
         if now - told_at >= TOLD_S:

@@ -31,6 +31,7 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
+from zkprov.engine.time_limit import time_limit
 from zkprov.engine.undo import config_line_of
 from zkprov.ensemble import reconfig
 from zkprov.hosts.host import STOP_S, Host
@@ -45,7 +46,8 @@ from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, unit
 from zkprov.operations.restart.handover import check_may_stop, hand_over
 from zkprov.operations.restart.plan import leader_last
 from zkprov.operations.restart.releases import allowed_releases, runs_it_already
-from zkprov.operations.restart.undo import restart_as_before, undo_restart
+from zkprov.operations.restart.restarted import process_of, was_restarted
+from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
 from zkprov.plan.step import CURRENT, Step, StepKind
 from zkprov.proof.prove import Proof
 
@@ -59,7 +61,7 @@ def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
     run.gates.keep_last()
     leader = leader_in(health)
     reordered = leader_last(run.plan, step.number, leader)
-    if reordered == run.plan or runs_it_already(run, step, health):
+    if reordered == run.plan or runs_it_already(run, step, health) or was_restarted(run, step, health):
         return step
     run.plan = reordered
     run.events.emit("turned", leader=leader or 0, steps=[s.title for s in reordered.steps[step.number - 1 :]])
@@ -87,6 +89,9 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
         run.record_intent(step)
         stopped_at, hands_over = run.clock.monotonic(), False
         reboot_steps.await_server(run, host, step)
+    elif step.stopped_process and was_restarted(run, step, run.gates.wait_until_passed()):
+        take_fence(run, host, step)
+        stopped_at, hands_over = None, False
     else:
         stopped_at, hands_over, asks, runs_again = _stop(run, host, step, meant, unit, files)
         # until the server runs again, nothing is asked of the ensemble, which may be waiting for this server
@@ -97,7 +102,9 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
             run.events.emit("act", what=f"{step.host}: start")
             start_server(run, step, host.start)
     await_serving(run, host, step, stopped_at)
-    down_s = run.clock.monotonic() - stopped_at
+    served = "was restarted before"
+    if stopped_at is not None:
+        served = f"serves again after {short_duration(round(run.clock.monotonic() - stopped_at, 1))}"
     done = "rebooted" if step.reboots else "restarted"
     run.stands = f"{step.host} was {done}{_with_what(step)}"
     run.gates.leaving = run.plan.excused(step.number + 1)
@@ -116,7 +123,7 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     leader = leader_in(health)
     led = f"{member_name(health.topology, leader)} leads; " if hands_over and leader is not None else ""
     now = (f"runs {step.release}; " if step.release else "") + "host rebooted; " * step.reboots
-    return f"{led}{now}serves again after {short_duration(round(down_s, 1))}; {agreement(live_of(health))}"
+    return f"{led}{now}{served}; {agreement(live_of(health))}"
 
 
 def _with_what(step: Step) -> str:
@@ -136,7 +143,7 @@ class _Stopped(NamedTuple):
 
 def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, files: RenderedFiles) -> _Stopped:
     """Stop the server, and start it at once if the step does nothing in between."""
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     samples = run.plan.options.samples if step.number == run.first else 1
     while True:
         health = run.gates.wait_until_passed(samples=samples, expect=step.after)
@@ -147,7 +154,10 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
         take_fence(run, host, step)
         files.before_stop(run, health, host, step)
         # the next record says that the server may have been stopped
-        run.plan = run.plan.with_begun(step.number)
+        process = process_of(health.topology.survey, step.host)
+        run.plan = run.plan.with_step(
+            msgspec.structs.replace(step, begun=True, stopped_process=process, files_written=False)
+        )
         if step.files:
             files.check(run, health, host, step, unit)
         if hands_over:
@@ -159,7 +169,7 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
         # a hook may take long, so the survey before it is too old for a stop
         run.events.emit("hook", hook="before-stop", host=step.host)
         run.gates.leaving = run.gates.leaving | {step.server}  # it may have taken the server out of service
-        deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+        deadline = time_limit(run).deadline
     stopped_at = run.clock.monotonic()
     between = step.reboots or step.release or step.files or step.settings
     if hands_over:
@@ -193,6 +203,9 @@ def _change_files(run: ActiveRun, host: Host, step: Step, unit: str, files: Rend
     if step.settings:
         run.events.emit("act", what=f"{step.host}: write {', '.join(step.settings)} into zoo.cfg")
         host.edit_zoo_cfg(dict(line.split("=", 1) for line in step.settings), run.plan.id, run.attempt)
+    if step.files or step.settings:
+        noted = run.plan.steps[step.number - 1]
+        run.plan = run.plan.with_step(msgspec.structs.replace(noted, files_written=True))
 
 
 def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
@@ -232,7 +245,7 @@ def _restore_vote(run: ActiveRun, step: Step, meant: Server) -> None:
     """Make the server a voter again if an interrupted handover has left it as an observer (R4)."""
     live = run.ledger.live()
     present = config_line_of(run.plan, live, step.server)
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     while present is not None and meant.votes and not present.votes:
         health = run.gates.wait_until_passed(expect=step.after.with_server(meant.with_role(Role.OBSERVER)))
         live = live_of(health)
@@ -266,6 +279,13 @@ class RollingHandler(Handler):
             return restart_as_before(run, step, asked=False, back=self.puts_files_back) or ""
         except (ZkprovError, GateFailed):
             return ""
+
+    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+        restart_step = run.plan.owner(step)
+        if undone is None and restart_step.kind is StepKind.RESTART:
+            # its restart remains, but a former leader must not remain an observer
+            return_vote(run, restart_step)
+        return super().give_up(run, step, undone)
 
     def left_standing(self, run: ActiveRun, step: Step) -> str:
         return "; ".join(filter(None, (run.stands, self.turns(run, step))))

@@ -10,7 +10,7 @@ from zkprov.checks.topology import topology_of
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.former_release import next_start_differs, restore_next_start
 from zkprov.engine.run_texts import NOTHING_CHANGED
-from zkprov.engine.server_start import Process
+from zkprov.engine.server_start import serves_in_time
 from zkprov.engine.undo import config_line_of, give_vote_back
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -18,8 +18,6 @@ from zkprov.model.facts import Survey
 from zkprov.operations.restart.reboot import cannot_be_taken_back
 from zkprov.plan.plan import SWITCHING
 from zkprov.plan.step import Step
-
-AGAIN_S = 0.05
 
 
 def undo_restart(run: ActiveRun, step: Step, asked: bool) -> str | None:
@@ -63,7 +61,7 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
         switched = switched and not (facts is not None and facts.serving and str(reported_release(facts)) == former)
     if facts is not None and facts.serving and not switched:
         if not written:
-            return _return_vote(run, step, f"{step.host} serves" + (f" with {former}" if former else ""))
+            return _with_its_vote(run, step, f"{step.host} serves" + (f" with {former}" if former else ""))
         # it serves with the new files
         if asked:
             host.drop_replaced_files(run_id, run.attempt)
@@ -97,12 +95,9 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
             _not_undone(run, step, f"{why} (R5)")
             return None
         host.start()
-    deadline, process = run.clock.monotonic() + run.plan.options.step_timeout_s, Process(host, run.clock)
-    while not run.ensemble.quick_look(step.host).serving:
-        if run.clock.monotonic() > deadline or process.ended():
-            return None
-        run.gates.pause(AGAIN_S)
-    return _return_vote(run, step, f"{step.host} " + " and ".join((*said, "serves again")))
+    if not serves_in_time(run, host, step.host):
+        return None
+    return _with_its_vote(run, step, f"{step.host} " + " and ".join((*said, "serves again")))
 
 
 def _why_it_runs_on(run: ActiveRun, step: Step, survey: Survey, *, written: bool) -> str:
@@ -120,7 +115,16 @@ def _not_undone(run: ActiveRun, step: Step, why: str) -> None:
     run.events.emit("undo", what=f"{step.host} remains as it is: {why}")
 
 
-def _return_vote(run: ActiveRun, step: Step, done: str) -> str | None:
+def return_vote(run: ActiveRun, step: Step) -> None:
+    """Make the server a voter again if it was handing over leadership, and serves."""
+    live, meant = run.ledger.live(), run.plan.server(step.server)
+    present = config_line_of(run.plan, live, step.server)
+    is_demoted = present is not None and present.role is not meant.role
+    if is_demoted and run.ensemble.quick_look(step.host).serving:
+        give_vote_back(run, step, live, meant)
+
+
+def _with_its_vote(run: ActiveRun, step: Step, done: str) -> str | None:
     """Make the server a voter again if it was handing over leadership. None if it stays an observer."""
     run.fence(step.number)
     live, meant = run.ledger.live(), run.plan.server(step.server)

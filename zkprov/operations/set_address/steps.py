@@ -20,6 +20,7 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.moved_members import look_where_it_is
 from zkprov.ensemble.reachability import listening_places
 from zkprov.model.config.zoo_cfg import POINTER
@@ -43,7 +44,7 @@ def move(run: ActiveRun, step: Step) -> str:
     A member that is down is started there.
     """
     moved = run.plan.moved_server(step.server)
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     samples = run.plan.options.samples
     run.gates.leaving = run.plan.excused(step.number)
     look_where_it_is(run.ensemble, run.plan, run.ledger.live())

@@ -5,6 +5,7 @@ from __future__ import annotations
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.run_texts import NOTHING_CHANGED
 from zkprov.engine.server_start import GLANCE_S, log_of
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble import reconfig
 from zkprov.ensemble.moved_members import look_where_it_is
 from zkprov.ensemble.reachability import listening_places
@@ -64,7 +65,7 @@ def _exited_after_move(run: ActiveRun, moved: Moved) -> bool:
 
 def _serves(run: ActiveRun, step: Step, at: Server) -> bool:
     """Wait until the member serves and listens at its address `at`. False if it does not in time."""
-    deadline = run.clock.monotonic() + run.plan.options.step_timeout_s
+    deadline = time_limit(run).deadline
     while not run.ensemble.quick_look(step.host).serving or silent_places(run, step, at):
         if run.clock.monotonic() > deadline or not run.ensemble.host(step.host).is_active():
             return False

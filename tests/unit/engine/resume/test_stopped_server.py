@@ -40,7 +40,7 @@ def engine(plan: Plan, journal: Journal, world: Any = None) -> Executor:
     ledger: Any = SimpleNamespace(advance=lambda _: None)
     nobody: Any = None
     context: Any = SimpleNamespace(
-        ensemble=world or SimpleNamespace(),
+        ensemble=world or SimpleNamespace(size=None),
         journal=journal,
         who="you",
         clock=SystemClock(),
@@ -86,6 +86,7 @@ def taken_up(
     assert found is not None
     nobody = seen.down(1, disk=True).down(2, disk=True).down(3, disk=True)
     world: Any = SimpleNamespace(
+        size=None,
         inventory=SimpleNamespace(path="hosts.yml"),
         host=lambda name: hosts[name],
         survey=lambda **_: seen.survey if clock.waited >= serves_after_s else nobody.survey,

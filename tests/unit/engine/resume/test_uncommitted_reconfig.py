@@ -186,6 +186,8 @@ class Host:
 class World:
     """Opens sessions once who is promoted was restarted, or when it was asked as often as `opens_at` says."""
 
+    size = None
+
     def __init__(
         self, host: Host, *made: FakeSurvey, opens_at: int = 0, closed: bool | None = False, cures: bool = True
     ) -> None:

@@ -1,0 +1,42 @@
+"""Recognizes a server that was restarted before its run is resumed, so that it is not stopped a second time."""
+
+from __future__ import annotations
+
+from zkprov.checks.health import Health
+from zkprov.engine.active_run import ActiveRun
+from zkprov.engine.former_release import next_start_differs
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.facts import Survey
+from zkprov.plan.step import Step
+
+STOPPED = "stopped"
+"""In place of a process, if it is known that none runs."""
+
+
+def process_of(survey: Survey, name: str) -> str:
+    """What tells the server's process from all others, or `STOPPED`; empty if unknown."""
+    disk = survey.disk(name)
+    if disk is None:
+        return ""
+    if disk.process is not None:
+        return disk.process.id
+    return STOPPED if disk.active is False else ""
+
+
+def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:
+    """Whether another process runs than before the step's stop, with all that the step changes. It need not serve yet.
+
+    A release and files change only while no server runs, so a process that runs has been started with them.
+    """
+    running = process_of(health.topology.survey, step.host)
+    if not step.stopped_process or running in ("", STOPPED, step.stopped_process) or step.reboots:
+        return False
+    host = run.ensemble.host(step.host)
+    try:
+        if step.release and not next_start_differs(host, step, run.plan.former(step)):
+            return False
+        if step.files or step.settings:
+            return step.files_written and host.has_replaced_files(run.plan.id)
+    except NotHealthyError:
+        return False
+    return True

@@ -19,6 +19,7 @@ from zkprov.checks.verdict import Verdict
 from zkprov.model.errors import NotHealthyError, Unsafe, ZkprovError
 from zkprov.model.facts import ServerFacts
 from zkprov.model.ledger_entries import GONE
+from zkprov.model.members import Members
 from zkprov.model.server import WILDCARDS, ClientAddress, HostPort, Server, loopback
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -126,6 +127,15 @@ def choose_servers(health: Health, run: LastRun | None, wanted: Wanted) -> Serve
         why = "; ".join(f"{x.name}: {x.reason}" for x in left_out)
         raise NotHealthyError(f"no member can be in the connect string ({why})", remedy=STATUS)
     return Servers(tuple(listed), tuple(left_out), tls, tuple(_warnings(health, listed)))
+
+
+def client_addresses_differ(before: Members, after: Members) -> bool:
+    """Whether clients need another connect string. Roles, and the ports between servers, do not matter to them."""
+
+    def addresses(members: Members) -> set[tuple[str, ClientAddress | None, ClientAddress | None]]:
+        return {(server.address.host, server.client, server.secure) for server in members.servers}
+
+    return addresses(before) != addresses(after)
 
 
 def _warnings(health: Health, listed: list[Listed]) -> list[str]:

@@ -42,20 +42,23 @@ def find_servers(ensemble: Ensemble, *, chroot: str = "", tls: bool = False, vot
             # The run may have changed the members since the survey. Read in this order, a server
             # is never taken for confirmed too early.
             health = _one_ensemble(look)
-        inventory = ensemble.inventory
-        secure = {
-            h.name: HostPort(h.address, h.secure_client_port) for h in inventory.hosts if h.posture.has_secure_port
-        }
-        by_tls = ensemble.tls or any(h.posture.clients for h in inventory.hosts)
-        if ensemble.tls:
-            named = (f for f in health.topology.survey.servers if "connect" in f.known_as and f.client)
-            secure |= {f.name: f.client for f in named if f.client is not None}
-        servers = choose_servers(health, run, Wanted(tls or by_tls, voters_only, secure))
+        servers = choose_servers(health, run, wanted_by(ensemble, health, tls=tls, voters_only=voters_only))
         if unreadable:
             servers = msgspec.structs.replace(servers, warnings=(*servers.warnings, unreadable))
         there = _read(ensemble, health, chroot).outcome if chroot else Outcome.NOT_ASKED
     exists = {Outcome.OK: True, Outcome.DENIED: True, Outcome.ABSENT: False}.get(there)
     return Found(health.topology.survey.ensemble, servers, exists)
+
+
+def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_only: bool = False) -> Wanted:
+    """What the user asked for, with what the inventory and the connection say about TLS."""
+    hosts = ensemble.inventory.hosts
+    secure = {h.name: HostPort(h.address, h.secure_client_port) for h in hosts if h.posture.has_secure_port}
+    by_tls = ensemble.tls or any(h.posture.clients for h in hosts)
+    if ensemble.tls:
+        named = (f for f in health.topology.survey.servers if "connect" in f.known_as and f.client)
+        secure |= {f.name: f.client for f in named if f.client is not None}
+    return Wanted(tls or by_tls, voters_only, secure)
 
 
 def _one_ensemble(look: Watcher) -> Health:

@@ -1,0 +1,84 @@
+"""Finds out what a finished change means for clients. This never fails the change, and hardly delays its end."""
+
+from __future__ import annotations
+
+import threading
+
+import msgspec
+
+from zkprov.checks.health import Health, check_health
+from zkprov.checks.topology import Topology
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.clients import Clients, ServerSessions, is_uneven
+from zkprov.model.errors import ZkprovError
+from zkprov.model.facts import ServerFacts
+from zkprov.observe.survey import take_survey
+from zkprov.observe.target import Target
+from zkprov.operations.connect_string.plan import choose_servers, client_addresses_differ, why_no_string
+from zkprov.operations.connect_string.request import wanted_by
+from zkprov.plan.plan import Plan
+
+ANSWER_S = 1.0
+"""Time limit for the members' lists of sessions."""
+ALL_S = 2.0
+"""Time limit for everything. Over slow links, a survey extends its own limit."""
+
+
+def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
+    """The clients after the run of `plan`, whose last survey is `ensemble.last`. Call it when its sessions are closed."""
+    changed = client_addresses_differ(plan.base, plan.final)
+    found = [Clients(members_changed=changed, why=f"no answer within {ALL_S:g} s")]
+
+    def look() -> None:
+        try:
+            health = check_health(ensemble.last or ensemble.survey(clients=False))
+            found.append(_with_connect_string(found[-1], ensemble, health, plan))
+            servers = _count_sessions(ensemble, health.topology)
+            why = "" if found[-1].connect_string else found[-1].why
+            found.append(msgspec.structs.replace(found[-1], servers=servers, uneven=is_uneven(servers), why=why))
+        except Exception as wrong:  # the change is done, whatever goes wrong here
+            found.append(msgspec.structs.replace(found[-1], why=str(wrong) or type(wrong).__name__))
+
+    looking = threading.Thread(target=look, daemon=True, name="zkprov-clients")
+    looking.start()
+    looking.join(ALL_S)
+    return found[-1]
+
+
+def _with_connect_string(clients: Clients, ensemble: Ensemble, health: Health, plan: Plan) -> Clients:
+    live = health.topology.live
+    if live is None or live.ids != plan.final.ids:
+        return msgspec.structs.replace(clients, why="the last survey did not show the planned members")
+    if (wrong := why_no_string(health)) is not None:
+        return msgspec.structs.replace(clients, why=wrong.problem)
+    try:
+        servers = choose_servers(health, None, wanted_by(ensemble, health))
+    except ZkprovError as problem:
+        return msgspec.structs.replace(clients, why=problem.problem)
+    string = ",".join(server.at for server in servers.listed)
+    return msgspec.structs.replace(clients, connect_string=string, tls=servers.tls)
+
+
+def _count_sessions(ensemble: Ensemble, topology: Topology) -> tuple[ServerSessions, ...]:
+    """Asks the members for their sessions, and for nothing else."""
+    targets = [Target(facts.name, facts.client) for facts in topology.members if facts.client is not None]
+    survey = take_survey(
+        targets,
+        ensemble=ensemble.inventory.ensemble,
+        timeout_s=ANSWER_S,
+        sessions=ensemble.sessions,
+        want_sessions=False,
+        words=("cons",),
+        discover=False,
+    )
+    names = {member_id: topology.name_of(member_id) for member_id in sorted(topology.live.ids if topology.live else ())}
+    return tuple(_sessions_of(member_id, name, survey.by_name(name)) for member_id, name in names.items())
+
+
+def _sessions_of(member_id: int, name: str, facts: ServerFacts | None) -> ServerSessions:
+    if facts is None:
+        return ServerSessions(member_id, name, None, "its client port is unknown")
+    if facts.cons.value is not None:
+        return ServerSessions(member_id, name, len(facts.cons.value))
+    failed = facts.cons if facts.serving else facts.srvr
+    return ServerSessions(member_id, name, None, failed.detail or str(failed.outcome))

@@ -24,6 +24,7 @@ from pathlib import Path
 import pexpect  # type: ignore[import-untyped]
 
 from zkprov.lab.home import cache_home
+from zkprov.live.activity import LOG_MARK
 from zkprov.reports.text import LOG_WIDTH
 
 SCENES = {
@@ -146,7 +147,9 @@ def _type(line: str, home: str) -> str:
     if shell.exitstatus in (None, 1, 2):
         sys.exit(f"{line}: exit code {shell.exitstatus}\n{printed}")
     names = {home: "~", str(cache_home()): "~/.cache/zkprov", str(ROOT): "…", f"@{socket.gethostname()}": "@admin"}
-    return renamed("\n".join(map(str.rstrip, printed.splitlines())), names)
+    # this terminal cannot redraw, so it gets the lines of progress that are meant for logs
+    kept = (line.rstrip() for line in printed.splitlines() if not line.startswith(LOG_MARK))
+    return renamed("\n".join(kept), names)
 
 
 def _renew_page(page: Path, *, check: bool) -> bool:

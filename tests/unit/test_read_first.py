@@ -56,7 +56,7 @@ def heal(hosts: Hosts, monkeypatch: pytest.MonkeyPatch) -> heal_steps.HealSteps:
     world = SimpleNamespace(
         host=hosts, survey=lambda **_: outage().survey, inventory=inventory(9), has_hook=lambda _: False, dependents=()
     )
-    silent = SimpleNamespace(advance=lambda *_: None, now=lambda: 0.0)
+    silent = SimpleNamespace(advance=lambda *_: None, now=lambda: 0.0, monotonic=lambda: 0.0)
     context: Any = SimpleNamespace(
         ensemble=world, journal=silent, clock=silent, stop=threading.Event(), who="op", readers=[]
     )
@@ -130,7 +130,7 @@ def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
     )
     journal = SimpleNamespace(keep=lambda *_: None, drop=lambda *_: None)
     clock = SimpleNamespace(now=lambda: 1.8e9)
-    runner = SimpleNamespace(ensemble=world, clock=clock, stop=threading.Event(), journal=journal)
+    runner = SimpleNamespace(ensemble=world, clock=clock, stop=threading.Event(), journal=journal, readers=[])
     begun = recover_steps.UnfinishedRecovery(made, "20270115T080000Z-recover-1", "op")
     with pytest.raises(ZkprovError):
         recover_steps.RecoverRun(cast(Any, runner), begun, lambda _: None).recover()

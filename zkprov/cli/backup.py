@@ -56,14 +56,15 @@ def create(ctx: click.Context, /, data_of: str | None, made_by: str | None, outp
     from zkprov.operations.backup.manage import create as make
     from zkprov.plan.plan import Refusal
     from zkprov.reports.backups import created
+    from zkprov.reports.progress import showing_progress
 
-    with ensemble_of(given) as ensemble:
+    with ensemble_of(given) as ensemble, showing_progress("checking the ensemble") as meters:
         health = Watcher(ensemble, clients=False).watch_until_clear()
         ensemble.stop = SignalHandler(
             again=f"zkprov backup create{typed_target()}    also removes what this one left behind",
             first="removing the copied files",
         ).stop
-        made = make(ensemble, health, operator_name(made_by), data_of)
+        made = make(ensemble, health, operator_name(made_by), data_of, meters)
     if isinstance(made, Refusal):
         exit_refused(made, output)
     else:
@@ -79,10 +80,11 @@ def list_backups(ctx: click.Context, /, output: str, **given: Any) -> None:
 
     Exit code 4: a host could not be read.
     """
+    from zkprov.live.line import working
     from zkprov.operations.backup.manage import find
     from zkprov.reports.backups import listing
 
-    with ensemble_of(given) as ensemble:
+    with ensemble_of(given) as ensemble, working("listing the backups"):
         found = find(ensemble)
     _print(ctx, listing(ensemble.inventory.ensemble, found), output)
 
@@ -107,11 +109,12 @@ def verify(
     from zkprov.operations.backup.manage import choose_parts, find
     from zkprov.operations.backup.manage import verify as verified_ones
     from zkprov.reports.backups import verified
+    from zkprov.reports.progress import showing_progress
 
-    with ensemble_of(given) as ensemble:
+    with ensemble_of(given) as ensemble, showing_progress("listing the backups") as meters:
         found = find(ensemble)
         parts = choose_parts(found, ensemble, name, hosts)
-        done = verified_ones(ensemble, parts, load_timeout_s, _say)
+        done = verified_ones(ensemble, parts, load_timeout_s, _say, meters)
     _print(ctx, verified(ensemble.inventory.ensemble, done, found.unread), output)
 
 
@@ -133,9 +136,10 @@ def fetch(
     from zkprov.operations.backup.manage import choose_parts, find
     from zkprov.operations.backup.manage import fetch as fetched_ones
     from zkprov.reports.backups import fetched
+    from zkprov.reports.progress import showing_progress
 
-    with ensemble_of(given) as ensemble:
-        done = fetched_ones(ensemble, choose_parts(find(ensemble), ensemble, name, hosts), folder, _say)
+    with ensemble_of(given) as ensemble, showing_progress("listing the backups") as meters:
+        done = fetched_ones(ensemble, choose_parts(find(ensemble), ensemble, name, hosts), folder, _say, meters)
     _print(ctx, fetched(ensemble.inventory.ensemble, done), output)
 
 

@@ -29,13 +29,15 @@ def bootstrap(ctx: click.Context, /, **given: Any) -> None:
 
     It starts one server, then adds the others one at a time. If it is interrupted, run the same command again.
     """
+    from zkprov.live.line import working
     from zkprov.operations.bootstrap.request import look
     from zkprov.operations.bootstrap.steps import bootstrap as carry_out
     from zkprov.plan.plan import Refusal
 
     with ensemble_of(given) as ensemble:
         run = _run_before_second_voter(ctx, ensemble)
-        made = look(ensemble, patient=run is None)
+        with working("checking the hosts"):
+            made = look(ensemble, patient=run is None)
         if isinstance(made, Refusal) and run is not None:
             click.echo(f"Bootstrap of {ensemble.inventory.ensemble}")
             click.echo(f"  resume run {run}, which was interrupted while it added the second voter")

@@ -41,13 +41,11 @@ def canary(ctx: click.Context, /, output: str, for_s: float | None, **given: Any
             pause_s, took_s = round(found.longest_pause_s, 3), round(found.took_s, 1)
             return CanaryDocument(ensemble.inventory.ensemble, found.account, pause_s, took_s)
 
-        progress, folder = CanaryProgress(), journal_path(ctx).parent / "canary"
-        try:
+        folder = journal_path(ctx).parent / "canary"
+        with CanaryProgress(for_s) as progress:
             found = watch_writes(
                 ensemble, folder, for_s, lambda now: progress(document(now)), timeout_s=given["timeout_s"]
             )
-        finally:
-            progress.close()
         ended = document(found)
     if output == "json":
         print_json(ended)

@@ -85,15 +85,17 @@ def _make_plan(ctx: click.Context, ensemble: Ensemble, given: dict[str, Any], ma
     """The plan, if its hosts have a Python for the playbooks. Ends the command without a plan or a step."""
     from zkprov.ensemble.brokers import check_brokers
     from zkprov.ensemble.host_pythons import check_pythons, hosts_of
+    from zkprov.live.line import working
     from zkprov.operations.capacity import check_capacity
     from zkprov.plan.plan import Refusal
 
     ensemble.read_credential()
-    made = make(TypedChange(ensemble, given))
-    if made is not None and not isinstance(made, Refusal) and made.steps:
-        made = check_brokers(ensemble, made)
-    if made is not None and not isinstance(made, Refusal) and made.steps:
-        made = check_capacity(ensemble, made)
+    with working("planning"):
+        made = make(TypedChange(ensemble, given))
+        if made is not None and not isinstance(made, Refusal) and made.steps:
+            made = check_brokers(ensemble, made)
+        if made is not None and not isinstance(made, Refusal) and made.steps:
+            made = check_capacity(ensemble, made)
     if isinstance(made, Refusal):
         exit_refused(_with_open_run(ctx, ensemble, made), given["output"])
     if made is None or not made.steps:
@@ -190,6 +192,7 @@ def _make_between_runs(ctx: click.Context, make: Make, change: TypedChange) -> M
     if not ctx.meta.get(LOCK_TIMEOUT):
         return make(change)
     from zkprov.ensemble.other_runs import plan_between_runs, wait_for_others
+    from zkprov.live.line import working
     from zkprov.plan.plan import Refusal
 
     def wait() -> bool:
@@ -199,7 +202,9 @@ def _make_between_runs(ctx: click.Context, make: Make, change: TypedChange) -> M
             seen.append(who)
             say(f"waiting for {who}", err=True)
 
-        left_s = wait_for_others(change.ensemble, float(ctx.meta[LOCK_TIMEOUT]), tell)
+        limit_s = float(ctx.meta[LOCK_TIMEOUT])
+        with working("waiting for other runs to end", limit_s):
+            left_s = wait_for_others(change.ensemble, limit_s, tell)
         ctx.meta[LOCK_TIMEOUT] = max(1.0, left_s)
         return bool(seen) and left_s > 0
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from zkprov.cli.suggested import typed_target
+from zkprov.live.area import AREA
 from zkprov.model.errors import BadInput
 
 if TYPE_CHECKING:
@@ -39,9 +40,14 @@ def ask_to_apply(yes: bool) -> None:
 
 def _ask(question: str) -> None:
     """Ends the command unless the operator agrees."""
-    if not click.confirm(f"\n{question}", default=False):
+    if not _agrees(question):
         click.echo("nothing was changed", err=True)
         raise click.exceptions.Exit(0)
+
+
+def _agrees(question: str, *, err: bool = False) -> bool:
+    with AREA.suspended():
+        return click.confirm(f"\n{question}", default=False, err=err)
 
 
 def confirm_run(found: RunDocument, why: str) -> bool:
@@ -49,7 +55,7 @@ def confirm_run(found: RunDocument, why: str) -> bool:
     from zkprov.reports.text import show_unconfirmed
 
     show_unconfirmed(found, why)
-    if not click.confirm("\nIs this your run?", default=False, err=True):
+    if not _agrees("Is this your run?", err=True):
         end = f"zkprov abort --ledger-only {found.run}{typed_target()}"
         click.echo(f"nothing was changed\nnext   {end}  # ends this run", err=True)
         raise click.exceptions.Exit(0)

@@ -121,6 +121,7 @@ class _FleetChange:
                 raise BadInput(one.wrong.problem, place=one.wrong.place or one.name, remedy=remedy)
 
     def carry_out(self) -> None:
+        from zkprov.live.line import working
         from zkprov.operations.fleet.change import Fleet
         from zkprov.operations.fleet.plan import exit_code, outlook
         from zkprov.reports.fleet_change import show_planned
@@ -135,7 +136,8 @@ class _FleetChange:
         ):
             planned: dict[str, Planned] = {}
             if self.plan is not None:
-                planned = fleet.plans(self.names, self._to_plan)
+                with working("planning"):
+                    planned = fleet.plans(self.names, self._to_plan)
                 refused = {name: p.code for name, p in planned.items() if p.code}
                 left = outlook(self.canaries, self.others, refused, self.options)
                 if shown:
@@ -171,9 +173,10 @@ class _FleetChange:
                     warn(f"cannot print the progress any more: {wrong}")
 
         fleet.on_event, fleet.until = heard, self.until
+        fleet.on_running = progress.running
         said = "no other ensemble is started, and running changes are interrupted"
         SignalHandler(self.stop, give_up=False, first=said)
-        try:
+        with progress:
             found: list[EnsembleResult] = fleet.carry_out(
                 self.canaries,
                 self.others,
@@ -181,8 +184,6 @@ class _FleetChange:
                 self._to_apply(planned),
                 planned if self.plan is not None else None,
             )
-        finally:
-            progress.close()
         return found
 
     def _end(self, ends: list[EnsembleResult], planned: dict[str, Planned], code: int, *, shown: bool) -> None:

@@ -61,6 +61,7 @@ def requested_fleet(ctx: click.Context, given: dict[str, Any], limit: str | None
 
 
 def _look(ctx: click.Context, fleet: Fleet, timeout_s: float, output: str) -> None:
+    from zkprov.live.line import working
     from zkprov.operations.fleet.status import look_at
     from zkprov.reports.documents import status_document
     from zkprov.reports.fleet import fleet_document, seen_row, show_seen, wrong_row
@@ -69,7 +70,9 @@ def _look(ctx: click.Context, fleet: Fleet, timeout_s: float, output: str) -> No
     degraded = 4 if ctx.command.name == "check" else 0
     codes = {"safe": 0, "degraded": degraded, "unsafe": 3, "unknown": 4}
     rows = []
-    for seen in look_at(fleet.ensembles, timeout_s):
+    with working("asking the servers"):
+        answers = list(look_at(fleet.ensembles, timeout_s))
+    for seen in answers:
         if seen.health is not None:
             rows.append(seen_row(status_document(seen.health), codes[str(seen.health.condition)]))
         elif seen.wrong is not None:

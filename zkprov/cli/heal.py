@@ -14,6 +14,7 @@ from zkprov.cli.output import print_json
 from zkprov.cli.run_command import open_journal
 from zkprov.cli.suggested import completed_result
 from zkprov.cli.target_options import target_options
+from zkprov.live.area import AREA
 
 if TYPE_CHECKING:
     from zkprov.engine.journal import Journal
@@ -92,7 +93,8 @@ def _ask_for_side(survey: HealSurvey, given: dict[str, Any]) -> str:
         show_sides(survey)
         names = [s.name for s in survey.sides]
         default = survey.proposal.side or None
-        return str(prompt("\nKeep which side?", type=click.Choice(names, case_sensitive=False), default=default))
+        with AREA.suspended():
+            return str(prompt("\nKeep which side?", type=click.Choice(names, case_sensitive=False), default=default))
     from zkprov.operations.heal.plan import refuse_without_side
 
     return exit_refused(refuse_without_side(survey.sides, survey.proposal), given["output"])

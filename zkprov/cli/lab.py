@@ -82,11 +82,13 @@ def up(
     from zkprov.lab.asked import make_or_open
     from zkprov.lab.status import status_command
     from zkprov.lab.traffic import load_of, start_load
+    from zkprov.live.line import working
 
     data = lab_busy.data_of(znodes, znode_bytes)
     load = lab_busy.load_of("--load", rate, sessions, duration_s)
     found = make_or_open(name, data=data, **asked)
-    started = found.up()
+    with working("starting the servers"):
+        started = found.up()
     filled = lab_busy.fill_with_progress(found, data) if data else ""
     record = load_of(found).record()
     has_this_load = record is not None and record.load == load and load_of(found).running

@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import click
@@ -22,7 +18,6 @@ if TYPE_CHECKING:
     from zkprov.lab.lab import Lab
     from zkprov.lab.record import LoadStatus
 
-_LINE_EVERY_S = 10.0
 _SHOWN_LOSSES = 5
 _EXIT_LOST = 3
 _EXIT_NOT_COMPARED = 4
@@ -68,36 +63,14 @@ def load_of(rate_option: str, rate: int | None, sessions: int | None, duration_s
 def fill_with_progress(lab: Lab, data: Data) -> str:
     """Fill the lab. Returns what it has now, in words."""
     from zkprov.lab.traffic import fill_lab
+    from zkprov.live.line import counting
 
     def announce_restart(whole: Data) -> None:
         click.echo(f"restarting the servers with a heap of {whole.heap_mb:,} MB", err=True)
 
-    with _progress(data.znodes) as progress:
+    with counting("filling", data.znodes, "znodes") as progress:
         total = fill_lab(lab, data, progress, announce_restart)
     return f"{total.znodes:,} znodes with {total.data_bytes / 1e6:,.1f} MB of data"
-
-
-@contextmanager
-def _progress(znodes: int) -> Iterator[Callable[[int], None]]:
-    """Yields a function for the number of znodes so far. It writes to stderr, because stdout has the answer."""
-    if sys.stderr.isatty():
-        from rich.console import Console
-        from rich.progress import MofNCompleteColumn, Progress
-
-        columns = (*Progress.get_default_columns(), MofNCompleteColumn())
-        with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
-            task = bar.add_task("filling", total=znodes)
-            yield lambda done: bar.update(task, completed=done)
-        return
-    last_line = time.monotonic()
-
-    def print_line(done: int) -> None:
-        nonlocal last_line
-        if time.monotonic() - last_line >= _LINE_EVERY_S:
-            last_line = time.monotonic()
-            click.echo(f"filling: {done:,} of {znodes:,} znodes", err=True)
-
-    yield print_line
 
 
 def load_text(status: LoadStatus) -> str:

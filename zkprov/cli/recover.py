@@ -55,12 +55,14 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
 
     If it is interrupted, run the same command again.
     """
+    from zkprov.live.line import working
     from zkprov.operations.recover.request import look
     from zkprov.operations.recover.steps import recover as carry_out
 
     attested = _attested(given)
     with ensemble_of(given) as ensemble:
-        made: Any = _unfinished_recovery(ctx, ensemble) or look(ensemble, attested)
+        with working("checking the hosts"):
+            made: Any = _unfinished_recovery(ctx, ensemble) or look(ensemble, attested)
         nothing = "a quorum serves; nothing to recover"
         show_and_found(ctx, ensemble, given, made, nothing=nothing, show=_show, carry_out=carry_out)
 

@@ -18,7 +18,8 @@ from zkprov.cli.interrupted import on_signal
 from zkprov.cli.options import LOCK_TIMEOUT, UNTIL
 from zkprov.cli.output import print_json
 from zkprov.cli.suggested import completed_result, typed_target
-from zkprov.model.errors import BadInput
+from zkprov.live.area import AREA
+from zkprov.model.errors import BadInput, ZkprovError
 
 if TYPE_CHECKING:
     from zkprov.engine.events import Event
@@ -68,9 +69,9 @@ def run_with_journal(
         runner.until = ctx.meta.get(UNTIL)
         stopping.last_acts = [runner.give_up, *([reports.cut_off] if reports else [])]
         try:
-            result = work(runner)
+            with progress:
+                result = _with_clients(work(runner), ensemble, journal)
         finally:
-            progress.close()
             runner.close()
     if result is None:
         return None
@@ -91,6 +92,22 @@ def run_with_journal(
             with contextlib.suppress(OSError, ValueError):
                 os.dup2(nowhere, stream.fileno())
     return result.exit_code
+
+
+def _with_clients(result: Result | None, ensemble: Ensemble, journal: Journal) -> Result | None:
+    """The result, with what it means for clients if a run has finished its change."""
+    import msgspec
+
+    from zkprov.operations.connect_string.after_change import clients_after
+    from zkprov.plan.run_state import State
+
+    if result is None or result.state is not State.DONE or ensemble.stop.is_set():
+        return result
+    try:
+        run = journal.get_run(result.run)
+    except ZkprovError:
+        return result
+    return result if run is None else msgspec.structs.replace(result, clients=clients_after(ensemble, run.plan))
 
 
 def journal_path(ctx: click.Context) -> Path:
@@ -136,8 +153,7 @@ class SignalHandler:
     def _caught(self, _number: int, _frame: object) -> None:
         if not self.stop.is_set():
             self.stop.set()
-            with contextlib.suppress(OSError):
-                os.write(2, f"\nstopping; {self._first}\n".encode())
+            AREA.interject(f"stopping; {self._first}")
             if self._gives_up:
                 timer = threading.Timer(GIVE_UP_S, self._give_up)
                 timer.daemon = True
@@ -146,8 +162,7 @@ class SignalHandler:
     def _give_up(self) -> None:
         for last_act in self.last_acts:
             last_act()
-        with contextlib.suppress(OSError):
-            os.write(2, f"interrupted\nnext   {self._again}\n".encode())
+        AREA.interject(f"interrupted\nnext   {self._again}", last=True)
         os._exit(7)
 
 

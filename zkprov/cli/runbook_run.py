@@ -22,10 +22,12 @@ from zkprov.engine.subprocesses import ProgramResult
 from zkprov.engine.subprocesses import run as run_child
 from zkprov.ensemble.clock import SystemClock
 from zkprov.ensemble.operator import operator_name
+from zkprov.live.area import can_redraw
 from zkprov.model.environment import for_zkprov
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.inventory import Inventory
 from zkprov.reports import terminal
+from zkprov.reports.runbook_progress import following_change
 from zkprov.reports.text import show_error
 from zkprov.runbooks import select_run
 from zkprov.runbooks.commands import zkprov
@@ -53,6 +55,7 @@ def run_runbook(
                     book, verbs(), records, target=("-i", read.path, "-E", read.ensemble), who=name, clock=SystemClock(),
                     stop=stopping.stop, say=say, folder=folder, locks=(lock,), waits=call.wait, heedless=bool(call.reason),
                     ask=_typed_answer if sys.stdin.isatty() and not (call.scheduled or quiet) else None,
+                    follow=following_change if can_redraw(sys.stderr) else None,
                 )  # fmt: skip
                 record = choose_run(runner, file, read, call)
                 return None if record is None else runner.run(record)

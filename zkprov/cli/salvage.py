@@ -14,6 +14,7 @@ from zkprov.cli.output import print_document
 from zkprov.cli.run_command import SignalHandler, journal_path, open_journal
 from zkprov.cli.suggested import typed_target
 from zkprov.cli.target_options import ensemble_of, inventory_of, target_options
+from zkprov.live.line import working
 from zkprov.model.errors import ZkprovError
 from zkprov.reports.terminal import say
 
@@ -119,7 +120,8 @@ def from_(
         # the inventory is only for the copied disks, which are compared with the folder
         given |= {"inventory": None, "ensemble": None}
     kept_side = _read_kept_side(kept, given, logs=True)
-    origin = make(lost_disks, kept_side, out, operator_name(made_by), _say, kept_disks, server_logs)
+    with working("looking for stranded writes"):
+        origin = make(lost_disks, kept_side, out, operator_name(made_by), _say, kept_disks, server_logs)
     _note(ctx, sources, out)
     document = SalvageDocument("from", str(out), origin)
     print_document(document, output, partial(show_made, target=typed_target()))
@@ -145,7 +147,8 @@ def compare(ctx: click.Context, /, here: Path, there: Path | None, limit: int, o
     files, flaws = find(here), Flaws()
     kept = _read_kept_side(there, given)
     _say(f"reading {files.name}")
-    tree = load(files, flaws)
+    with working("reading the data"):
+        tree = load(files, flaws)
     names, trees = (files.name, kept.name), (tree, kept.tree)
     unread = (f"{path}: zkprov may not read it, so it counts as different" for path in kept.unread)
     notes = (*flaws.lines(), *kept.flaws, *unread)
@@ -221,6 +224,7 @@ def apply(
     from zkprov.ensemble.operator import operator_name
     from zkprov.model.dead_letter import Fate
     from zkprov.operations.salvage.salvage import ReplayCommand
+    from zkprov.reports.progress import showing_progress
     from zkprov.reports.salvage import SalvageDocument, row, show_applied
 
     if relative := next((path for path in only if not path.startswith("/")), ""):
@@ -234,7 +238,8 @@ def apply(
             )
             ask_to_apply(yes)
         stopping = SignalHandler(again="run the same command again; the file has the result of each write")
-        done = applying.carry_out(only, stopping.stop, dry_run=dry_run)
+        with showing_progress("checking the ensemble") as meters:
+            done = applying.carry_out(only, stopping.stop, dry_run=dry_run, meters=meters)
         rows = [row(one.letter, one.outcome) for one in done.letters]
         fates = {fate.value: n for fate, n in done.counts.items()} | ({"earlier": done.earlier} if done.earlier else {})
         document = SalvageDocument("apply", str(file), applying.origin, rows, done.more, fates, dry_run, done.stopped)
@@ -261,14 +266,15 @@ def _disks_of_run(
 def _copies(sources: tuple[Path, ...], out: Path, given: dict[str, Any]) -> dict[Path, Path]:
     """The sources that are on hosts → the folders to which they were copied."""
     from zkprov.operations.salvage.salvage import copies_beside, fetch_disks, on_host
+    from zkprov.reports.progress import showing_progress
 
     named = {source: disk for source in sources if (disk := on_host(source)) is not None}
     if not named:
         return {}
     if given["connect"]:
         raise click.UsageError("folders on hosts need an inventory: use -i, not --connect")
-    with ensemble_of(given) as ensemble:
-        found = fetch_disks(ensemble, named.values(), copies_beside(out), _say)
+    with ensemble_of(given) as ensemble, showing_progress("listing the files") as meters:
+        found = fetch_disks(ensemble, named.values(), copies_beside(out), _say, meters)
     return {source: found[disk] for source, disk in named.items()}
 
 
@@ -289,7 +295,8 @@ def _read_kept_side(folder: Path | None, given: dict[str, Any], *, logs: bool = 
         if given["connect"] or given["inventory"] or given["ensemble"]:
             raise click.UsageError("for the kept side, use only one of a folder, --connect, and -i with -E")
         _say(f"reading {folder}")
-        return kept_folder(folder, logs=logs)
-    with ensemble_of(given) as ensemble:
+        with working("reading the kept side"):
+            return kept_folder(folder, logs=logs)
+    with ensemble_of(given) as ensemble, working("reading the kept side"):
         _say(f"reading {ensemble.inventory.ensemble}")
         return kept_live(ensemble)

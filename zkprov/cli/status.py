@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from zkprov.ensemble.watch import Watcher
     from zkprov.model.znode_stats import Compared
     from zkprov.reports.documents import StatusDocument
+    from zkprov.reports.watch_screen import WatchScreen
 
 
 @click.command()
@@ -50,22 +51,27 @@ def status(
 
     With --watch and --output json, each update is one line of JSON.
     """
+    from zkprov.live.line import working
+    from zkprov.reports.watch_screen import WatchScreen
+
     if notify and not watch and ctx.get_parameter_source("notify") is click.core.ParameterSource.COMMANDLINE:
         raise click.UsageError("--notify needs --watch")
     with (
         outlets(metrics_file, notify if watch else None) as out,
         _watcher(given) as look,
+        WatchScreen() as screen,
     ):
         began = time.monotonic()
-        health = look.once() if watch else look.watch_until_clear()
-        out.publish(health, _print(health, output, gates=False, watch=watch))
-        with contextlib.suppress(KeyboardInterrupt):
+        with working("asking the servers"):
+            health = look.once() if watch else look.watch_until_clear()
+        with contextlib.suppress(KeyboardInterrupt) if watch else contextlib.nullcontext():
+            out.publish(health, _print(health, output, gates=False, screen=screen if watch else None))
             while watch:
                 time.sleep(max(0.0, began + interval - time.monotonic()))
                 began = time.monotonic()
                 # a passing state is shown too, because the next survey follows soon
                 health = look.once()
-                out.publish(health, _print(health, output, gates=False, watch=True))
+                out.publish(health, _print(health, output, gates=False, screen=screen))
     ctx.exit({"safe": 0, "degraded": 0, "unsafe": 3, "unknown": 4}[str(health.condition)])
 
 
@@ -107,10 +113,12 @@ def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | 
 
     Each check (gate) prints pass, fail or unknown, with its evidence. Exit codes: 0 safe, 3 unsafe, 4 degraded or unknown.
     """
+    from zkprov.live.line import working
+
     subtree, most = given.pop("subtree"), given.pop("max_znodes")
     if (subtree or most) and not trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")
-    with outlets(metrics_file, None) as out, _watcher(given) as look:
+    with outlets(metrics_file, None) as out, _watcher(given) as look, working("checking the ensemble"):
         health, compared = look.watch_until_clear(), None
         if trees:
             health, compared = _with_trees(look, health, subtree or "/", most)
@@ -125,9 +133,14 @@ def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | 
 
 
 def _with_trees(look: Watcher, health: Health, root: str, most: int | None) -> tuple[Health, Compared]:
+    from zkprov.live.line import counting
     from zkprov.model.znode_stats import Scope
 
-    return look.with_trees(health, Scope(root, most), lambda done: None)
+    counts = [facts.srvr.value.znodes for facts in health.topology.members if facts.srvr.value]
+    # the size of a subtree is unknown
+    total = max(counts, default=None) if root == "/" else None
+    with counting("comparing the trees", min(total, most) if total and most else total, "znodes") as report:
+        return look.with_trees(health, Scope(root, most), report)
 
 
 def _watcher(given: dict[str, Any]) -> Watcher:
@@ -137,8 +150,9 @@ def _watcher(given: dict[str, Any]) -> Watcher:
 
 
 def _print(
-    health: Health, output: str, *, gates: bool, watch: bool = False, trees: Compared | None = None
+    health: Health, output: str, *, gates: bool, screen: WatchScreen | None = None, trees: Compared | None = None
 ) -> StatusDocument:
+    """Print the result. `screen`: that of `--watch`."""
     from zkprov.reports.documents import status_document
 
     document = status_document(health, trees)
@@ -148,7 +162,7 @@ def _print(
 
     if output == "json":
         encoded = msgspec.json.encode(document)
-        click.echo((encoded if watch else msgspec.json.format(encoded, indent=2)).decode())
+        click.echo((encoded if screen else msgspec.json.format(encoded, indent=2)).decode())
         sys.stdout.flush()
         return document
     if output == "nagios":
@@ -158,10 +172,10 @@ def _print(
         return document
     from zkprov.reports.status import show_status
 
-    if watch and sys.stdout.isatty():
-        from click.termui import clear as clear_screen
-
-        clear_screen()
     following = [completed(step) for step in document.next]
-    show_status(msgspec.structs.replace(document, next=following), gates=gates)
+    shown = msgspec.structs.replace(document, next=following)
+    if screen is None:
+        show_status(shown, gates=gates)
+    else:
+        screen.show(lambda out: show_status(shown, out=out))
     return document

@@ -11,6 +11,7 @@ from zkprov.engine.canary import Canary
 from zkprov.engine.events import Event, Events
 from zkprov.engine.gates import GateWaiter
 from zkprov.engine.journal import Journal
+from zkprov.engine.progress import Meters, ProgressMeter
 from zkprov.engine.run_texts import paused_text
 from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.clock import Clock
@@ -48,6 +49,12 @@ class BaseRun:
 
     def __init__(self, context: RunContext, attempt: int = 0) -> None:
         self.ensemble, self.clock, self.stop, self.attempt = context.ensemble, context.clock, context.stop, attempt
+        self._context = context
+
+    @property
+    def meters(self) -> Meters:
+        """Reports long phases. The journal (the first reader) has no record of a run without a plan."""
+        return Meters.outside_run(*self._context.readers[1:])
 
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal."""
@@ -68,6 +75,10 @@ class PlanRun(BaseRun):
         self.plan, self.journal, self.who = plan, context.journal, context.who
         self.events = Events(plan.id, self.clock.now, context.readers)
         self.current_step: Step | None = None
+
+    @property
+    def meters(self) -> Meters:
+        return Meters(self.events, self.clock)
 
     def announce(self) -> None:
         """Emits the first event of a run."""
@@ -127,8 +138,11 @@ class PlanRun(BaseRun):
 
     def survey_until(self, done: Callable[[Survey], bool]) -> Survey | None:
         """The first survey that is `done`; None if the time limit of a step is over before."""
-        deadline = time_limit(self).deadline
+        limit = time_limit(self)
+        deadline = limit.deadline
+        meter = ProgressMeter(self.events, self.clock, limit_s=limit.seconds)
         while not done(survey := self.ensemble.survey(clients=False)):
+            meter.report("waiting for the servers")
             if self.clock.monotonic() > deadline:
                 return None
             self.pause(LOOK_S)

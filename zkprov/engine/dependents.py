@@ -13,6 +13,7 @@ from zkprov.checks.dependents import GATE
 from zkprov.checks.stray_clients import clients_on_members
 from zkprov.checks.topology import topology_of
 from zkprov.engine.gates import GateFailed
+from zkprov.engine.progress import ProgressMeter
 from zkprov.engine.subprocesses import run as execute
 from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.brokers import why_stranded
@@ -86,8 +87,11 @@ class LostClients:
             run.events.emit("expiring", systems=systems, left_s=round(left_s, 1))
             run.pause(left_s)
         self._stopped_at = None
-        deadline = time_limit(run).deadline
+        limit = time_limit(run)
+        deadline = limit.deadline
+        meter = ProgressMeter(run.events, run.clock, limit_s=limit.seconds)
         while (found := run.gates.health().gate(GATE)).stops:
+            meter.report("waiting for lost clients to return")
             if run.clock.monotonic() > deadline:
                 raise InterruptedRun(found.summary, remedy=REMEDY)
             run.pause(POLL_S)
@@ -109,7 +113,9 @@ def _check_clients(run: ActiveRun, step: Step | None) -> None:
 
 def _ask_brokers(run: ActiveRun, step: Step) -> None:
     """Raises `InterruptedRun` if the step would leave a Kafka broker without members that it knows (R13)."""
-    deadline = time_limit(run).deadline
+    limit = time_limit(run)
+    deadline = limit.deadline
+    meter = ProgressMeter(run.events, run.clock, limit_s=limit.seconds)
     while True:
         try:
             refused = why_stranded(run.ensemble, run.plan, step)
@@ -122,6 +128,7 @@ def _ask_brokers(run: ActiveRun, step: Step) -> None:
             what = "; ".join((refused.headline.rstrip("."), *refused.evidence))
             todo = [text for command, text in refused.next if not command]
             raise InterruptedRun(what, remedy="\n".join((*todo, "zkprov resume")))
+        meter.report("waiting for the Kafka brokers")
         run.pause(POLL_S)
 
 

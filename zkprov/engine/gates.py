@@ -179,6 +179,7 @@ class GateWaiter:
                         verdict=str(failing.verdict),
                         summary=failing.summary,
                         evidence=[str(e) for e in failing.evidence[:MOST_EVIDENCE]],
+                        elapsed_s=round(limit.elapsed_s, 1),
                         limit_s=round(limit.seconds, 1),
                         **leader_fields(health),
                     )

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Callable
+from typing import Literal
 
-if TYPE_CHECKING:
-    from zkprov.engine.events import Event, Events
-    from zkprov.ensemble.clock import Clock
+from zkprov.engine.events import Event, Events
+from zkprov.ensemble.clock import Clock, SystemClock
 
 PROGRESS = "progress"
 """The kind of the event."""
@@ -46,6 +46,34 @@ class ProgressMeter:
             total=total,
             unit=unit,
         )
+
+
+class Meters:
+    """Starts meters, for code that does not know whether it is part of a run."""
+
+    def __init__(self, events: Events, clock: Clock) -> None:
+        self.events, self._clock = events, clock
+
+    @classmethod
+    def outside_run(cls, *readers: Callable[[Event], None]) -> Meters:
+        """For work that has no plan. Its events have an empty `run`."""
+        clock = SystemClock()
+        return cls(Events("", clock.now, list(readers)), clock)
+
+    @property
+    def are_read(self) -> bool:
+        """Whether it is worth measuring something."""
+        return self is not UNREAD
+
+    def start(self, phase: str, host: str = "", limit_s: float | None = None) -> ProgressMeter:
+        """A new meter, which has reported `phase`."""
+        meter = ProgressMeter(self.events, self._clock, host, limit_s)
+        meter.report(phase)
+        return meter
+
+
+UNREAD = Meters.outside_run()
+"""For callers that show no progress."""
 
 
 class ProgressSampler:

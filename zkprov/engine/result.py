@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.model.clients import Clients
 from zkprov.plan.run_state import State
 
 
@@ -12,6 +13,7 @@ class Result(msgspec.Struct, frozen=True):
     """How a run ended. `stands`: the state now. `undone`: what was undone. `next`: commands for the operator.
 
     `writes`: what became of the canary's writes; None if it wrote none.
+    `clients`: their sessions and connect string after a finished change; otherwise None.
     """
 
     run: str
@@ -24,3 +26,4 @@ class Result(msgspec.Struct, frozen=True):
     next: tuple[str, ...] = ()
     longest_pause_s: float = 0.0
     writes: Account | None = None
+    clients: Clients | None = None

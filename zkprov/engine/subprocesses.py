@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
+from zkprov.live.area import AREA
 from zkprov.model.environment import for_others
 from zkprov.model.printable import harmless
 
@@ -46,6 +47,7 @@ def run(
     show: bool = True,
     whole: bool = False,
     raw: bool = False,
+    meanwhile: Callable[[], None] = lambda: None,
 ) -> ProgramResult:
     """Runs a program until it ends. It gets SIGTERM after `stop` or `timeout_s`. The exit code is 127 if it cannot be started.
 
@@ -55,6 +57,7 @@ def run(
     `show`: also print its messages to stderr
     `raw`: print them unchanged, because the program is a zkprov; otherwise control characters are removed
     `whole`: also stop the processes that it has started; zkprov does that itself
+    `meanwhile`: is called repeatedly while it runs
     """
     try:
         process = subprocess.Popen(
@@ -81,7 +84,7 @@ def run(
     writer = threading.Thread(target=_give, args=(process, given), daemon=True)
     for thread in (*readers, writer):
         thread.start()
-    late = _await(process, stop, timeout_s, whole)
+    late = _await(process, stop, timeout_s, whole, meanwhile)
     for reader in readers:
         reader.join(1)
     last = [line for line in said.decode("utf-8", "replace").splitlines() if line.strip()]
@@ -96,12 +99,19 @@ def _give(process: subprocess.Popen[bytes], given: str) -> None:
             process.stdin.close()
 
 
-def _await(process: subprocess.Popen[bytes], stop: threading.Event, timeout_s: float | None, whole: bool) -> bool:
+def _await(
+    process: subprocess.Popen[bytes],
+    stop: threading.Event,
+    timeout_s: float | None,
+    whole: bool,
+    meanwhile: Callable[[], None],
+) -> bool:
     began, asked, late = time.monotonic(), None, False
     while True:
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(POLL_S)
             return late
+        meanwhile()
         now = time.monotonic()
         late = late or (timeout_s is not None and now - began > timeout_s)
         if (late or stop.is_set()) and asked is None:
@@ -117,7 +127,7 @@ def _await(process: subprocess.Popen[bytes], stop: threading.Event, timeout_s: f
 
 
 def _pass_on(part: bytes) -> None:
-    with contextlib.suppress(OSError):
+    with AREA.suspended(), contextlib.suppress(OSError):
         os.write(2, part)
 
 

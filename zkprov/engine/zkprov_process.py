@@ -14,6 +14,7 @@ from pathlib import Path
 import msgspec
 
 import zkprov
+from zkprov.engine.event_file import EventFile
 from zkprov.engine.events import Event
 from zkprov.engine.result import Result
 from zkprov.model.environment import for_zkprov
@@ -49,8 +50,8 @@ class Child:
         self.arguments = tuple(arguments)
         self._began = time.monotonic()
         self.took_s = 0.0
-        self._out, self._err, self.events_file = folder / "out", folder / "err", folder / "events"
-        self._read = 0
+        self._out, self._err = folder / "out", folder / "err"
+        self._events = EventFile(folder / "events")
         environment = for_zkprov(os.environ, reports=False)  # the fleet command writes one report for all
         command = this_zkprov(arguments)
         try:
@@ -114,12 +115,7 @@ class Child:
 
     def events(self) -> list[Event]:
         """Its events since the last call."""
-        with contextlib.suppress(OSError), self.events_file.open("rb") as file:
-            file.seek(self._read)
-            whole, found, _ = file.read().rpartition(b"\n")
-            self._read += len(whole) + len(found)
-            return [msgspec.json.decode(line, type=Event) for line in whole.split(b"\n") if line]
-        return []
+        return self._events.new_events()
 
 
 def end_all(children: Sequence[Child]) -> None:

@@ -6,7 +6,7 @@ import base64
 import contextlib
 import hashlib
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import BinaryIO
 
@@ -32,6 +32,11 @@ class Saved(msgspec.Struct, frozen=True):
 def copy(host: Host, name: str, run: str, *, data: bool) -> Saved:
     """Copies files for the backup `name`, which is incomplete until `seal`. If it fails, nothing is left."""
     return msgspec.convert(host.backup("copy", name=name, run=run, data=data), Saved)
+
+
+def data_size(host: Host) -> int:
+    """About how many bytes `copy` saves with `data`."""
+    return msgspec.convert(host.backup("data_size"), int)
 
 
 def seal(host: Host, name: str, about: BackupInfo) -> Backup:
@@ -86,9 +91,10 @@ def damaged_files(host: Host, name: str) -> tuple[str, ...]:
     return msgspec.convert(host.backup("damaged", name=name), tuple[str, ...])
 
 
-def fetch(host: Host, name: str, into: Path) -> int:
+def fetch(host: Host, name: str, into: Path, copied: Callable[[int], None] = lambda _size: None) -> int:
     """Copies a backup to the new folder `into`, readable only by our user. Returns its size in bytes.
 
+    `copied` is called with the bytes so far.
     Raises `NotHealthyError` for a file that differs from the manifest.
     """
     text = file_of(host, name, MANIFEST)
@@ -105,6 +111,7 @@ def fetch(host: Host, name: str, into: Path) -> int:
                 file.write(piece)
                 digest.update(piece)
                 got += len(piece)
+                copied(size + got)
         if digest.hexdigest() != entry.sha256:
             what = f"{entry.path} of {name} has changed since the backup: its SHA-256 differs"
             raise NotHealthyError(what, place=host.name, remedy="zkprov backup list  shows older backups")

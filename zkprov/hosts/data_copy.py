@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Callable
 from pathlib import Path, PurePosixPath
 
 import msgspec
@@ -30,8 +31,14 @@ def files_on(host: Host, data: str, log: str = "") -> tuple[DiskFile, ...]:
     return msgspec.convert(host.backup("disk_files", data=data, log=log), tuple[DiskFile, ...])
 
 
-def fetch(host: Host, data: str, files: tuple[DiskFile, ...], into: Path) -> None:
-    """Copies files to the empty folder `into`, readable only by our user. Raises `NotHealthyError` if one becomes shorter meanwhile."""
+def fetch(
+    host: Host, data: str, files: tuple[DiskFile, ...], into: Path, copied: Callable[[int], None] = lambda _size: None
+) -> None:
+    """Copies files to the empty folder `into`, readable only by our user. `copied` is called with the bytes so far.
+
+    Raises `NotHealthyError` if a file becomes shorter meanwhile.
+    """
+    size = 0
     for file in files:
         place = into / file.place
         place.parent.mkdir(mode=0o700, exist_ok=True)
@@ -45,3 +52,5 @@ def fetch(host: Host, data: str, files: tuple[DiskFile, ...], into: Path) -> Non
                     raise NotHealthyError(what, place=host.name, remedy="stop the server that writes there")
                 copy.write(piece)
                 got += len(piece)
+                copied(size + got)
+        size += got

@@ -18,12 +18,16 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.lab.home import cache_home, locked, sha256_of
+from zkprov.live.area import can_redraw
+from zkprov.live.line import counting
 from zkprov.model.errors import BadInput, NotHealthyError
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
 
 DEFAULT_RELEASE = "3.9.5"
+RELEASE_BYTES = 25_000_000
+"""About the size of a release with its libraries. The real one is known only at the end of the download."""
 _LAB_EXTRA = "install zkprov again with its extra `lab`, for example: pipx install --force '.[lab]' in a checkout"
 
 # Test libraries that ZooKeeper's POM declares as if servers needed them, through netty-tcnative and mockito.
@@ -199,21 +203,13 @@ def _offline(release: str, error: Exception) -> NotHealthyError:
 @contextmanager
 def _progress(release: str) -> Iterator[Callable[[str, int], None]]:
     """Yields `advance(file, bytes)`. The progress goes to stderr, because stdout has the command's answer."""
-    if not sys.stderr.isatty():
+    if not can_redraw(sys.stderr):
         print(f"downloading ZooKeeper {release} and its libraries from Maven Central", file=sys.stderr, flush=True)
-        yield lambda _file, _bytes: None
-        return
-    from rich.console import Console
-    from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
+    sizes: list[int] = []  # several threads download
+    with counting(f"downloading ZooKeeper {release}", RELEASE_BYTES, "bytes") as report:
 
-    columns = (
-        TextColumn("ZooKeeper {task.fields[release]}"),
-        BarColumn(),
-        DownloadColumn(),
-        TimeElapsedColumn(),
-        TextColumn("{task.fields[file]}"),
-    )
-    with Progress(*columns, console=Console(stderr=True), transient=True) as progress:
-        # The size of the next files is not known yet; a release with its libraries has about this many bytes.
-        task = progress.add_task("", total=25_000_000, release=release, file="")
-        yield lambda file, size: progress.update(task, advance=size, file=file)
+        def advance(_file: str, size: int) -> None:
+            sizes.append(size)
+            report(sum(sizes))
+
+        yield advance

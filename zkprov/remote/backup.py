@@ -105,11 +105,22 @@ def copy(p: Dict[str, Any], check: bool = False) -> Dict[str, Any]:
     raise AssertionError
 
 
+def data_size(p: Dict[str, Any]) -> int:
+    """Bytes of the snapshots and logs that `copy` would save now."""
+    snapshots, logs = data_files(p)
+    older, before = older_files(p, snapshots, logs)
+    return size_of_copies(snapshots + older, logs + before)
+
+
+def size_of_copies(snapshots: List[str], logs: List[str]) -> int:
+    return sum(size_in_bytes(s) for s in snapshots) + sum(saved_size(f) for f in logs)
+
+
 def copy_files(p: Dict[str, Any], target: str) -> Dict[str, Any]:
     snapshots, logs = data_files(p) if p["data"] else ([], [])
     config = config_files(p)
     older, before = older_files(p, snapshots, logs) if snapshots else ([], [])
-    need = sum(size_in_bytes(s) for s in snapshots + older) + sum(saved_size(f) for f in logs + before)
+    need = size_of_copies(snapshots + older, logs + before)
     check_space(p, need + len(config) * 16_384)
     for folder in ("config", "data", "data/version-2"):
         make_folder(os.path.join(target, folder))
@@ -351,6 +362,7 @@ def history(p: Dict[str, Any]) -> Dict[str, Any]:
 
 ACTS = {
     "copy": copy,
+    "data_size": data_size,
     "seal": seal,
     "drop": drop,
     "list": list_backups,
@@ -360,7 +372,7 @@ ACTS = {
     "reached": reached,
     "restore": restore,
     "history": history,
-}
+}  # type: Dict[str, Any]
 
 
 def disk_problem(error: OSError, p: Dict[str, Any]) -> Problem:

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import time
+
 import msgspec
 
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.canary.numbers import Account
-from zkprov.reports.progress import LiveLine
+from zkprov.live.activity import Activity
+from zkprov.live.line import LiveLine
 from zkprov.reports.terminal import say
 from zkprov.reports.words import counted
 from zkprov.reports.writes import account_text
-
-LOG_S = 60.0
 
 
 class CanaryDocument(msgspec.Struct, frozen=True):
@@ -36,17 +37,20 @@ def canary_lines(document: CanaryDocument) -> list[str]:
 
 
 class CanaryProgress(LiveLine):
-    """Shows the state while the canary writes: as a live line on a terminal, or as a line every minute in a log file."""
+    """Shows the state while the canary writes. `for_s`: how long it writes; None until Ctrl-C."""
 
-    def __init__(self) -> None:
+    def __init__(self, for_s: float | None) -> None:
         super().__init__()
-        self._next_s = 0.0
+        self._for_s = for_s
+        self._is_first = True
 
     def __call__(self, document: CanaryDocument) -> None:
-        self._show(progress_line(document))
-        if not self._live and document.took_s >= self._next_s:
+        began = time.monotonic() - document.took_s
+        self.show(Activity("", progress_line(document), began, self._for_s, timed=True))
+        if self._is_first and not self.on_terminal:
+            # a script may wait for this line before it begins the maintenance
             say(progress_line(document), err=True)
-            self._next_s = document.took_s + LOG_S
+        self._is_first = False
 
 
 def progress_line(document: CanaryDocument) -> str:

@@ -13,6 +13,7 @@ import msgspec
 
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.events import Event
+from zkprov.engine.progress import PROGRESS
 from zkprov.engine.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.plan.plan import Plan, Refusal
@@ -125,7 +126,9 @@ class Account:
         self._ensembles: list[Case] = []
 
     def __call__(self, event: Event) -> None:
-        self._runs.setdefault(event.run, Reader()).take(event)
+        # progress also comes before a run has begun
+        if event.kind != PROGRESS:
+            self._runs.setdefault(event.run, Reader()).take(event)
 
     def say(self, line: str) -> None:
         """Record something that was done without a run."""

@@ -4,16 +4,19 @@ progress of its runs on stderr.
 
 from __future__ import annotations
 
+import time
 from collections import Counter
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Collection, Mapping, Sequence, Set
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from zkprov.live.line import LiveLine
+from zkprov.model.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, EnsembleResult, Planned
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.reports.activities import RunActivity
 from zkprov.reports.ci_account import MEANINGS
-from zkprov.reports.progress import LiveLine
 from zkprov.reports.text import console, labelled, table
 from zkprov.reports.words import counted, step_label, wrapped
 
@@ -27,6 +30,7 @@ class EndRow(msgspec.Struct, frozen=True):
     """One ensemble. `outcome`: done, nothing to do, planned, not begun, or what its exit code means. `exit_code` None: not begun.
 
     `run`: its run's id, for `zkprov history`. `plan`: what was approved, `refusal` why there is none.
+    `clients`: their sessions after a finished change.
     """
 
     ensemble: str
@@ -38,6 +42,7 @@ class EndRow(msgspec.Struct, frozen=True):
     next: list[str]
     plan: Plan | None = None
     refusal: Refusal | None = None
+    clients: Clients | None = None
 
 
 class FleetChangeDocument(msgspec.Struct, frozen=True):
@@ -78,7 +83,9 @@ def rows_of(
         else:
             word = "nothing to do" if not end.code and headline == "nothing to do" else _word(end.code)
         commands = [_of_one(text, end.ensemble, inventory) for text in following] if code else []
-        rows.append(EndRow(end.ensemble, word, code, end.took_s, end.run, headline, commands, of.plan, of.refusal))
+        rows.append(
+            EndRow(end.ensemble, word, code, end.took_s, end.run, headline, commands, of.plan, of.refusal, end.clients)
+        )
     return rows
 
 
@@ -136,28 +143,35 @@ def show_ends(document: FleetChangeDocument) -> None:
     summary = ", ".join(f"{count} {outcome}" for outcome, count in counts.items())
     out.print(f"{document.command} of {counted(len(document.ensembles), 'ensemble')}: {summary}", style="bold")
     table(out, ["ensemble", "outcome", "exit", "time", "run", "why"], rows, right=(2, 3))
+    finished = [(row.ensemble, row.clients) for row in document.ensembles if row.clients]
+    labelled(out, [(name, text) for name, clients in finished for _, text in client_lines(clients)])
     steps = [f"{row.ensemble}: {row.next[0]}" for row in document.ensembles if row.next]
     labelled(out, [("next", step) for step in (*steps[:8], *document.next)])
 
 
 class FleetProgress(LiveLine):
-    """Shows the events of many runs."""
+    """Shows the events of many runs, and below them a row for each ensemble that is being changed."""
 
     def __init__(self) -> None:
         super().__init__()
-        self._now: dict[str, str] = {}
+        self._out = console(err=True)
+        self._runs: dict[str, RunActivity] = {}
         self._hosts: dict[str, str] = {}
 
+    def running(self, ensembles: Collection[str]) -> None:
+        """Sets the ensembles whose processes run. A process may work for a while before its first event."""
+        now = time.monotonic()
+        self._runs = {name: self._runs.get(name) or RunActivity("working", now) for name in ensembles}
+        self._show_runs()
+
     def __call__(self, ensemble: str, event: Event) -> None:
+        if ensemble in self._runs:
+            self._runs[ensemble].take(event, time.monotonic())
+            self._show_runs()
         said = event.evidence
         match event.kind:
             case "step.begun":
                 self._hosts[ensemble] = str(said["host"])
-                self._now[ensemble] = f"{event.step} {said['title']}"
-            case "waiting":
-                self._now[ensemble] = f"waiting for the lock, held by {said['holder']}"
-            case "gate":
-                self._now[ensemble] = f"waiting for gate `{said['gate']}`"
             case "step.done":
                 step = step_label(str(said["step"]), self._hosts.get(ensemble, ""))
                 self._line(f"{ensemble}  {event.step:>2} {step:<14} {said['took_s']:>6} s  {said['said']}")
@@ -166,11 +180,11 @@ class FleetProgress(LiveLine):
                 self._line(f"{ensemble}  {event.step:>2} {step:<14}   FAILED  {said['why']}")
             case "undo" | "mend":
                 self._line(f"{ensemble}     {'undone: ' * (event.kind == 'undo')}{said['what']}")
-            case "run.ended" | "run.stopped":
-                self._now.pop(ensemble, None)
-                if "headline" in said:
-                    self._line(f"{ensemble}  {said['headline']}")
-        self._show(" · ".join(f"{name}: {what}" for name, what in self._now.items()))
+            case "run.ended":
+                self._line(f"{ensemble}  {said['headline']}")
+
+    def _show_runs(self) -> None:
+        self.show(*(run.activity.within(name) for name, run in self._runs.items()))
 
     def _line(self, text: str) -> None:
         for line in wrapped(text, self._out.width, "", " " * 6):

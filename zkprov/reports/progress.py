@@ -1,11 +1,15 @@
-"""Shows the steps of a run on stderr: a live line on a terminal, or one line for each step in a log file."""
+"""Shows a run on stderr: a row for each step that has ended, and below them what the run is doing."""
 
 from __future__ import annotations
 
-import sys
+import contextlib
+import time
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from zkprov.model.printable import printable
+from zkprov.engine.progress import Meters
+from zkprov.live.line import LiveLine
+from zkprov.reports.activities import RunActivity
 from zkprov.reports.text import console
 from zkprov.reports.words import step_label, wrapped
 
@@ -16,63 +20,29 @@ if TYPE_CHECKING:
 STEP = 14
 """Columns for the name of a step."""
 TOOK, PAUSE = 8, 11
-WITHIN_STEP = {
-    "sample": "{good} of {of} healthy checks in a row",
-    "settling": "{left_s} s left, {good} healthy checks in a row",
-    "seasoning": "{left_s} s left for the next newcomer",
-    "rebooting": "the host is rebooting, {left_s} s left: {why}",
-    "draining": "{clients} clients are connected, {left_s} s left",
-    "gate": "waiting for gate `{gate}`: {summary}",
-    "play": "{play}, {task}",
-    "hook": "hook {hook} done",
-}
-"""Kind of event → what the live line says after the title of the step."""
-
-
-class LiveLine:
-    """A line on stderr that shows what is being done. It is only there on a terminal."""
-
-    def __init__(self, *, quiet: bool = False) -> None:
-        self._out = console(err=True)
-        self._live = sys.stderr.isatty() and not quiet
-        self._status = self._out.status("", spinner="line") if self._live else None
-
-    def _show(self, text: str) -> None:
-        if self._status is not None:
-            self._status.update(printable(text))
-            self._status.start()
-
-    def close(self) -> None:
-        """Remove the line, until there is something to show again."""
-        if self._status is not None:
-            self._status.stop()
 
 
 class Progress(LiveLine):
-    """Prints the events that it is called with."""
+    """Prints the events that it is called with. `phase`: what is done until the first event."""
 
-    def __init__(self, *, quiet: bool = False) -> None:
-        super().__init__(quiet=quiet)
-        self._quiet = quiet
-        self._title = ""
+    def __init__(self, phase: str = "preparing the run") -> None:
+        super().__init__()
+        self._out = console(err=True)
+        self._run = RunActivity(phase, time.monotonic())
         self._host = ""
         self._holder = ""
         self._headed = False
+        self.show(self._run.activity)
 
     def __call__(self, event: Event) -> None:
-        if self._quiet:
-            return
+        self._run.take(event, time.monotonic())
+        self.show(self._run.activity)
         said = event.evidence
         match event.kind:
             case "waiting":
                 self._waits(str(said["holder"]), str(said["left_s"]))
             case "step.begun":
-                self._title, self._host = f"{event.step:>2} {said['title']}", str(said["host"])
-                self._show(self._title)
-            case kind if kind in WITHIN_STEP:
-                self._show(f"{self._title}: {WITHIN_STEP[kind].format_map(said)}")
-            case "expiring":
-                self._show(f"waiting for {said['left_s']} s, to see whether {said['systems']} lost a client")
+                self._host = str(said["host"])
             case "reader.lost":
                 self._print(f"a reader of the events was lost: {said['why']}")
             case "step.done":
@@ -82,17 +52,11 @@ class Progress(LiveLine):
                 # the result has the evidence of a gate
                 gate = str(said.get("gate") or "")
                 self._step(event, "FAILED", "", f"gate `{gate}`" if gate else str(said["why"]))
-            case "undo":
-                self._show(f"undoing step {event.step}: {said['what']}")
             case "mend":
-                self.close()
                 self._print(f"{'':<4}{said['what']}")
-            case "run.ended" | "run.stopped":
-                self.close()
 
     def _step(self, event: Event, took: str, pause: str, result: str) -> None:
         """Print the row of a step that has ended, with the column titles above the first one."""
-        self.close()
         if not self._headed:
             self._headed = True
             self._print(_row("#", "step", "took", "write pause", "result"))
@@ -102,16 +66,21 @@ class Progress(LiveLine):
             self._print(line)
 
     def _waits(self, holder: str, left_s: str) -> None:
-        """Show which run holds the lock: a live line on a terminal, or one line
-        for each holder in a log file.
-        """
-        self._show(f"waiting for the lock, held by {holder}: {left_s} s left")
-        if not self._live and holder != self._holder:
+        """In a log, name each run that holds the lock at once."""
+        if not self.on_terminal and holder != self._holder:
             self._print(f"waiting for the lock, held by {holder} ({left_s} s at most)")
         self._holder = holder
 
     def _print(self, text: str) -> None:
         self._out.print(text, soft_wrap=True)
+        self.note_output()
+
+
+@contextlib.contextmanager
+def showing_progress(phase: str) -> Iterator[Meters]:
+    """Yields meters for a command that has no run, and shows what they report. `phase`: what is done until then."""
+    with Progress(phase) as progress:
+        yield Meters.outside_run(progress)
 
 
 def _row(number: str, step: str, took: str, pause: str, result: str) -> str:

@@ -32,11 +32,11 @@ PLACE = re.compile(r"^(\S+) at \S+: ")
 """Where a question was asked: `identity at 10.0.0.1:2181: …`."""
 
 
-def show_status(document: StatusDocument, *, gates: bool = False) -> None:
+def show_status(document: StatusDocument, *, gates: bool = False, out: Console | None = None) -> None:
     """Print the verdict, the servers, and what is wrong or unknown. `gates`: with the result of every gate."""
     from rich.text import Text
 
-    out, head = console(), document.ensemble
+    out, head = out or console(), document.ensemble
     name, verdict = printable(head.name), str(head.verdict)
     first, *more = wrapped(head.headline, out.width, f"{name}  {verdict.upper()}  ", "  ")
     line = Text(first)

@@ -5,8 +5,9 @@ from __future__ import annotations
 import contextlib
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TextIO
+from typing import IO, Any, TextIO
 
+from zkprov.live.area import AREA
 from zkprov.model.printable import harmless, printable, uncommanding
 
 
@@ -26,14 +27,13 @@ class Guarded:
 
     def write(self, text: str) -> int:
         self.wrote = True
-        self.original.write(self._made(text))
+        with _above_live_area(self.original, text):
+            self.original.write(self._made(text))
         return len(text)
 
     @property
     def buffer(self) -> GuardedBytes:
-        """The stream of bytes below this one. Events are written to it, as is the output of
-        Click while there is a live line.
-        """
+        """The stream of bytes below this one. Events are written to it."""
         self.wrote = True
         return GuardedBytes(self.original, self._made)
 
@@ -53,13 +53,24 @@ class GuardedBytes:
 
     def write(self, data: bytes) -> int:
         text = self._made(bytes(data).decode(self._encoding, "surrogateescape"))
-        self._buffer.write(text.encode(self._encoding, "surrogateescape"))
+        with _above_live_area(self._buffer, text):
+            self._buffer.write(text.encode(self._encoding, "surrogateescape"))
         return len(data)
+
+
+@contextlib.contextmanager
+def _above_live_area(stream: IO[Any], text: str) -> Iterator[None]:
+    """Makes room for `text` on a terminal. The next tick draws the live area again, below it."""
+    if not text or not stream.isatty():
+        yield
+        return
+    with AREA.suspended():
+        yield
+        stream.flush()
 
 
 def original(stream: Any) -> TextIO:
     """The stream without a filter, for zkprov's own commands to a CI runner."""
-    stream = getattr(stream, "rich_proxied_file", stream)  # Rich replaces it while there is a live line
     found: TextIO = stream.original if isinstance(stream, Guarded) else stream
     return found
 
@@ -85,4 +96,5 @@ def guarded() -> Iterator[None]:
 
 def say(line: str, *, err: bool = False) -> None:
     """Print one line. Characters that could control the terminal are removed."""
-    print(printable(line), file=sys.stderr if err else sys.stdout, flush=True)
+    # in one write, so that the live area is not drawn between the line and its end
+    print(f"{printable(line)}\n", end="", file=sys.stderr if err else sys.stdout, flush=True)

@@ -7,6 +7,7 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from typing import IO, TYPE_CHECKING, Any, cast
 
+from zkprov.model.clients import client_lines
 from zkprov.model.errors import BadInputs
 from zkprov.model.printable import printable
 from zkprov.plan.plan import Refusal
@@ -67,7 +68,6 @@ def _printable(shown: Any) -> Any:
     if isinstance(shown, str):
         return printable(shown)
     if isinstance(shown, Text):
-        # lines that are printed while there is a live line arrive as one Text
         text = "\n".join(map(printable, shown.plain.split("\n")))
         return shown if text == shown.plain else Text(text, style=shown.style)
     return shown
@@ -238,6 +238,6 @@ def show_result(ended: Result) -> None:
         paragraph(out, line, "  ", "    ")
     now = "" if members and members in headline and not ended.exit_code else ended.stands
     writes = f"zkprov's own: {account_text(ended.writes)}" if ended.writes else ""
-    labelled(
-        out, [("undone", ended.undone), ("writes", writes), ("now", now), *(("next", step) for step in ended.next)]
-    )
+    clients = client_lines(ended.clients) if ended.clients else []
+    following = [("next", step) for step in ended.next]
+    labelled(out, [("undone", ended.undone), ("writes", writes), ("now", now), *clients, *following])

@@ -14,6 +14,7 @@ from zkprov.engine.events import rfc3339
 from zkprov.engine.journal import Run
 from zkprov.engine.plan_file import load_plan
 from zkprov.engine.subprocesses import ProgramResult
+from zkprov.model.clients import client_lines
 from zkprov.model.errors import ZkprovError
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
@@ -116,6 +117,7 @@ class Changes:
             said = f"run {plan} was ended by another operator or command: {run.state}"
             return StepOutcome(Outcome.FAILED, 4, said, 4)
         if ended.exit_code == 0 and not (resumed and run is None):
+            self._say_clients(ended)
             return StepOutcome(Outcome.DONE, 0, _headline(ended))
         runner.checkpoint()
         # it was killed, or the run to resume had ended before it began anything
@@ -126,6 +128,11 @@ class Changes:
         if ended.exit_code in rests and (why := self._too_late(plan, run, window)):
             return WaitForWindow(why)
         return StepOutcome(Outcome.FAILED, ended.exit_code, _headline(ended), ended.exit_code)
+
+    def _say_clients(self, ended: ProgramResult) -> None:
+        result = change_output(ended.output).result
+        for label, text in client_lines(result.clients) if result and result.clients else ():
+            self._runner.say(f"   {label}  {text}")
 
     def _words(self, step: Step, plan: str, run: Run | None, window: OpenWindow | None) -> list[str]:
         runner, sources = self._runner, self._sources(step)

@@ -6,8 +6,11 @@ When the window closes, the run stops between two servers, and continues in the 
 from __future__ import annotations
 
 import os
+import tempfile
 import threading
+import time
 from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import KW_ONLY, dataclass
 from datetime import UTC, datetime
 from itertools import islice
@@ -16,11 +19,14 @@ from zoneinfo import ZoneInfo
 
 import msgspec
 
-from zkprov.engine.events import rfc3339
+from zkprov.engine.event_file import EventFile
+from zkprov.engine.events import Event, rfc3339
 from zkprov.engine.notify import Receiver
 from zkprov.engine.subprocesses import ProgramResult
 from zkprov.engine.subprocesses import run as run_child
 from zkprov.ensemble.clock import Clock
+from zkprov.live.activity import Activity
+from zkprov.live.line import LiveLine, working
 from zkprov.model.durations import duration_s, duration_text
 from zkprov.model.environment import for_others, for_zkprov
 from zkprov.model.errors import InterruptedRun
@@ -42,6 +48,7 @@ from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Kind, Ver
 from zkprov.runbooks.windows import OpenWindow, open_from
 
 POLL_S = 0.5
+WITH_EVENTS = ("apply", "resume")
 FRESH = 0.1
 """A window has just opened during this part of it. A step that does not fit then will never fit."""
 
@@ -56,7 +63,8 @@ class RunbookRunner:
 
     `target`: `-i FILE -E GROUP`, the words that name the ensemble. `say`: prints messages for people.
     `heedless`: whether the operator asked to ignore windows and freeze dates. `ask`: returns the answer
-    that was typed at the terminal, or None; with `True` it begins to ask.
+    that was typed at the terminal, or None; with `True` it begins to ask. `follow`: gets the name of a step, and
+    yields a reader that shows the events of its change.
     """
 
     book: Runbook
@@ -73,6 +81,7 @@ class RunbookRunner:
     waits: bool = False
     heedless: bool = False
     ask: Callable[[bool], bool | None] | None = None
+    follow: Callable[[str], AbstractContextManager[Callable[[Event], None]]] | None = None
 
     def __post_init__(self) -> None:
         self._changes = Changes(self, self.folder)
@@ -164,13 +173,17 @@ class RunbookRunner:
         self.say(f"waiting: {why}; the next window opens {self.local(following.opens)}")
         if not self.waits:
             return self.record
-        self._wait_until(following.opens.timestamp())
+        self._wait_until(following.opens.timestamp(), "waiting for the next window")
         return self._save(self.record, state=State.RUNNING, exit_code=None, why="")
 
-    def _wait_until(self, time_s: float) -> None:
-        while (left := time_s - self.clock.now()) > 0:
+    def _wait_until(self, time_s: float, phase: str) -> None:
+        since_s = self.clock.now()
+        with LiveLine() as line:
             # check the wall clock repeatedly, because it may jump, or the machine may sleep
-            self._pause(min(left, 5.0))
+            while (left := time_s - self.clock.now()) > 0:
+                began = time.monotonic() - (self.clock.now() - since_s)
+                line.show(Activity("", phase, began, time_s - since_s, timed=True))
+                self._pause(min(left, 5.0))
 
     def _pause(self, wait_s: float) -> None:
         if self.clock.wait(self.stop, wait_s):
@@ -226,7 +239,9 @@ class RunbookRunner:
         verb = self.verbs[step.verb]
         match step.verb:
             case "wait":
-                self._wait_until((record.steps[number].began or 0.0) + verb.takes_s(step.values))
+                self._wait_until(
+                    (record.steps[number].began or 0.0) + verb.takes_s(step.values), f"{step.name}: waiting"
+                )
                 return StepOutcome(Outcome.DONE)
             case "approve":
                 return self._approve(step, record, number, window)
@@ -258,11 +273,26 @@ class RunbookRunner:
         return StepOutcome(Outcome.FAILED, ended.exit_code, last_line(ended.said or ended.output), ended.exit_code)
 
     def child(self, words: list[str], *, show: bool = True) -> ProgramResult:
-        """Run one of zkprov's own commands.
+        """Run one of zkprov's own commands, and show its progress.
 
         It inherits the runbook's lock, as probes do. While it outlives the
         runbook, no other run can begin.
         """
+        if self.follow is None:
+            return self._run_zkprov(words, show, lambda: None)
+        step = self.book.steps[self.record.position].name
+        with tempfile.TemporaryDirectory(prefix="zkprov-runbook-") as folder, self.follow(step) as read:
+            events = EventFile(Path(folder) / "events")
+            if words[0] in WITH_EVENTS:
+                words = [words[0], f"--events={events.path}", *words[1:]]
+
+            def read_events() -> None:
+                for event in events.new_events():
+                    read(event)
+
+            return self._run_zkprov(words, show, read_events)
+
+    def _run_zkprov(self, words: list[str], show: bool, meanwhile: Callable[[], None]) -> ProgramResult:
         return run_child(
             zkprov(words, self.records.journal.path),
             stop=self.stop,
@@ -270,6 +300,7 @@ class RunbookRunner:
             keep_open=self.locks,
             show=show,
             raw=True,
+            meanwhile=meanwhile,
         )
 
     def _probe(self, step: Step) -> StepOutcome:
@@ -281,14 +312,15 @@ class RunbookRunner:
             "ZKPROV_ENSEMBLE": self.target[3],
             "ZKPROV_RUNBOOK": self.book.name,
         }
-        ended = run_child(
-            [str(w) for w in words],
-            stop=self.stop,
-            timeout_s=limit_s,
-            environment=for_others(os.environ, environment),
-            keep_open=self.locks,
-            whole=True,
-        )
+        with working(f"{step.name}: running the probe", limit_s):
+            ended = run_child(
+                [str(w) for w in words],
+                stop=self.stop,
+                timeout_s=limit_s,
+                environment=for_others(os.environ, environment),
+                keep_open=self.locks,
+                whole=True,
+            )
         self.checkpoint()
         if ended.late:
             return StepOutcome(Outcome.FAILED, ended.exit_code, f"not finished within {duration_text(limit_s)}", 4)
@@ -315,6 +347,14 @@ class RunbookRunner:
                 self.book.notify, record, "approval", pauses=QUICKLY, following=(approve, f"{approve} --refuse"),
                 headline=f"runbook {self.book.name} on {record.ensemble}: {step.name} waits for approval: {message}",
             )  # fmt: skip
+        # a live line would overwrite the answer while it is typed
+        limit_s = max(0.0, until - self.clock.now())
+        with nullcontext() if self.ask else working(f"{step.name}: waiting for approval", limit_s):
+            return self._await_approval(step, record, until, within, window)
+
+    def _await_approval(
+        self, step: Step, record: RunbookRecord, until: float, within: float, window: OpenWindow | None
+    ) -> StepOutcome | WaitForWindow:
         first = True
         while True:
             found = self.records.approval(record.id, step.name)

@@ -91,6 +91,7 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     preflight(run, step, health, joiner.server)
     files = render_joiner(run.ensemble, step.host, joiner.server, live, release_of(health.topology))
     run.events.emit("act", what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start")
+    run.meters.start("installing", step.host)
     host.install()
     run.fence(step.number)
     # from here on, the host's fence stops this attempt if another has taken the run over

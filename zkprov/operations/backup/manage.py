@@ -12,6 +12,7 @@ import msgspec
 
 from zkprov.checks.backups import Check, check_loaded_backup, named_source, newest_first
 from zkprov.checks.health import Condition, Health
+from zkprov.engine.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.model.backup import Backup, LoadResult
@@ -37,7 +38,9 @@ class VerifiedBackup(msgspec.Struct, frozen=True):
     loaded: LoadResult | None = None
 
 
-def create(ensemble: Ensemble, health: Health, by: str, data_of: str | None = None) -> MadeBackup | Refusal:
+def create(
+    ensemble: Ensemble, health: Health, by: str, data_of: str | None = None, meters: Meters = UNREAD
+) -> MadeBackup | Refusal:
     """Back up the ensemble. If it is unsafe, the operator must choose the server whose data is saved (`data_of`).
 
     Raises BadInput if that server is unknown, NotHealthyError if nothing could be saved.
@@ -52,7 +55,7 @@ def create(ensemble: Ensemble, health: Health, by: str, data_of: str | None = No
         again = ("zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side")
         ways = (("zkprov status", "shows both sides"), again)
         return Refusal("R8", "cannot determine which data is the ensemble's.", (health.headline,), ways)
-    made = make_backup(ensemble, health, by=by, now=time.time(), source=source)
+    made = make_backup(ensemble, health, by=by, now=time.time(), source=source, meters=meters)
     if not made.backups:
         why = "; ".join(f"{member}: {reason}" for member, reason in made.missing)
         what = f"nothing was saved: {why or 'no member is a host of the inventory'}"
@@ -98,7 +101,7 @@ def choose_parts(found: FoundBackups, ensemble: Ensemble, name: str | None, host
 
 
 def verify(
-    ensemble: Ensemble, parts: Sequence[Backup], timeout_s: float, say: Callable[[str], None]
+    ensemble: Ensemble, parts: Sequence[Backup], timeout_s: float, say: Callable[[str], None], meters: Meters = UNREAD
 ) -> list[VerifiedBackup]:
     """Check each part: by loading its data if it has any, otherwise by checksums."""
     found = []
@@ -109,9 +112,11 @@ def verify(
         host = ensemble.host(part.host)
         if part.data:
             say(f"{part.host}: loading the data of {part.name}")
+            meters.start("loading the backup", part.host, timeout_s)
             loaded = backups.load(host, part.name, timeout_s)
             found.append(VerifiedBackup(part, check_loaded_backup(part, loaded), loaded))
             continue
+        meters.start("comparing checksums", part.host)
         wrong = backups.damaged_files(host, part.name)
         checks = tuple(Check("checksums", False, what) for what in wrong)
         found.append(VerifiedBackup(part, checks or (Check("checksums", True, f"{part.count} files are unchanged"),)))
@@ -119,7 +124,7 @@ def verify(
 
 
 def fetch(
-    ensemble: Ensemble, parts: Sequence[Backup], into: Path, say: Callable[[str], None]
+    ensemble: Ensemble, parts: Sequence[Backup], into: Path, say: Callable[[str], None], meters: Meters = UNREAD
 ) -> list[tuple[Backup, Path]]:
     """Copy each part to `into/NAME/HOST`, readable only by this user. Existing copies are kept.
 
@@ -141,7 +146,9 @@ def fetch(
             shutil.rmtree(unfinished, ignore_errors=True)
             unfinished.mkdir(mode=0o700)
             say(f"{part.host}: {part.name}, {part.what}")
-            backups.fetch(ensemble.host(part.host), part.name, unfinished)
+            meter = meters.start("fetching", part.host)
+            copied = partial(meter.report, "fetching", total=part.size, unit="bytes")
+            backups.fetch(ensemble.host(part.host), part.name, unfinished, copied)
             unfinished.rename(place)
         except OSError as error:
             what, remedy = f"cannot be written: {error.strerror}", "free disk space there, or name another folder"

@@ -27,12 +27,14 @@ from zkprov import __version__
 from zkprov.checks.backups import data_source
 from zkprov.checks.health import Health
 from zkprov.engine.active_run import ActiveRun
+from zkprov.engine.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
 from zkprov.model.facts import ServerFacts
+from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.plan.step import Step
@@ -57,6 +59,7 @@ def back_up(run: ActiveRun, step: Step) -> str:
             run=run.plan.id,
             leaving=run.plan.leaving,
             source=data_source(health, {h.name for h in run.ensemble.inventory.hosts}, run.plan.leaving, step.host),
+            meters=run.meters,
         )
     except InterruptedRun:
         raise
@@ -79,6 +82,7 @@ def make_backup(
     run: str = "",
     leaving: Set[int] = frozenset(),
     source: ServerFacts | None = None,
+    meters: Meters = UNREAD,
 ) -> MadeBackup:
     """Back up all members that are in the inventory.
 
@@ -103,7 +107,9 @@ def make_backup(
     data_of = source.name if source is not None else ""
     copies = {n: _HostCopy(host, name) for n, host in hosts.items()}
     try:
-        copied = on_all({n: partial(one.copy, run, data=n == data_of) for n, one in copies.items()}, ensemble.stop)
+        calls = {n: partial(one.copy, run, data=n == data_of) for n, one in copies.items()}
+        with copy_progress([host for n, host in hosts.items() if n == data_of], name, meters):
+            copied = on_all(calls, ensemble.stop)
         _check_stop(ensemble.stop, run)
         failed = {n: result for n, result in copied.items() if isinstance(result, ZkprovError)}
         for host in sorted(failed, key=lambda n: n != data_of):
@@ -120,6 +126,7 @@ def make_backup(
             infos[source.name] = _with_figures(ensemble, infos[source.name], source)
         _check_stop(ensemble.stop, run)
         seals = {n: partial(backups.seal, host, name, infos[n]) for n, host in hosts.items()}
+        meters.start("writing the manifests")
         sealed = on_all(seals, ensemble.stop, SEALED_S)
         for manifest in sealed.values():
             if isinstance(manifest, ZkprovError):

@@ -44,7 +44,7 @@ FOUNDER_S = 60.0
 def await_first_leader(run: BaseRun, name: str) -> None:
     """Wait until the host's server leads. Raises NotHealthyError if it does not, InterruptedRun after a signal."""
     limit = TimeLimit(run.clock, FOUNDER_S, run.ensemble.size)
-    meter = StartMeter(run.ensemble, name, run.clock, limit)
+    meter = StartMeter(run.ensemble, name, run.clock, limit, run.meters.events)
     while True:
         facts = run.ensemble.quick_look(name)
         srvr = facts.srvr
@@ -139,17 +139,20 @@ class BootstrapRun(BaseRun):
             where = host.set_aside(f"set-aside-{self.attempt}")
             self.say(f"{plan.host}: files of an earlier attempt were moved to {where}")
         self.say(f"{plan.host}: install, configure ({', '.join(sorted(files))})")
+        self.meters.start("installing", plan.host)
         host.install()
         self.checkpoint()
         host.configure(dict(files), plan.run, self.attempt)
 
     def _start(self, host: Host) -> None:
         self.say(f"{self.plan.host}: start the first server")
+        self.meters.start("starting", self.plan.host)
         host.enable()
         host.start()
 
     def _write_ledger(self, options: Options) -> None:
         plan = self.plan
+        self.meters.start("writing the ledger")
         with first_ledger(self, plan.host, plan.founder) as (topology, live, ledger):
             marks = disks_of(topology) | {plan.founder.id: self.ensemble.host(plan.host).mark_disk()}
             up = serving_voters(topology)

@@ -6,13 +6,14 @@ import contextlib
 import os
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 
 import msgspec
 
 from zkprov.engine.events import Event
 from zkprov.engine.zkprov_process import GIVE_UP_S, Child, end_all
+from zkprov.model.clients import Clients
 from zkprov.model.errors import BadInput
 from zkprov.operations.fleet.plan import FleetOptions, may_begin
 from zkprov.plan.plan import Plan, Refusal
@@ -42,6 +43,7 @@ class EnsembleResult(msgspec.Struct, frozen=True):
     run: str = ""
     headline: str = ""
     next: tuple[str, ...] = ()
+    clients: Clients | None = None
 
 
 class Fleet(contextlib.AbstractContextManager["Fleet"]):
@@ -53,6 +55,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         self.until: float | None = None
         """When nobody is begun any more; seconds since 1970."""
         self.on_event: Callable[[str, Event], None] = lambda _ensemble, _event: None
+        self.on_running: Callable[[Collection[str]], None] = lambda _ensembles: None
+        """Is called repeatedly with the ensembles whose processes run."""
 
     def __exit__(self, *_: object) -> None:
         end_all([child for child in self._children if child.code is None])
@@ -121,6 +125,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
                         running[name] = self._start(arguments(name, events))
                     except BadInput as wrong:
                         ends.append(EnsembleResult(name, 1, headline=str(wrong), next=(wrong.remedy,)))
+            self.on_running(tuple(running))
             if not running and not begin:
                 return ends
             if running:
@@ -150,8 +155,8 @@ def _result_of(name: str, child: Child) -> EnsembleResult:
     if child.killed_by:
         what = f"ended by signal {child.killed_by}; its run is unfinished"
         return EnsembleResult(name, 7, took, headline=what, next=("zkprov resume",))
-    if said.result is not None:
-        return EnsembleResult(name, code, took, said.result.run, said.result.headline, said.result.next)
+    if (result := said.result) is not None:
+        return EnsembleResult(name, code, took, result.run, result.headline, result.next, result.clients)
     headline, following = _why_failed(child) if said.refusal is not None or code else ("done", ())
     return EnsembleResult(name, code, took, headline=headline, next=following)
 

@@ -40,7 +40,9 @@ def keep_brokers(run: ActiveRun) -> None:
     if not brokers:
         return
     watch_kafka(run.ensemble, {broker.chroot for broker in brokers.values()})
-    deadline = run.clock.monotonic() + run.gates.patience_s(BACK_S)
+    limit_s = run.gates.patience_s(BACK_S)
+    deadline = run.clock.monotonic() + limit_s
+    run.meters.start("waiting for the Kafka brokers to register", limit_s=limit_s)
     while True:
         survey = run.ensemble.survey(clients=False)
         if brokers.keys() <= _back(survey, brokers) or run.clock.monotonic() > deadline:

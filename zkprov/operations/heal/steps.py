@@ -33,6 +33,7 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, Zkp
 from zkprov.model.facts import Survey
 from zkprov.model.members import Members
 from zkprov.model.split_brain import Split
+from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
 from zkprov.operations.heal.fencing import prove_new_lists
@@ -93,7 +94,8 @@ class HealSteps(PlanRun):
         name, hosts = name_of(self.plan.made_at, self.plan.id), {n: self.ensemble.host(n) for n in step.hosts}
         self.events.emit("act", what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts")
         try:
-            copy_disks(hosts, name, self.plan.id, at_once(self.ensemble, hosts), self.stop)
+            with copy_progress(list(hosts.values()), name, self.meters):
+                copy_disks(hosts, name, self.plan.id, at_once(self.ensemble, hosts), self.stop)
         except InterruptedRun:
             raise
         except ZkprovError as problem:
@@ -139,12 +141,13 @@ class HealSteps(PlanRun):
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""
         fenced = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
-        deadline = time_limit(self).deadline
+        limit_s = time_limit(self).seconds
+        deadline = self.clock.monotonic() + limit_s
         while True:
             gate = self._check_alone(fenced)
             if gate.verdict is Verdict.PASS:
                 return f"{gate.summary}; {len(fenced)} fenced"
-            self.events.emit("gate", gate=gate.gate, verdict=str(gate.verdict), summary=gate.summary)
+            self.events.emit("gate", gate=gate.gate, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s)
             if self.clock.monotonic() > deadline:
                 raise GateFailed(gate)
             self.pause(LOOK_S)
@@ -183,6 +186,7 @@ class HealSteps(PlanRun):
             where = host.set_aside(f"set-aside-{self.plan.id}-{self.attempt}")
             self.events.emit("act", what=f"{step.host}: files of an earlier attempt were moved to {where}")
         self.events.emit("act", what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start")
+        self.meters.start("installing", step.host)
         host.install()
         host.configure_and_start(dict(files), self.plan.id, self.attempt)
 
@@ -205,7 +209,7 @@ class HealSteps(PlanRun):
             said = f"{names} leads without a quorum of {self.members}" if leaders else "no server leads"
             if said != reported:
                 reported = said
-                self.events.emit("gate", gate="one leader", verdict=str(Verdict.FAIL), summary=said)
+                self.events.emit("gate", gate="one leader", verdict=str(Verdict.FAIL), summary=said, limit_s=limit_s)
             if self.clock.monotonic() > deadline:
                 logs = "; ".join(log_of(self.ensemble.inventory_host(n)) for n in step.hosts[:3])
                 raise GateFailed(GateResult("one leader", Verdict.FAIL, said, remedy=logs))

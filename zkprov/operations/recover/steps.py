@@ -28,6 +28,7 @@ from zkprov.model.ledger_entries import LedgerMember, Retired
 from zkprov.model.members import Members
 from zkprov.model.recovery import Recovery
 from zkprov.operations.add_node.request import hosts_to_add, request_add
+from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -128,7 +129,8 @@ class RecoverRun(BaseRun):
                 what = f"the last zxid on its disk is now {now.zxid:#x}; {before}"
                 self._end(hosts)
                 raise StaleError(what, place=name, remedy="zkprov recover  checks the disks again")
-            saved = backups.copy(host, backup, recovery.run, data=True)
+            with copy_progress([host], backup, self.meters):
+                saved = backups.copy(host, backup, recovery.run, data=True)
             release, now_s = self.ensemble.inventory_host(name).release or "", self.clock.now()
             info = BackupInfo(recovery.ensemble, name, survivor.id, release, now_s, by, recovery.run, __version__)
             backups.seal(host, backup, info)
@@ -137,6 +139,7 @@ class RecoverRun(BaseRun):
     def _stop_server(self, host: Host, name: str) -> None:
         if host.is_active():
             self.say(f"{name}: stop")
+            self.meters.start("stopping", name)
             host.stop(STOP_S)
 
     def _checked_files(self, host: Host) -> dict[str, str]:
@@ -145,6 +148,7 @@ class RecoverRun(BaseRun):
         Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions.
         """
         name, saved = self.recovery.host, f"{host.host.backups}/{self.begun.backup}"
+        self.meters.start("comparing checksums", name)
         if wrong := backups.damaged_files(host, self.begun.backup):
             again = f"move {saved} away on {name}: then it is backed up again"
             aside = f"its data is at {place_aside(host.host, self.begun.label)}"
@@ -181,9 +185,11 @@ class RecoverRun(BaseRun):
         name = self.recovery.host
         self.checkpoint()
         self.say(f"{name}: install, configure ({', '.join(sorted(files))}), restore its data from {self.begun.backup}")
+        self.meters.start("installing", name)
         host.install()
         host.configure(files, self.recovery.run, self.attempt)
         host.fence(self.recovery.run, self.attempt)
+        self.meters.start("restoring its data", name)
         backups.restore(host, self.begun.backup)
         self.begun = msgspec.structs.replace(self.begun, restored=True)
         self._record()
@@ -194,11 +200,13 @@ class RecoverRun(BaseRun):
         host.enable()
         if not host.is_active():
             self.say(f"{self.recovery.host}: start the first server")
+            self.meters.start("starting", self.recovery.host)
             host.start()
 
     def _write_ledger(self, hosts: dict[str, Host]) -> None:
         """Record the first server and the lost ones, and abort the run that the lost quorum interrupted."""
         recovery, season_s = self.recovery, self.begun.season_s
+        self.meters.start("writing the ledger")
         with first_ledger(self, recovery.host, recovery.founder) as (_, live, ledger):
             mark = hosts[recovery.host].mark_disk()
             run = ledger.read_run()

@@ -77,6 +77,7 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, meant: Server, 
     preflight(run, step, health, meant, run.plan.excused(step.number))
     files = render_member(run.ensemble, step.host, meant, live, release_of(health.topology))
     run.events.emit("act", what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start")
+    run.meters.start("installing", step.host)
     host.install()
     run.fence(step.number)
     host.configure_and_start(dict(files), run.plan.id, run.attempt)

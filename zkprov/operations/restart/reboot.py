@@ -199,6 +199,7 @@ def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str])
             remedy = f"bring {step.host} back, then: zkprov resume"
             raise GateFailed(GateResult("reboot", Verdict.FAIL, what, remedy=remedy))
         if now - told_at >= TOLD_S:
-            run.events.emit("rebooting", host=step.host, left_s=round(limit_s - (now - began), 1), why=why)
+            left_s = round(limit_s - (now - began), 1)
+            run.events.emit("rebooting", host=step.host, left_s=left_s, of_s=limit_s, why=why)
             told_at = now
         run.gates.pause(LOOK_S)

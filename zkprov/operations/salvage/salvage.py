@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.connect.kazoo_client import close
+from zkprov.engine.progress import UNREAD, Meters
 from zkprov.engine.write_access import not_paused
 from zkprov.ensemble.clock import SystemClock
 from zkprov.ensemble.endpoints import endpoints_of
@@ -155,7 +156,7 @@ def copies_beside(out: Path) -> Path:
 
 
 def fetch_disks(
-    ensemble: Ensemble, named: Iterable[HostDisk], into: Path, say: Callable[[str], None]
+    ensemble: Ensemble, named: Iterable[HostDisk], into: Path, say: Callable[[str], None], meters: Meters = UNREAD
 ) -> dict[HostDisk, Path]:
     """Copy each disk to its own folder in `into`, which only this user can read. An existing copy of the same size is used.
 
@@ -178,13 +179,18 @@ def fetch_disks(
                 raise BadInput(what, place=str(disk), remedy=f"move it away: mv {place} {place}.old")
             say(f"{disk}: its copy {place} exists already")
         else:
-            _fetch(host, disk, files, place, say)
+            _fetch(host, disk, files, place, say, meters)
         found[disk] = place
     return found
 
 
 def _fetch(
-    host: Host, disk: HostDisk, files: tuple[data_copy.DiskFile, ...], place: Path, say: Callable[[str], None]
+    host: Host,
+    disk: HostDisk,
+    files: tuple[data_copy.DiskFile, ...],
+    place: Path,
+    say: Callable[[str], None],
+    meters: Meters,
 ) -> None:
     size = sum(file.size for file in files)
     unfinished = place.with_name(f".{place.name}.part")
@@ -197,7 +203,8 @@ def _fetch(
         shutil.rmtree(unfinished, ignore_errors=True)
         unfinished.mkdir(mode=0o700)
         say(f"{disk}: copying {size / 1e6:.1f} MB to {place}")
-        data_copy.fetch(host, disk.data, files, unfinished)
+        meter = meters.start("fetching", disk.host)
+        data_copy.fetch(host, disk.data, files, unfinished, lambda done: meter.report("fetching", done, size, "bytes"))
         unfinished.rename(place)
     except OSError as error:
         what = f"cannot be written: {error.strerror}"
@@ -233,7 +240,9 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         """How many writes to these paths are not settled yet."""
         return sum(outcome.fate not in (*SETTLED, Fate.NEVER) for _, outcome in self._file.letters(only))
 
-    def carry_out(self, only: Sequence[str], stop: threading.Event, *, dry_run: bool) -> Applied:
+    def carry_out(
+        self, only: Sequence[str], stop: threading.Event, *, dry_run: bool, meters: Meters = UNREAD
+    ) -> Applied:
         """Replay the writes. Raises `Unsafe` or `NotHealthyError` if the ensemble is not safe, `BusyError` if it is paused or locked."""
         watcher = Watcher(self._ensemble, clients=False)
 
@@ -246,7 +255,10 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         ledger = Ledger(client, self._ensemble.is_known, stop)
         applied = Applied([], Counter(), 0, 0, "")
 
+        meter, total = meters.start("replaying writes"), self.open(only)
+
         def hear(done: ReplayedLetter) -> None:
+            meter.report("replaying writes", len(applied.letters) + applied.more + 1, total)
             if len(applied.letters) < MOST_SHOWN or done.outcome.fate is Fate.CONFLICT:
                 applied.letters.append(done)
             else:
@@ -257,6 +269,7 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
             with contextlib.ExitStack() as held:
                 if not dry_run:
                     not_paused(ledger)
+                    meters.start("waiting for the lock", limit_s=self._lock_timeout_s)
                     ledger.lock(f"{self._who} salvage apply", self._lock_timeout_s, stop, lambda *_: not_paused(ledger))
                     held.callback(ledger.unlock)
                 replayer.carry_out(list(only), hear)

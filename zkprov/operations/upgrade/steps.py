@@ -48,6 +48,7 @@ def install_releases(run: ActiveRun, step: Step, *, any_unit: bool = False) -> s
         host = run.ensemble.host(name)
         take_fence(run, host, step)
         run.events.emit("act", what=f"{name}: install {step.release}")
+        run.meters.start("installing", name)
         host.install_release(step.release, run.plan.id, run.attempt, any_unit=any_unit)
     return f"{step.release} installed on {len(step.hosts)} hosts"
 

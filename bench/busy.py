@@ -19,7 +19,7 @@ from bench import add_node, restart
 from bench._busy import REST_S, lab_for, parser_of, pauses_since
 from bench.add_node import over, spread
 from bench.role import beyond, in_turn
-from tests.real.busy import members_of
+from tests.real.busy import members_of, wipe_removed
 from zkprov.lab import traffic
 from zkprov.lab.busy.record import SHORTEST_PAUSE_S
 from zkprov.lab.lab import Lab
@@ -91,9 +91,16 @@ def added(lab: Lab, rounds: int) -> dict[str, list[Figures]]:
     for number in range(rounds):
         for name in in_turn(ways, number):
             found[name].append(measure(lab, ways[name]))
-            if lab.host(4) in members_of(lab) and zkprov(lab, "remove-node", "zk4", "--no-backup").stopped:
-                raise SystemExit("the benchmark cannot continue with four members")
+            if lab.host(4) in members_of(lab):
+                remove_joiner(lab)
     return found
+
+
+def remove_joiner(lab: Lab) -> None:
+    if zkprov(lab, "remove-node", "zk4", "--no-backup").stopped:
+        raise SystemExit("the benchmark cannot continue with four members")
+    attest = [sys.executable, "-m", "zkprov", "-i", str(lab.inventory_path), *wipe_removed(lab.host(4))]
+    subprocess.run(attest, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True)
 
 
 def restarted(lab: Lab, rounds: int) -> dict[str, list[Figures]]:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 from tests.real.driver import live_config, mode, wait_for, word
@@ -110,6 +112,12 @@ def members_of(lab: Lab) -> list[InventoryHost]:
     serving = [host for host in lab.hosts if mode(host)]
     ids = re.findall(r"^server\.(\d+)=", live_config(*serving), re.MULTILINE)
     return [host for host in lab.hosts if str(host.id) in ids]
+
+
+def wipe_removed(host: InventoryHost) -> tuple[str, ...]:
+    """Delete all files of a lab's removed server. Returns the arguments of the command that lets its id be used again (R5)."""
+    shutil.rmtree(Path(host.config_dir).parent)
+    return ("retired", "attest", str(host.id), "--wiped", "--reason", "its files are deleted")
 
 
 def _snapshots_sent(host: InventoryHost) -> int:

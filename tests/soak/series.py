@@ -30,6 +30,7 @@ from tests.real.busy import (
     leader_among,
     make_busy,
     members_of,
+    wipe_removed,
 )
 from tests.real.driver import Done, Zkprov, word
 from zkprov.hosts.local.processes import end
@@ -44,6 +45,8 @@ OTHER_RELEASE = {"3.6": "3.7.2", "3.7": "3.8.6", "3.8": "3.9.5", "3.9": "3.8.6",
 REASON = ("--reason", "a series of changes")
 SEASON = ("--season", "2s", *REASON)
 """With the usual 15 minutes, R2 would rightly refuse the second replacement."""
+SPARES = 3
+"""So few that the hosts and ids of removed servers are soon used again."""
 LIMIT_S = 1800.0
 """Ends a command that hangs."""
 
@@ -83,6 +86,8 @@ class Series:
         if (kind == "remove" and len(members) > 3) or (kind == "add" and len(members) >= 5):
             return f"remove {whom}", ("remove-node", leaving.name)
         joiner = next(host for host in self._spares if host not in members)
+        if Path(joiner.config_dir).parent.exists():
+            self._run(*wipe_removed(joiner))
         if kind == "replace":
             return f"replace {whom} by {joiner.name}", ("replace-node", leaving.name, joiner.name, *SEASON)
         return f"add {joiner.name}", ("add-node", joiner.name, *SEASON, "--wait")
@@ -187,7 +192,7 @@ def main() -> int:
     settings = FORCE_SNAPSHOTS if options.force_snapshots else None
     print(f"{data.znodes:,} znodes, {load.writes_per_s} writes a second, {load.sessions} sessions, {options.release}")
 
-    lab = Lab.create("series", 3, options.release, also=also, data=data, settings=settings)
+    lab = Lab.create("series", 3, options.release, spares=SPARES, also=also, data=data, settings=settings)
     series = Series(lab, options, folder)
     began = time.monotonic()
     passed = False

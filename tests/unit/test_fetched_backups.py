@@ -19,6 +19,13 @@ from zkprov.model.inventory import InventoryHost
 __all__ = ["either", "host", "server"]
 
 
+def test_size_of_the_data_is_known_before_the_copy(either: Host, host: InventoryHost) -> None:
+    expected = backups.data_size(either)
+    made(LocalHost(host), data=True)
+    data = [p for p in place(host).rglob("*") if p.name.startswith(("snapshot.", "log."))]
+    assert 0 < expected == sum(p.stat().st_size for p in data)
+
+
 def test_fetched(either: Host, host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backups, "PIECE", 50)
     made(either, data=False)

@@ -14,6 +14,7 @@ import click
 from zkprov.cli.options import output_option
 from zkprov.cli.output import check_writable, print_document, print_json
 from zkprov.cli.target_options import Connect, ensemble_of, inventory_of, target_options
+from zkprov.live.line import working
 from zkprov.model.errors import BadInput, NotHealthyError
 
 if TYPE_CHECKING:
@@ -88,7 +89,7 @@ def _write(connect: Connect, given: dict[str, Any]) -> int:
     group = _group(given["ensemble"])
     if out:
         _check_out(out, overwrite)
-    with connect.ensemble(given["timeout_s"]) as ensemble:
+    with connect.ensemble(given["timeout_s"]) as ensemble, working("reading the hosts"):
         found = find_members(ensemble, access)
     wish = _wish(connect, group, access, _stopped(given["manager"], found))
     draft = draft_of(found.members, found.live, wish, unfit, found.gaps)
@@ -162,7 +163,7 @@ def _compare(given: dict[str, Any]) -> int:
     from zkprov.reports.discover import DiscoverDocument, found_servers, show
 
     inventory = inventory_of(given)
-    with ensemble_of(given) as ensemble:
+    with ensemble_of(given) as ensemble, working("reading the hosts"):
         found, hosts = find_hosts(ensemble)
     first = inventory.hosts[0]
     access = Given(

@@ -10,6 +10,7 @@ from zkprov.cli.confirm import ask_to_apply
 from zkprov.cli.options import dry_run_option, operator_option, yes_option
 from zkprov.cli.run_command import open_journal
 from zkprov.cli.target_options import ensemble_of, target_options
+from zkprov.live.line import working
 from zkprov.model.errors import NotHealthyError
 from zkprov.reports.terminal import say
 
@@ -52,7 +53,7 @@ def grant(ctx: click.Context, /, to: str | None, replace: bool, dry_run: bool, y
             if dry_run:
                 ctx.exit(0)
             ask_to_apply(yes)
-            with open_journal(ctx, create=True) as journal:
+            with open_journal(ctx, create=True) as journal, working("changing the ACLs"):
                 granter.carry_out(made, journal, operator_name(given["made_by"]))
             click.echo(f"{made.ensemble}: {made.who} may now change members")
         if not made.ours:

@@ -12,6 +12,7 @@ from click.core import ParameterSource
 from zkprov.cli.options import output_option
 from zkprov.cli.output import print_document
 from zkprov.cli.suggested import F
+from zkprov.live.line import working
 
 if TYPE_CHECKING:
     from zkprov.lab.incident import Incident
@@ -118,7 +119,8 @@ def _command(name: str) -> click.Command:
     def make(name: str, release: str | None, output: str) -> None:
         from zkprov.lab.breaking import break_lab
 
-        incident = break_lab(name, shape, release=release)
+        with working(f"simulating {shape.name}"):
+            incident = break_lab(name, shape, release=release)
         print_document(incident, output, lambda _: _print_incident(_open(name), incident))
 
     return make

@@ -11,6 +11,7 @@ from zkprov.cli.options import output_option, with_options
 from zkprov.cli.output import print_json
 from zkprov.cli.suggested import completed
 from zkprov.cli.target_options import ensemble_of, target_options
+from zkprov.live.line import working
 
 options = with_options(
     click.argument("servers", metavar="SERVER…", nargs=-1, required=True, shell_complete=completion.hosts),
@@ -51,7 +52,7 @@ def _answer(ctx: click.Context, act: str, given: dict[str, Any]) -> None:
     from zkprov.reports.text import lines
 
     ensemble = ensemble_of(given)
-    with Watcher(ensemble, clients=False) as look:
+    with Watcher(ensemble, clients=False) as look, working("checking the ensemble"):
         health = look.watch_until_clear()
         found = (stoppable if act == "stop" else removable)(health, names_in_survey(health, given["servers"]))
         if act == "remove":

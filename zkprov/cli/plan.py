@@ -12,6 +12,7 @@ from zkprov.cli import CHANGES, COMMANDS, completion
 from zkprov.cli.options import output_option
 from zkprov.cli.output import print_document
 from zkprov.cli.target_options import ensemble_of, source_options, target_options
+from zkprov.live.line import working
 
 
 @click.group()
@@ -56,7 +57,7 @@ def plan_configure_command(
     from zkprov.operations.configure.request import find_drift
     from zkprov.reports.configure import drift_document, show
 
-    with ensemble_of(given) as ensemble:
+    with ensemble_of(given) as ensemble, working("reading the hosts"):
         drift = find_drift(ensemble, [name for given_at_once in limit for name in given_at_once.split(",") if name])
         size, warnings = size_for_drift(ensemble, drift)
     print_document(drift_document(drift, size, warnings), output, partial(show, diff=diff))

@@ -12,6 +12,7 @@ import click
 
 from zkprov.cli.options import output_option
 from zkprov.cli.target_options import connect_options, ensemble_of, ensemble_option, inventory_option
+from zkprov.live.line import working
 from zkprov.model.errors import BadInput
 
 if TYPE_CHECKING:
@@ -52,12 +53,14 @@ def prove(ctx: click.Context, /, folder: Path | None, timeout_s: float | None, o
     if folder is not None:
         if any(given.values()):
             raise click.UsageError("use only one of DIR, --connect, and -i with -E")
-        document = prove_folders(folder, search_s)
+        with working("proving"):
+            document = prove_folders(folder, search_s)
     else:
         given["timeout_s"] = LOOK_S if timeout_s is None else max(timeout_s, 0.05)
         with ensemble_of(given) as ensemble:
             survey = ensemble.survey()
-        document = prove_survey(survey, search_s)
+        with working("proving"):
+            document = prove_survey(survey, search_s)
     from zkprov.reports.documents import as_json
     from zkprov.reports.proof import text
 

@@ -81,10 +81,10 @@ class LiveLine:
 
 
 @contextlib.contextmanager
-def working(phase: str, limit_s: float | None = None, *, timed: bool = False) -> Iterator[None]:
-    """Shows `phase` with the elapsed time until the block ends. For `limit_s` and `timed`, see `Activity`."""
+def working(phase: str, limit_s: float | None = None) -> Iterator[None]:
+    """Shows `phase` with the elapsed time until the block ends. `limit_s`: when the caller gives up."""
     with LiveLine() as line:
-        line.show(Activity("", phase, time.monotonic(), limit_s, timed))
+        line.show(Activity("", phase, time.monotonic(), limit_s))
         yield
 
 

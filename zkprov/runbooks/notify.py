@@ -23,6 +23,7 @@ from zkprov.engine.journal import Journal
 from zkprov.engine.notify import TIMEOUT_S, Receiver, deliver
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.operator import operator_name
+from zkprov.live.line import working
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory import Inventory
 from zkprov.runbooks.document import Runbook
@@ -176,7 +177,8 @@ class Notifications:
         body = msgspec.json.encode(notification)
         try:
             self.outbox.put(to, body.decode(), owner)
-            wrong = self.outbox.send(pauses)
+            with working("sending a notification", LIMIT_S):
+                wrong = self.outbox.send(pauses)
         except ZkprovError as unstored:
             # if the journal cannot be written, for example on a full disk, there is even more reason to notify
             wrong = deliver(to, body, self._stop)

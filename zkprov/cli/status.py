@@ -25,6 +25,9 @@ if TYPE_CHECKING:
     from zkprov.reports.documents import StatusDocument
     from zkprov.reports.watch_screen import WatchScreen
 
+MOST_FOR_NAGIOS = 50_000
+"""Znodes to compare by default for a monitoring system, which ends a plugin that takes minutes."""
+
 
 @click.command()
 @target_options(connect=True)
@@ -101,7 +104,10 @@ def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None)
 )
 @click.option("--subtree", metavar="PATH", callback=_znode_path, help="With --trees: only this znode and all below it.")
 @click.option(
-    "--max-znodes", type=click.IntRange(1), metavar="N", help="With --trees: stop after so many znodes. [default: all]"
+    "--max-znodes",
+    type=click.IntRange(1),
+    metavar="N",
+    help=f"With --trees: stop after so many znodes. [default: all; for nagios, {MOST_FOR_NAGIOS}]",
 )
 @metrics_options
 @plugin
@@ -118,6 +124,8 @@ def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | 
     subtree, most = given.pop("subtree"), given.pop("max_znodes")
     if (subtree or most) and not trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")
+    if most is None and output == "nagios":
+        most = MOST_FOR_NAGIOS
     with outlets(metrics_file, None) as out, _watcher(given) as look, working("checking the ensemble"):
         health, compared = look.watch_until_clear(), None
         if trees:

@@ -109,7 +109,7 @@ class Comparison:
                 continue
             if self._scope.most is not None and self._znodes + len(paths) > self._scope.most:
                 paths = paths[: self._scope.most - self._znodes]
-                self._stopped = f"only {self._scope.most:,} znodes were read, as --max-znodes says"
+                self._stopped = f"the limit of {self._scope.most:,} znodes was reached (--max-znodes)"
             if parents := self._read(paths):
                 levels.append(self._batches_below(parents))
             if len(self._suspects) >= AT_ONCE:

@@ -75,7 +75,9 @@ def fill_with_progress(lab: Lab, data: Data) -> str:
 
 def load_text(status: LoadStatus) -> str:
     """The load and its state in one line."""
-    asked = f"{status.writes_per_s:,} writes a second from {status.sessions:,} sessions"
+    writes = "1 write" if status.writes_per_s == 1 else f"{status.writes_per_s:,} writes"
+    sessions = "1 session" if status.sessions == 1 else f"{status.sessions:,} sessions"
+    asked = f"{writes} a second from {sessions}"
     if status.state == "running":
         return f"{asked}; ends in {duration_text(max(0.0, status.duration_s - status.elapsed_s))}"
     return f"{asked}; {status.state} after {duration_text(status.elapsed_s)}"
@@ -134,18 +136,22 @@ def load(
     background = traffic.load_of(lab)
     if asked:
         traffic.start_load(lab, asked)
-    elif background.record() is None:
+    status = background.status()
+    if status is None:
         raise BadInput(f"the lab {name!r} has had no load", remedy=f"zkprov lab load --rate 200{name_words(ctx)}")
-    report = traffic.stop_load(lab) if stop else background.report(traffic.access_to(lab))
+    stop_command = f"next   zkprov lab load --stop{name_words(ctx)}"
+    if asked and output != "json":
+        click.echo(f"lab {name}: {load_text(status)}\n{stop_command}")
+        return
 
+    report = traffic.stop_load(lab) if stop else background.report(traffic.access_to(lab))
     if output == "json":
         print_json(report)
     else:
         click.echo(f"lab {name}: {load_text(report.load)}")
-        if not asked:
-            _print_report(report)
+        _print_report(report)
         if report.load.state == "running":
-            click.echo(f"next   zkprov lab load --stop{name_words(ctx)}")
+            click.echo(stop_command)
     if report.lost_writes:
         ctx.exit(_EXIT_LOST)
     if report.unreachable and not asked:

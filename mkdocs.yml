@@ -34,6 +34,7 @@ nav:
       - index.md
       - Quick start: first.md
   - Tasks:
+      - Rehearse in a busy lab: rehearsing.md
       - Hosts and inventory: hosts.md
       - Adopt an existing ensemble: adopting.md
       - Add, remove and replace servers: members.md

@@ -31,6 +31,7 @@ SCENES = {
     "tour": ":",  # the page itself starts the lab
     "three": "zkprov lab up --name kafka_zk",
     "five": "zkprov lab up --name kafka_zk --servers 5",
+    "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "backup": "zkprov lab up --name kafka_zk && zkprov backup create",
     "outage": "zkprov lab break outage",
 }

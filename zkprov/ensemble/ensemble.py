@@ -96,8 +96,7 @@ class Ensemble:
         self._disks = LocalDisks([h for h in inventory.hosts if h.connection == "local"])
         self._acting: WeakSet[KazooClient] = WeakSet()
         self.last: Survey | None = None
-        self.size: DataSize | None = None
-        """The size of the data in the last full survey that showed one."""
+        self._last_served: Survey | None = None
         self._last_at, self._has_clients = float("-inf"), False
         self.places: dict[str, Server] = {}
         """Host → the line that tells where to look for its server, in place of the inventory."""
@@ -277,8 +276,14 @@ class Ensemble:
             self.retired = tuple(sorted(fresh, key=lambda r: r.id))
             return True
         self.last, self._last_at = survey, time.monotonic()
-        self.size = data_size(survey) or self.size
+        if any(facts.srvr.value for facts in survey.servers):
+            self._last_served = survey
         return False
+
+    @property
+    def size(self) -> DataSize | None:
+        """The size of the data in the last full survey in which a server served."""
+        return data_size(self._last_served) if self._last_served else None
 
     def opens_session(self, at: HostPort) -> bool | None:
         """Whether the server opens a session within the time of a survey; None if anything else goes wrong."""

@@ -15,7 +15,7 @@ from zkprov.checks.topology import topology_of
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.progress import ProgressMeter
 from zkprov.engine.subprocesses import run as execute
-from zkprov.engine.time_limit import time_limit
+from zkprov.engine.time_limit import OPTION, time_limit
 from zkprov.ensemble.brokers import why_stranded
 from zkprov.model.dependents import Dependent, Watch
 from zkprov.model.errors import BadInput, InterruptedRun
@@ -88,12 +88,11 @@ class LostClients:
             run.pause(left_s)
         self._stopped_at = None
         limit = time_limit(run)
-        deadline = limit.deadline
         meter = ProgressMeter(run.events, run.clock, limit_s=limit.seconds)
         while (found := run.gates.health().gate(GATE)).stops:
             meter.report("waiting for lost clients to return")
-            if run.clock.monotonic() > deadline:
-                raise InterruptedRun(found.summary, remedy=REMEDY)
+            if limit.is_over:
+                raise InterruptedRun(f"{found.summary} (the limit is {OPTION})", remedy=REMEDY)
             run.pause(POLL_S)
 
 

@@ -23,6 +23,8 @@ POLL_S = 0.05
 """Shortest time between two surveys while a gate fails."""
 KEPT_S = 0.5
 """How long a survey may be kept for the next gate. It is then no older than a slow survey would be."""
+REPORT_EVERY_S = 2.0
+"""Shortest time between two events about a gate that goes on failing."""
 MOST_EVIDENCE = 20
 """How many lines of a gate's evidence an event has."""
 
@@ -146,7 +148,8 @@ class GateWaiter:
         """
         limit = TimeLimit(self._clock, self._options.step_timeout_s, self._ensemble.size)
         backlog = BacklogMeter(self._events, self._clock, limit)
-        good, reported = 0, ""
+        good, reported_at = 0, 0.0
+        reported: GateResult | None = None
         self.failure, self.failing_s, failing_since = None, 0.0, 0.0
         while True:
             health = self.health(excused)
@@ -171,18 +174,9 @@ class GateWaiter:
             else:
                 good, failing_since = 0, failing_since if self.failure else began
                 self.failure = failing
-                if failing.summary != reported:
-                    reported = failing.summary
-                    self._events.emit(
-                        "gate",
-                        gate=failing.gate,
-                        verdict=str(failing.verdict),
-                        summary=failing.summary,
-                        evidence=[str(e) for e in failing.evidence[:MOST_EVIDENCE]],
-                        elapsed_s=round(limit.elapsed_s, 1),
-                        limit_s=round(limit.seconds, 1),
-                        **leader_fields(health),
-                    )
+                if _is_news(failing, reported, began - reported_at):
+                    reported, reported_at = failing, began
+                    self._report(failing, health, limit)
                 if health.condition is Condition.UNSAFE:
                     raise GateFailed(failing)
                 is_catching_up = backlog.see(health.topology.survey)
@@ -192,6 +186,18 @@ class GateWaiter:
             taken = self._clock.monotonic() - began
             self.pause(max(0.0, self._options.interval_s - taken) if good else limit.pause_s(POLL_S))
 
+    def _report(self, failing: GateResult, health: Health, limit: TimeLimit) -> None:
+        self._events.emit(
+            "gate",
+            gate=failing.gate,
+            verdict=str(failing.verdict),
+            summary=failing.summary,
+            evidence=[str(e) for e in failing.evidence[:MOST_EVIDENCE]],
+            elapsed_s=round(limit.elapsed_s, 1),
+            limit_s=round(limit.seconds, 1),
+            **leader_fields(health),
+        )
+
     def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
         """The first gate that stops the run."""
         return first_stop([g for g in gates if g.gate not in self._unneeded])
@@ -200,6 +206,13 @@ class GateWaiter:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
         if self._clock.wait(self._stop, wait_s):
             raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
+
+
+def _is_news(failing: GateResult, reported: GateResult | None, since_s: float) -> bool:
+    """Whether to report a gate again. Under writes, the numbers in its summary change with each survey."""
+    if reported is None or (failing.gate, failing.verdict) != (reported.gate, reported.verdict):
+        return True
+    return failing.summary != reported.summary and since_s >= REPORT_EVERY_S
 
 
 def leader_fields(health: Health) -> dict[str, Value]:

@@ -81,8 +81,8 @@ class _Run(Protocol):
 
 
 def time_limit(run: _Run) -> TimeLimit:
-    """A limit for a wait of `run` that begins now."""
-    return TimeLimit(run.clock, run.plan.options.step_timeout_s, run.ensemble.size)
+    """A limit for a wait of `run` that begins now. If no server has served since zkprov started, the plan has the size."""
+    return TimeLimit(run.clock, run.plan.options.step_timeout_s, run.ensemble.size or run.plan.data)
 
 
 class NewLimits(msgspec.Struct, frozen=True):

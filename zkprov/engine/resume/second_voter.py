@@ -47,7 +47,7 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     host.start()
     served = run.survey_until(member_serves)
     if served is None:
-        what = f"{found.second} has the same configuration as {found.first}, but they elect no leader"
+        what = f"{found.second} has the same configuration as {found.first}, but they elect no leader within --step-timeout"
         raise _unread_error(ensemble, what)
     return served
 

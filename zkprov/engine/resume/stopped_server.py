@@ -75,7 +75,7 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
             results.append(f"{member.host}: {problem.problem}")
     if awaited and not results:
         limit = short_duration(time_limit(run).seconds)
-        what = f"no member serves, although the servers of this run are running: waiting up to {limit} for an election"
+        what = f"no member serves, although the servers of this run are running: waiting up to {limit} for an election (--step-timeout)"
         run.events.emit("mend", what=what)
     if awaited and (served := run.survey_until(member_serves)) is not None:
         return served

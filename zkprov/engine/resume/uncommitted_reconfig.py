@@ -107,7 +107,7 @@ def _await_commits(run: PlanRun) -> Survey:
     survey = run.survey_until(commits)
     if survey is None or (leader := _leader(survey)) is None:
         remedy = "zkprov status\nzkprov resume"
-        raise NotHealthyError("no leader commits writes after the restart", remedy=remedy)
+        raise NotHealthyError("no leader commits writes after the restart, within --step-timeout", remedy=remedy)
     took = run.clock.monotonic() - began
     run.events.emit("mend", what=f"{leader.name} leads and commits again after {took:.1f} s")
     return survey

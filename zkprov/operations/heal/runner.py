@@ -124,6 +124,8 @@ class HealRun(HealSteps):
         remedy = wrong.gate.remedy if isinstance(wrong, GateFailed) else wrong.remedy
         self.events.try_emit("step.failed", step=step.name, why=why, gate=gate.gate if gate else "")
         headline, evidence = stop_text(plan, step, gate or why)
+        if isinstance(wrong, GateFailed) and wrong.limit is not None:
+            evidence = (*evidence, str(wrong.limit))
         interrupted = isinstance(wrong, InterruptedRun) or self.stop.is_set()
         state, code, stands, following = State.STOPPED, 7, self.stands, [remedy, "zkprov resume"]
         if isinstance(wrong, StaleError):

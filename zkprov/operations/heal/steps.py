@@ -141,15 +141,15 @@ class HealSteps(PlanRun):
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""
         fenced = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
-        limit_s = time_limit(self).seconds
-        deadline = self.clock.monotonic() + limit_s
+        limit = time_limit(self)
+        limit_s = limit.seconds
         while True:
             gate = self._check_alone(fenced)
             if gate.verdict is Verdict.PASS:
                 return f"{gate.summary}; {len(fenced)} fenced"
             self.events.emit("gate", gate=gate.gate, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s)
-            if self.clock.monotonic() > deadline:
-                raise GateFailed(gate)
+            if limit.is_over:
+                raise GateFailed(gate, limit)
             self.pause(LOOK_S)
 
     def _check_alone(self, fenced: list[Step]) -> GateResult:
@@ -194,9 +194,9 @@ class HealSteps(PlanRun):
         """Wait until a quorum of the kept side follows one leader. Start its servers again if necessary."""
         if step.files:
             self._correct_configuration(step)
-        began, limit_s = self.clock.monotonic(), time_limit(self).seconds
+        limit = time_limit(self)
         election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + time_for_data_s(self.ensemble.size)
-        deadline, patience = began + limit_s, began + election_s
+        limit_s, patience = limit.seconds, self.clock.monotonic() + election_s
         reported, restarted = "", False
         while True:
             topology = topology_of(self.ensemble.survey(clients=False), self.members)
@@ -210,9 +210,9 @@ class HealSteps(PlanRun):
             if said != reported:
                 reported = said
                 self.events.emit("gate", gate="one leader", verdict=str(Verdict.FAIL), summary=said, limit_s=limit_s)
-            if self.clock.monotonic() > deadline:
+            if limit.is_over:
                 logs = "; ".join(log_of(self.ensemble.inventory_host(n)) for n in step.hosts[:3])
-                raise GateFailed(GateResult("one leader", Verdict.FAIL, said, remedy=logs))
+                raise GateFailed(GateResult("one leader", Verdict.FAIL, said, remedy=logs), limit)
             stopped = [n for n in step.hosts if not self.ensemble.host(n).is_active()]
             if stopped or (self.clock.monotonic() > patience and not restarted):
                 restarted = restarted or not stopped

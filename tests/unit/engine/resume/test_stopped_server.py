@@ -158,7 +158,7 @@ def test_those_that_run_may_be_electing_and_are_waited_for(journal: Journal) -> 
     clock = taken_up(journal, hosts, serves_after_s=5.0, told=told)
     assert 5 <= clock.waited < 6 and not any(h.done for h in hosts.values())
     assert told == [
-        "no member serves, although the servers of this run are running: waiting up to 60 s for an election"
+        "no member serves, although the servers of this run are running: waiting up to 60 s for an election (--step-timeout)"
     ]
 
 

@@ -1,7 +1,8 @@
 """Compares two ways to restart the leader of a busy ensemble, both without zkprov.
 
 `plain` stops the leader, and the others elect one. `handover` makes the leader an observer by `reconfig`, stops it, and gives it
-its vote back. Both start it again at once. The figures are ZooKeeper's own, so only a lost write ends this with 1.
+its vote back. Both start it again once the others commit writes, so that it takes no processor from them, as on a host of its own.
+The figures are ZooKeeper's own, so only a lost write ends this with 1.
 """
 
 from __future__ import annotations
@@ -41,9 +42,22 @@ class Figures(NamedTuple):
     snapshots: int
 
 
-def plain(leader: InventoryHost, _: KazooClient) -> None:
+def plain(leader: InventoryHost, client: KazooClient) -> None:
     LocalHost(leader).stop(STOP_S)
+    await_write(client)
     LocalHost(leader).start()
+
+
+def await_write(client: KazooClient) -> None:
+    deadline = time.monotonic() + SERVES_S
+    while True:
+        try:
+            client.set("/", b"")
+            return
+        except KazooException:
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(0.02)
 
 
 def handover(leader: InventoryHost, client: KazooClient) -> None:

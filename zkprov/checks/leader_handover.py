@@ -11,16 +11,20 @@ from __future__ import annotations
 
 from collections.abc import Set
 
+from zkprov.checks.data_size import DataSize, sync_s
 from zkprov.checks.health import Health
 from zkprov.checks.newcomers import newcomers_rule
 from zkprov.checks.one_quorum import prove_step
 from zkprov.checks.releases import too_old
+from zkprov.model.durations import short_duration
 from zkprov.model.members import Members
 from zkprov.model.server import Role
 from zkprov.proof.prove import Proof
 
 NEEDED = ("dynamic", "release")
 """The gates that must pass before a configuration may be changed."""
+LONGEST_SYNC_S = 3.0
+"""The longest sync by snapshot that is worth a handover before a restart (`bench/handover.py`)."""
 
 
 def leader_in(health: Health) -> int | None:
@@ -59,6 +63,18 @@ def why_no_transfer(health: Health, leader: int, here: Set[int]) -> str:
         if not proof.safe:
             return f"cannot prove that only one quorum is possible ({label}: {proof.verdict}) (R1)"
     return ""
+
+
+def why_election_is_better(size: DataSize | None) -> str:
+    """Why a leader with this much data is restarted without a handover, in words; empty if a handover is better.
+
+    A handover saves the election, which takes about 0.6 s at any size. But under writes, the former
+    leader then has transactions that were never committed, and needs a whole snapshot. With large
+    data, that costs more than the election, and the ensemble lacks a voter for as long.
+    """
+    if size is None or sync_s(size) <= LONGEST_SYNC_S:
+        return ""
+    return f"with this much data, it would need a sync of about {short_duration(round(sync_s(size)))} afterwards"
 
 
 def transfer_proofs(health: Health, live: Members, leader: int) -> tuple[tuple[str, Proof], ...]:

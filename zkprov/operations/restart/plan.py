@@ -11,8 +11,9 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.data_size import data_size
 from zkprov.checks.health import Health
-from zkprov.checks.leader_handover import NEEDED, transfer_proofs, why_no_transfer
+from zkprov.checks.leader_handover import NEEDED, transfer_proofs, why_election_is_better, why_no_transfer
 from zkprov.checks.own_disk import how_to_correct_id, why_not_its_disk, why_not_new, why_not_start
 from zkprov.checks.server_reports import expected_elsewhere
 from zkprov.checks.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
@@ -147,6 +148,8 @@ def why_no_handover(health: Health, leader: Leaver, here: Set[int], request: Res
         return "--no-handover"
     if cannot_write_list(health.topology):
         return "a member cannot write a new configuration to disk"
+    if too_large := why_election_is_better(data_size(health.topology.survey)):
+        return too_large
     return request.no_right or (
         why_no_transfer(health, leader.id, here) if leader.id is not None else "its id is unknown"
     )

@@ -148,3 +148,13 @@ def test_a_change_of_the_tls_mode_has_its_own_format_and_needs_configure() -> No
     assert out_of_bounds(plan, 1, 0, inventory(20), steps) == ""
     without = msgspec.structs.replace(plan, options=Options(settle_s=0.0))
     assert "writes settings that no restart needs" in out_of_bounds(without, 1, 0, inventory(20), steps)
+
+
+@pytest.mark.parametrize(("znodes", "hands_over"), [(200_000, True), (1_000_000, False)])
+def test_a_leader_with_much_data_restarts_without_a_handover(znodes, hands_over):
+    made = healthy(3)
+    for facts in made.servers:
+        made = made.having(facts.name, srvr=msgspec.structs.replace(facts.srvr.value, znodes=znodes))
+    plan = restart(made, 1, 2, 3)
+    assert plan.steps[-1].hands_over is hands_over
+    assert any("with this much data" in note for note in plan.notes) is not hands_over

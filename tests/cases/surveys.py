@@ -261,8 +261,8 @@ def _alone(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 
 
 def _digests(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
-    """`digests 2 unlike`: of the same zxid as the others', and another value."""
-    return made.having(int(rest[0]), hash=Digests({ZXID - 33: 0xBAD}))
+    """`digests 2 unlike`: of the same zxid as the others', and another value; new transactions mismatch too."""
+    return made.having(int(rest[0]), hash=Digests({ZXID - 33: 0xBAD}), new_mismatches=1)
 
 
 def _stopping(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
@@ -334,7 +334,7 @@ WORDS: dict[str, Callable[[FakeSurvey, list[str]], FakeSurvey]] = {
     ),
     "tls": _tls,
     "history": lambda made, rest: made.having(int(rest[0]), identity=OTHERS),
-    "digest": lambda made, rest: made.having(int(rest[0]), hash=Digests({ZXID - 33: int(rest[1])})),
+    "digest": lambda made, rest: made.having(int(rest[0]), hash=Digests({ZXID - 33: int(rest[1])}), new_mismatches=1),
     "no-digests": lambda made, rest: made._with(
         tuple(msgspec.structs.replace(s, hash=found("hash", Outcome.CLOSED)) for s in made.servers)
     ),

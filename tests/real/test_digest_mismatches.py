@@ -57,6 +57,16 @@ def test_data_that_differs_is_unsafe_on_a_busy_ensemble(make_lab, tmp_path):
     zkprov("heal", "--plan", "--timeout", "20").expect(0, f"fence {follower.name}")
 
 
+def test_without_mntr_zkprov_causes_the_digests_that_show_a_difference(make_lab, tmp_path):
+    lab = make_lab(settings={"4lw.commands.whitelist": "srvr"})
+    follower = damage_a_follower(lab)
+    assert "not in the whitelist" in word(follower, "mntr", 30)
+    with client(follower) as session:
+        for _ in range(128):
+            session.set("/", b"")
+    Zkprov(lab, tmp_path / "runs")("check", "--timeout", "20").expect(3, "its data differs")
+
+
 def test_the_count_is_harmless_once_the_data_is_equal_again(make_lab, tmp_path):
     lab = make_lab()
     follower = damage_a_follower(lab, "admin.enableServer=false\n")

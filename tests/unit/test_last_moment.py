@@ -145,7 +145,7 @@ def test_a_shorter_time_does() -> None:
 
 def test_digests_that_differ_stop_both() -> None:
     """The gate itself fails then; that the rule does too is what is seen here."""
-    differing = OBSERVED.having(4, hash=Digests({0x7000004A1 - 33: 0xBAD}))
+    differing = OBSERVED.having(4, hash=Digests({0x7000004A1 - 33: 0xBAD}), new_mismatches=1)
     stopped = promote(differing, season_s=60)
     assert stopped and stopped.verdict is Verdict.FAIL
 

@@ -16,16 +16,13 @@ from enum import Enum, auto
 
 import msgspec
 
-from zkprov.checks.leaders import number_in
 from zkprov.checks.server_reports import leads
-from zkprov.model.facts import MISMATCHES, ServerFacts, Survey
+from zkprov.model.facts import ServerFacts, Survey
 
 DIGEST_EVERY = 128
 """A server logs a digest at every zxid that is a multiple of this (`DataTree.logZxidDigest`)."""
 DISABLED = 0
 """The digest that a server with `digest.enabled=false` logs."""
-SETTLED_S = 10.0
-"""A server that has served for so long has begun to apply what it missed during its sync."""
 
 
 class Agreement(Enum):
@@ -69,32 +66,11 @@ def logged_digests(facts: ServerFacts) -> dict[int, int]:
     return {zxid: digest for zxid, digest in logged.by_zxid.items() if digest != DISABLED and zxid not in logged.twice}
 
 
-def mismatches_of(facts: ServerFacts) -> int | None:
-    """`zk_digest_mismatches_count`; None if it is not reported, 1 if it is not a number."""
-    mntr = facts.mntr.value or {}
-    if MISMATCHES not in mntr:
-        return None
-    count = number_in(mntr, MISMATCHES)
-    return 1 if count is None else count
-
-
-def uptime_s(facts: ServerFacts) -> float | None:
-    """For how long the server has served since its last start, election or change of role; None if unknown."""
-    uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
-    return None if uptime_ms is None else uptime_ms / 1000
-
-
-def has_settled(facts: ServerFacts) -> bool:
-    """Whether the server did not begin to serve just now. Without `zk_uptime` it counts as settled."""
-    served_s = uptime_s(facts)
-    return served_s is None or served_s >= SETTLED_S
-
-
 def _logged_after_sync(facts: ServerFacts, zxid: int, earlier: Survey | None) -> bool:
-    """Whether the server's digest at `zxid` is known not to date from a sync."""
-    # a server counts each wrong digest of a sync as a mismatch
-    if mismatches_of(facts) == 0 and has_settled(facts):
-        return True
+    """Whether the server's digest at `zxid` is known not to date from a sync.
+
+    A count of 0 does not prove that: before 3.9.4, a server counts no mismatch during its sync.
+    """
     before = earlier.by_name(facts.name) if earlier else None
     if earlier is None or before is None or before.srvr.value is None:
         return False

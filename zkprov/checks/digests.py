@@ -17,11 +17,9 @@ from zkprov.checks.digest_comparison import (
     Agreement,
     Comparison,
     compare_digests,
-    has_settled,
     logged_digests,
-    mismatches_of,
-    uptime_s,
 )
+from zkprov.checks.leaders import number_in
 from zkprov.checks.server_reports import leads
 from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
@@ -30,6 +28,10 @@ from zkprov.model.facts import MISMATCHES, Outcome, ServerFacts, Survey
 GATE = "digests"
 LOST = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED})
 """Outcomes of a question that the next survey may answer."""
+BUSY = LOST | {Outcome.NOT_SERVING}
+"""Outcomes of the measurement of new mismatches at a server that may still be catching up."""
+SETTLED_S = 10.0
+"""A server that has followed its leader for less time may not have applied what it missed."""
 NOT_COMPARED = Evidence("", "not compared yet: servers make them every 128 writes")
 COMPARE_TREES = "zkprov check --trees    find the znodes that differ"
 NEXT_DIGEST = "zkprov check    repeat it after the next common digest, at most 128 transactions later"
@@ -112,7 +114,7 @@ def _judge_server(
     facts: ServerFacts, serving: Sequence[ServerFacts], pairs: _Pairs, survey: Survey, earlier: Survey | None
 ) -> _Finding | None:
     """What one server's count of mismatches says; None if it gives no reason for doubt."""
-    count = mismatches_of(facts)
+    count = _mismatches_of(facts)
     if not count:
         # the AdminServer answered other questions, so the missing digests may hide a difference
         if facts.hash.outcome in LOST and (facts.zabstate.value or facts.leader.value):
@@ -143,25 +145,27 @@ def _with_lower_count(facts: ServerFacts, earlier: Survey | None) -> ServerFacts
     before = earlier.by_name(facts.name) if earlier else None
     if before is None or not before.serving:
         return None
-    count_before = mismatches_of(before)
-    return before if count_before is not None and count_before < (mismatches_of(facts) or 0) else None
+    count_before = _mismatches_of(before)
+    return before if count_before is not None and count_before < (_mismatches_of(facts) or 0) else None
 
 
 def _count_grows(facts: ServerFacts, before: ServerFacts | None, survey: Survey, earlier: Survey | None) -> bool:
     """Whether the server counts mismatches although it has caught up. `before`: see `_with_lower_count`."""
     if facts.new_mismatches.value is not None:
         return facts.new_mismatches.value > 0
-    if before is None or earlier is None:
+    if before is None or earlier is None or facts.new_mismatches.outcome in BUSY:
         return False
     head = max((zxid_of(other) or 0 for other in earlier.servers), default=0)
-    had_caught_up = has_settled(before) and head - (zxid_of(before) or 0) <= MAX_BEHIND
+    followed_s = _uptime_s(before)
+    has_settled = followed_s is None or followed_s >= SETTLED_S
+    had_caught_up = has_settled and head - (zxid_of(before) or 0) <= MAX_BEHIND
     return had_caught_up and not _has_synced_since(before, facts, survey.began - earlier.began)
 
 
 def _has_synced_since(before: ServerFacts, facts: ServerFacts, elapsed_s: float) -> bool:
     """Whether the server began to serve again between two surveys. Without `zk_uptime`, it has not."""
-    served_s = uptime_s(facts)
-    return served_s is not None and served_s < max(uptime_s(before) or 0.0, elapsed_s)
+    served_s = _uptime_s(facts)
+    return served_s is not None and served_s < max(_uptime_s(before) or 0.0, elapsed_s)
 
 
 def _has_later_digest(facts: ServerFacts, pairs: _Pairs, since: int) -> bool:
@@ -179,7 +183,7 @@ def _transactions_are_compared(serving: Sequence[ServerFacts]) -> bool:
 
 def _compares_digests(facts: ServerFacts) -> bool:
     """Whether the running server is known to have digests enabled, and reports its mismatches."""
-    count = mismatches_of(facts)
+    count = _mismatches_of(facts)
     if count is None:
         return False
     if count or logged_digests(facts):
@@ -193,3 +197,18 @@ def _compares_digests(facts: ServerFacts) -> bool:
     if "digest.enabled" not in disk.settings and not knows_all_flags:
         return False
     return setting is None or setting.strip().lower() == "true"
+
+
+def _mismatches_of(facts: ServerFacts) -> int | None:
+    """`zk_digest_mismatches_count`; None if it is not reported, 1 if it is not a number."""
+    mntr = facts.mntr.value or {}
+    if MISMATCHES not in mntr:
+        return None
+    count = number_in(mntr, MISMATCHES)
+    return 1 if count is None else count
+
+
+def _uptime_s(facts: ServerFacts) -> float | None:
+    """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
+    uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
+    return None if uptime_ms is None else uptime_ms / 1000

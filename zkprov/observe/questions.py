@@ -31,6 +31,7 @@ REFUSED_WITHIN_S = 0.01
 that, and are skipped if it does.
 """
 LIST_WITHIN_S = 0.25
+SRVR_WITHIN_S = 0.75
 WORDS = ("mntr", "conf", "cons")
 
 
@@ -154,6 +155,8 @@ class Questions:
             for name, parse in admin_server.PARSERS.items():
                 if name == "voting_view" and await self._has_list(number):
                     continue
+                if name == "hash":
+                    await self._await_srvr_of_all()
                 facts[name] = fact = await connection.ask(self._dialer, name, parse)
                 if fact.outcome is Outcome.REFUSED:
                     refused = {n: f"{n}@{admin}" for n in admin_server.PARSERS if n not in facts}
@@ -163,6 +166,14 @@ class Questions:
             if why := why_no_client_gets_in(facts):
                 srvr = await connection.ask(self._dialer, "monitor", admin_server.parse_monitor)
                 facts["srvr"] = msgspec.structs.replace(srvr, detail=why) if srvr.value else facts["srvr"]
+
+    async def _await_srvr_of_all(self) -> None:
+        """Wait a moment for `srvr` of the servers with an AdminServer.
+
+        A digest that the leader has not logged by then cannot date from the sync of a server that has answered.
+        """
+        asked = [task for number, task in self._first.items() if self._targets[number].admin]
+        await asyncio.wait(asked, timeout=min(SRVR_WITHIN_S, self._timeout_s / 4))
 
     async def _has_list(self, number: int) -> bool:
         """Whether the configuration was read, which makes `voting_view` unnecessary.

@@ -52,6 +52,14 @@ class TestAfterASync:
         assert verdict_of_all(made) is UNKNOWN
         assert awaits_digest(made.health().gates)
 
+    def test_older_releases_count_nothing_during_a_long_sync(self):
+        assert verdict_of_all(after_sync({FIRST: 91, SECOND: 92}, count=0, uptime_ms=15_000)) is UNKNOWN
+
+    def test_a_server_that_opens_no_session_yet_may_be_catching_up(self):
+        before = after_sync({FIRST: 91}, count=50, uptime_ms=120_000)
+        now = after_sync({FIRST: 91}, uptime_ms=121_000, new_mismatches=Outcome.TIMEOUT)
+        assert verdict_of_all(now, before) is UNKNOWN
+
     def test_an_idle_ensemble_keeps_that_digest_for_days(self):
         made = after_sync({SECOND: 92}, uptime_ms=10**9, new_mismatches=0)
         assert verdict_of_all(made, made) is UNKNOWN
@@ -137,13 +145,13 @@ class TestWithoutAdminServer:
 
 class TestDigests:
     def test_they_differ(self) -> None:
-        made = healthy(3).having(2, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}))
+        made = healthy(3).having(2, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}), new_mismatches=1)
         result = of(digests_equal, made, LOOK)
         assert (result.verdict, result.unsafe) == (FAIL, True)
         assert "zk1: its data differs from zk2 at zxid 0x700000480 (digests 0xd16e57, 0xbad)" in told(result)
 
     def test_servers_that_differ_alike_share_a_line(self) -> None:
-        made = healthy(4).having(1, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}))
+        made = healthy(4).having(1, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}), new_mismatches=1)
         assert told(of(digests_equal, made, LOOK)).count("differs") == 1
 
     def test_a_mismatch_was_counted(self) -> None:
@@ -300,5 +308,7 @@ class TestDigests:
     def test_a_joiner_that_holds_other_data(self) -> None:
         """1→2 goes straight from non-voting follower to voter: there is no stage in which it is a member already."""
         made = healthy(1)
-        joiner = msgspec.structs.replace(serving(2, made.live, 1), hash=found("hash", Digests({ZXID - 33: 7})))
+        joiner = msgspec.structs.replace(
+            serving(2, made.live, 1), hash=found("hash", Digests({ZXID - 33: 7})), new_mismatches=found("mismatches", 1)
+        )
         assert of(digests_equal, made.also(joiner)).verdict is FAIL

@@ -39,7 +39,11 @@ def test_a_digest_that_is_told_twice_says_nothing() -> None:
 
 def _with_digests(made: FakeSurvey, digests: dict[int, int], doubted: frozenset[int] = frozenset()) -> Survey:
     servers = tuple(
-        msgspec.structs.replace(s, hash=found("hash", Digests({ZXID - 33: digests[s.id or 0]}, doubted)))
+        msgspec.structs.replace(
+            s,
+            hash=found("hash", Digests({ZXID - 33: digests[s.id or 0]}, doubted)),
+            new_mismatches=found("mismatches", 1),
+        )
         for s in made.survey.servers
     )
     return msgspec.structs.replace(made.survey, servers=servers)

@@ -278,7 +278,7 @@ def test_one_that_the_others_need_stays_as_it_is() -> None:
 
 def test_one_whose_data_differs_is_left_as_the_evidence_that_it_is() -> None:
     host = Switched(active=True)
-    said, run = undone(host, healthy(3).having(1, hash=Digests({ZXID - 33: 0xBAD})))
+    said, run = undone(host, healthy(3).having(1, hash=Digests({ZXID - 33: 0xBAD}), new_mismatches=1))
     assert (
         said is None and host.done == [] and "the ensemble is unsafe" in run.told[0] and "no quorum" not in run.told[0]
     )

@@ -13,9 +13,13 @@ from zkprov.checks.server_reports import leads
 from zkprov.model.facts import Outcome, Survey
 
 SOME_BYTES = 1_000_000
-"""Reading fewer bytes than this is no progress. A server that waits reads a little too."""
+"""Reading fewer bytes than this between two looks is no progress. A server that waits reads a little too."""
 MOST_SNAPSHOTS = 4
-"""A server that has read so many times its snapshot in one phase repeats a sync that fails."""
+LOG_BYTES = 200_000_000
+"""A server reads at most so many snapshots in one phase, and so much of transaction logs.
+
+A server that reads more repeats a sync that fails, or follows its leader at a port that zkprov does not reach.
+"""
 
 
 class Phase(StrEnum):
@@ -56,19 +60,20 @@ class StartProgress:
 
     def see_bytes(self, read_by_process: int | None) -> bool:
         """`read_by_process`: since its start, from files and connections; None if unknown."""
-        if read_by_process is None:
+        if read_by_process is None or self.phase is Phase.CATCHING_UP:
             return False
         if self._read_before is None:
             is_first_phase = self.phase in (Phase.STARTING, Phase.LOADING)
             self._read_before = 0 if is_first_phase else read_by_process
-        in_phase = read_by_process - self._read_before
-        if in_phase < self.bytes_read + SOME_BYTES:
+        before, self.bytes_read = self.bytes_read, read_by_process - self._read_before
+        if self.bytes_read - before < SOME_BYTES:
             return False
-        self.bytes_read = in_phase
         if self.phase is Phase.JOINING:
             self.phase = Phase.RECEIVING
-        # a server that loads its own files comes to an end, but a sync can fail again and again
-        return self.phase is not Phase.RECEIVING or in_phase <= MOST_SNAPSHOTS * (self.snapshot_bytes or 0)
+        if self.snapshot_bytes is None:
+            # no member serves, so the server can only read its own files, which come to an end
+            return self.phase is not Phase.RECEIVING
+        return self.bytes_read <= MOST_SNAPSHOTS * self.snapshot_bytes + LOG_BYTES
 
 
 class Backlog:

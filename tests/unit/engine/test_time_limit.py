@@ -84,8 +84,8 @@ def test_large_data_adds_to_the_limit():
 
 def test_a_server_may_load_and_receive_for_longer_than_the_limit(monkeypatch):
     def state(time_s):
-        outcome = Outcome.TIMEOUT if time_s < 470 else Outcome.NOT_SERVING if time_s < 940 else Outcome.OK
-        return outcome, int(time_s * MB)
+        outcome = Outcome.TIMEOUT if time_s < 188 else Outcome.NOT_SERVING if time_s < 376 else Outcome.OK
+        return outcome, int(time_s * 2.5 * MB)
 
     start = Start(monkeypatch, LARGE, state)
     start.wait()
@@ -105,9 +105,15 @@ def test_without_progress_the_limit_ends_the_wait(monkeypatch, bytes_read):
     assert failed.value.limit.longer_option == "--step-timeout 5m"
 
 
-def test_a_sync_that_fails_again_and_again_is_no_progress(monkeypatch):
-    start = Start(monkeypatch, LARGE, lambda time_s: (Outcome.NOT_SERVING, int(time_s * 100 * MB)))
-    with pytest.raises(GateFailed, match="still receiving the snapshot"):
+@pytest.mark.parametrize("bytes_per_s", [100 * MB, 50_000])
+@pytest.mark.parametrize(
+    "outcome",
+    [Outcome.NOT_SERVING, Outcome.TIMEOUT, Outcome.REFUSED],
+    ids=["its sync fails again and again", "it follows behind a firewall", "it follows at another port"],
+)
+def test_a_server_that_never_stops_reading_is_not_awaited_for_ever(monkeypatch, outcome, bytes_per_s):
+    start = Start(monkeypatch, LARGE, lambda time_s: (outcome, int(time_s * bytes_per_s)))
+    with pytest.raises(GateFailed, match="does not serve after"):
         start.wait()
     assert start.clock.time < TimeLimit(Clock(), 60.0, LARGE).seconds + 30
 

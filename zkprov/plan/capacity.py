@@ -54,7 +54,7 @@ def with_capacity(
         return _with_warnings(plan, [NO_SIZE])
     space, timing = Space(size, proven), Timing(size, plan, topology, starts)
     command, overridden = command_of(plan), plan.options.overrides
-    if space_for_data.RULE not in overridden and (refusal := space.refusal(starts, command)):
+    if space_for_data.RULE not in overridden and (refusal := space.refusal(starts, plan)):
         return refusal
     if time_for_data.RULE not in overridden and (refusal := timing.refusal(command)):
         return refusal

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from zkprov.model.server import Role
 from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, REVERT, ROLLING, SET_ADDRESS, SET_ROLE, UPGRADE, Plan
 
@@ -26,7 +28,14 @@ def command_of(plan: Plan) -> str:
         ADOPTION: ["adopt"],
         REVERT: ["adopt", "--revert"],
     }
-    return " ".join(["zkprov", *words.get(plan.kind, [plan.kind])])
+    overrides = [word for rule in sorted(plan.options.overrides) for word in ("--override", rule)]
+    reason = ["--reason", shlex.quote(plan.options.reason)] if plan.options.reason else []
+    return " ".join(["zkprov", *words.get(plan.kind, [plan.kind]), *overrides, *reason])
+
+
+def overriding(plan: Plan, rule: str) -> str:
+    """The command with one more override. It asks for a reason, unless the plan has one."""
+    return f"{command_of(plan)} --override {rule}" + ("" if plan.options.reason else " --reason …")
 
 
 def _restart_options(plan: Plan) -> list[str]:

@@ -20,6 +20,7 @@ from zkprov.checks.topology import Topology
 from zkprov.model.durations import short_duration
 from zkprov.model.facts import ServerFacts
 from zkprov.model.members import Members
+from zkprov.plan.commands import overriding
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step import Step, StepKind
@@ -133,7 +134,7 @@ class Timing:
         ways = [("", self._set_limit(_shortest(short))), (raising, "applies that to all members, the leader last")]
         if not command.startswith(raising):
             ways.append((command, "again, after that"))
-        ways.append((f"{command} --override {RULE} --reason …", "if you know that the estimate is too high"))
+        ways.append((overriding(self._plan, RULE), "if you know that the estimate is too high"))
         return tuple(ways)
 
     @property

@@ -37,12 +37,13 @@ def test_live_screens_and_the_summary_of_clients(make_lab: MakeLab, tmp_path: Pa
             assert seen.ends() == 7
             assert "1 start zk4: " in seen.raw and "until stable  [" not in seen.text
 
-        with terminal("resume") as seen:
+        with terminal("resume", "--timeout", "30") as seen:
             assert seen.ends() == 0
             assert re.search(r"^clients +sessions: zk1 2, zk2 0, zk3 0, zk4 0$", seen.text, re.MULTILINE)
             assert zkprov("connect-string").expect(0).out.strip() in seen.text
 
-        clients = zkprov("set-role", "zk4", "observer", *QUICK, "--output", "json").expect(0).json["result"]["clients"]
+        demoted = zkprov("set-role", "zk4", "observer", *QUICK, "--timeout", "30", "--output", "json")
+        clients = demoted.expect(0).json["result"]["clients"]
         assert [server["sessions"] for server in clients["servers"]] == [2, 0, 0, 0]
         assert not clients["members_changed"] and len(clients["connect_string"].split(",")) == 4
 

@@ -24,6 +24,8 @@ EMPTY_HEAP_BYTES = 10_000_000
 """The heap that a server uses without data."""
 SAME_SIZE = 0.8
 """A snapshot with this part of the present size shows how long the next one takes."""
+SLOWER = 4
+"""A loaded machine may take this many times as long as the estimates."""
 MARGIN = 2
 """The next snapshot may take so many times as long as the slowest one that was measured."""
 
@@ -121,6 +123,11 @@ def load_s(size: DataSize) -> float:
 def sync_s(size: DataSize) -> float:
     """Seconds for a whole sync by snapshot. The receiver loads while the leader sends, and then writes."""
     return max(send_s(size), load_s(size)) + write_s(size)
+
+
+def time_for_data_s(size: DataSize | None) -> int:
+    """What every time limit adds for the data, in whole seconds: enough to load a snapshot, and to receive another."""
+    return int(SLOWER * (load_s(size) + sync_s(size))) if size is not None else 0
 
 
 def _seconds(size: DataSize, pace: Pace) -> float:

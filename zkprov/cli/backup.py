@@ -93,7 +93,7 @@ def list_backups(ctx: click.Context, /, output: str, **given: Any) -> None:
 @click.argument("name", required=False)
 @target_options()
 @host_option
-@duration_option("--load-timeout", "2m", "Time for ZooKeeper to load the data.")
+@duration_option("--load-timeout", "2m", "Time for ZooKeeper to load the data, plus 1 s for each 5 MB.")
 @output_option
 @click.pass_context
 def verify(

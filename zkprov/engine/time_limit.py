@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
-from zkprov.checks.data_size import DataSize, load_s, sync_s
+from zkprov.checks.data_size import DataSize, time_for_data_s
 from zkprov.model.durations import short_duration
 
 if TYPE_CHECKING:
@@ -18,13 +18,6 @@ if TYPE_CHECKING:
 OPTION = "--step-timeout"
 LONGER = 5
 """How many times the limit a suggested command allows."""
-SLOWER = 4
-"""A loaded machine may take this many times as long as `checks.data_size` estimates."""
-
-
-def time_for_data_s(size: DataSize | None) -> int:
-    """What every limit adds for the data, in whole seconds: enough to load a snapshot, and then to receive another one."""
-    return int(SLOWER * (load_s(size) + sync_s(size))) if size is not None else 0
 
 
 class TimeLimit:

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Protocol
 
 from zkprov.checks.configuration_gates import unchangeable_list
+from zkprov.checks.data_size import time_for_data_s
 from zkprov.checks.topology import topology_of
 from zkprov.engine.active_run import RunContext
 from zkprov.engine.events import Events
 from zkprov.engine.run_texts import paused_text
-from zkprov.engine.time_limit import time_for_data_s
 from zkprov.ensemble import lock
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.ensemble import SESSION_S

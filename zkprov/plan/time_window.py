@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from zkprov.checks.data_size import time_for_data_s
 from zkprov.model.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
@@ -61,7 +62,7 @@ def _takes_s(step: Step, plan: Plan, measured: Mapping[str, float]) -> float:
     if step.kind in WAITS:
         return step.wait_s
     limit_s = plan.options.reboot_timeout_s if step.reboots else plan.options.step_timeout_s
-    return measured.get(_word(step), limit_s)
+    return measured.get(_word(step), limit_s + time_for_data_s(plan.data))
 
 
 def _word(step: Step) -> str:

@@ -182,7 +182,8 @@ def ask_new_server(p: Dict[str, Any], folder: str) -> Dict[str, Any]:
             late = time.monotonic() - began > p["timeout_s"]
             if server.poll() is not None or late:
                 raise Ended(
-                    last_words(folder) or ("not within {:.0f} s".format(p["timeout_s"]) if late else "it ended")
+                    last_words(folder)
+                    or ("not within {:.0f} s (--load-timeout)".format(p["timeout_s"]) if late else "it ended")
                 )
             time.sleep(0.02)
         return {**figures(said, ask(client, "mntr"), digests(admin)), "took_s": round(time.monotonic() - began, 2)}

@@ -12,7 +12,7 @@ import msgspec
 from zkprov.hosts.ansible.playbooks import PlayFailed, PlayResult, Plays, has_hook, is_changed
 from zkprov.hosts.ansible.programs import ProgramRunner, new_server_arguments
 from zkprov.hosts.ansible.variables import Interpreter, variables_of
-from zkprov.hosts.backup_programs import backup_program, backup_variables, result_or_raise
+from zkprov.hosts.backup_programs import SLOW_S, backup_program, backup_variables, result_or_raise
 from zkprov.hosts.host import (
     checked_label,
     dynamic_file,
@@ -385,6 +385,7 @@ class AnsibleHost:
         """A playbook copies data, which may take long. A program does the rest."""
         if act == "copy" and given["data"]:
             self._holder = (given["run"], 0)
+            self._plays.timeout_s = max(self._plays.timeout_s, SLOW_S)
             return self._run_with_hooks("backup", None, **backup_variables(self.host, given)).facts
         # a play that was ended may still be about to copy
         more = {"late": True} if act == "drop" else {}

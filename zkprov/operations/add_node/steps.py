@@ -9,6 +9,7 @@ from math import ceil
 import msgspec
 
 from zkprov.checks.certificates import NO_TLS
+from zkprov.checks.data_size import time_for_data_s
 from zkprov.checks.gates import serving_voters
 from zkprov.checks.health import Health
 from zkprov.checks.joiner import joiner_follows, joins_too_early
@@ -39,7 +40,7 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
-from zkprov.engine.time_limit import time_for_data_s, time_limit
+from zkprov.engine.time_limit import time_limit
 from zkprov.engine.undo import config_line_of
 from zkprov.ensemble.preflight import run_preflight
 from zkprov.ensemble.server_files import render_joiner

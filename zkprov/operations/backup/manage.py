@@ -22,6 +22,9 @@ from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import make_backup
 from zkprov.plan.plan import Refusal
 
+SLOWEST_LOAD_BYTES_PER_S = 5_000_000
+"""The time limit for loading a backup grows by a second for so many bytes."""
+
 
 class FoundBackups(msgspec.Struct, frozen=True):
     """The backups on the hosts, newest first. `unread`: (host, why it was not read)."""
@@ -112,8 +115,9 @@ def verify(
         host = ensemble.host(part.host)
         if part.data:
             say(f"{part.host}: loading the data of {part.name}")
-            meters.start("loading the backup", part.host, timeout_s)
-            loaded = backups.load(host, part.name, timeout_s)
+            limit_s = timeout_s + part.size // SLOWEST_LOAD_BYTES_PER_S
+            meters.start("loading the backup", part.host, limit_s)
+            loaded = backups.load(host, part.name, limit_s)
             found.append(VerifiedBackup(part, check_loaded_backup(part, loaded), loaded))
             continue
         meters.start("comparing checksums", part.host)

@@ -18,16 +18,15 @@ from zkprov.operations.connect_string.plan import choose_servers, client_address
 from zkprov.operations.connect_string.request import wanted_by
 from zkprov.plan.plan import Plan
 
-ANSWER_S = 1.0
-"""Time limit for the members' lists of sessions."""
-ALL_S = 2.0
-"""Time limit for everything. Over slow links, a survey extends its own limit."""
+ANSWER_PART, ALL_PART = 1 / 3, 2 / 3
+"""The parts of `--timeout` for the members' lists of sessions, and for everything. Over slow links, a survey extends its own limit."""
 
 
 def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
     """The clients after the run of `plan`, whose last survey is `ensemble.last`. Call it when its sessions are closed."""
     changed = client_addresses_differ(plan.base, plan.final)
-    found = [Clients(members_changed=changed, why=f"no answer within {ALL_S:g} s")]
+    limit_s = ensemble.timeout_s * ALL_PART
+    found = [Clients(members_changed=changed, why=f"no answer within {limit_s:.2g} s (--timeout)")]
 
     def look() -> None:
         try:
@@ -41,7 +40,7 @@ def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
 
     looking = threading.Thread(target=look, daemon=True, name="zkprov-clients")
     looking.start()
-    looking.join(ALL_S)
+    looking.join(limit_s)
     return found[-1]
 
 
@@ -65,7 +64,7 @@ def _count_sessions(ensemble: Ensemble, topology: Topology) -> tuple[ServerSessi
     survey = take_survey(
         targets,
         ensemble=ensemble.inventory.ensemble,
-        timeout_s=ANSWER_S,
+        timeout_s=ensemble.timeout_s * ANSWER_PART,
         sessions=ensemble.sessions,
         want_sessions=False,
         words=("cons",),

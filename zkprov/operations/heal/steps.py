@@ -13,6 +13,7 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov import __version__
+from zkprov.checks.data_size import time_for_data_s
 from zkprov.checks.health import check_health
 from zkprov.checks.leaders import leaders_of
 from zkprov.checks.one_quorum import one_quorum
@@ -24,7 +25,7 @@ from zkprov.engine.active_run import PlanRun, RunContext
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.server_start import log_of
 from zkprov.engine.step_tools import check_one_quorum, take_fence
-from zkprov.engine.time_limit import time_for_data_s, time_limit
+from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S, Host

@@ -30,6 +30,7 @@ from zkprov.model.recovery import Recovery
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
+from zkprov.operations.capacity import check_capacity
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind
@@ -271,6 +272,8 @@ def _add_others(runner: Runner, names: Sequence[str], options: Options) -> Resul
     while not options.wait and len(wanted) > 1 and _must_wait(plan):
         rest.insert(0, wanted.pop())
         plan = request_add(ensemble, wanted, options, runner.who)
+    if isinstance(plan, Plan):
+        plan = check_capacity(ensemble, plan)
     if isinstance(plan, Refusal):
         what = f"rebuilt, but no other server could be added: {plan} ({'; '.join(plan.evidence)})"
         remedy = next((c for c, _ in plan.next if c), "zkprov status")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable
 from functools import partial
 from typing import NamedTuple
@@ -36,7 +37,7 @@ from zkprov.engine.undo import config_line_of
 from zkprov.ensemble import reconfig
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.durations import short_duration
-from zkprov.model.errors import ZkprovError
+from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.members import Members
 from zkprov.model.release import Release
 from zkprov.model.server import Role, Server
@@ -101,6 +102,10 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
         elif not runs_again:
             run.events.emit("act", what=f"{step.host}: start")
             start_server(run, step, host.start)
+            if asks and (step.files or step.settings):
+                # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
+                with contextlib.suppress(NotHealthyError):
+                    run.record_intent(step)
     await_serving(run, host, step, stopped_at)
     served = "was restarted before"
     if stopped_at is not None:

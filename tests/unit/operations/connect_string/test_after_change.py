@@ -57,9 +57,10 @@ def test_unchanged_members_get_no_string() -> None:
 
 def after(monkeypatch: pytest.MonkeyPatch, take_survey: Any, limit_s: float = patient(30)) -> list[str]:
     monkeypatch.setattr(after_change, "take_survey", take_survey)
-    monkeypatch.setattr(after_change, "ALL_S", limit_s)
     inventory = SimpleNamespace(hosts=(), ensemble="kafka")
-    ensemble: Any = SimpleNamespace(last=SURVEY, inventory=inventory, tls=False, sessions=None)
+    ensemble: Any = SimpleNamespace(
+        last=SURVEY, inventory=inventory, tls=False, sessions=None, timeout_s=limit_s / after_change.ALL_PART
+    )
     return [text for _, text in client_lines(after_change.clients_after(ensemble, plan()))]
 
 
@@ -94,4 +95,4 @@ def test_does_not_wait_for_servers_that_hang(monkeypatch: pytest.MonkeyPatch) ->
         lines = after(monkeypatch, lambda *_, **__: released.wait(), limit_s=0.1)
     finally:
         released.set()
-    assert lines[0] == "sessions unknown: no answer within 0.1 s"
+    assert lines[0] == "sessions unknown: no answer within 0.1 s (--timeout)"

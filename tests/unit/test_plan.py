@@ -299,7 +299,7 @@ class TestSeason:
         with pytest.raises(BadInput, match=f"{rule} .* cannot be overridden"):
             check_options(Options(overrides={rule: "r"}, reason="r"), inventory())
 
-    @pytest.mark.parametrize("rule", ["R3", "R5", "R8", "R14", "", "r4"])
+    @pytest.mark.parametrize("rule", ["R3", "R5", "R8", "R16", "", "r4"])
     def test_no_such_override(self, rule: str) -> None:
         with pytest.raises(BadInput, match="cannot be overridden"):
             check_options(Options(overrides={rule: "r"}, reason="r"), inventory())

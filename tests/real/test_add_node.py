@@ -152,11 +152,6 @@ def test_the_ledger_knows_the_ensemble_and_its_newcomers(grown: Grown) -> None:
 
 
 def test_status_and_check_agree_and_history_remembers(grown: Grown) -> None:
-    # a server that came in while clients wrote may count digests that differed; the next digest that is logged clears that
-    with client(grown.lab.host(1)) as session:
-        session.create("/later")
-        for _ in range(300):
-            session.set("/later", b"")
     status = grown.zkprov("status", "--output", "json").expect(0).json
     assert status["ensemble"]["verdict"] == "safe"
     assert status["ensemble"]["members"] == [1, 2, 3, 4, 5] and status["ensemble"]["spare"] == 2
@@ -166,7 +161,9 @@ def test_status_and_check_agree_and_history_remembers(grown: Grown) -> None:
     grown.zkprov("history").expect(0, "zk4 zk5", "done", "ann@desk")
     run = grown.events[0]["run"]
     told = grown.zkprov("history", run, "--output", "json").expect(0).json
-    assert told == grown.events, "the journal holds every event"
+    # of the progress events, the journal keeps a sample
+    assert all(event in grown.events for event in told)
+    assert all(event in told for event in grown.events if event["kind"] != "progress")
 
 
 def test_no_secret_is_anywhere_but_where_servers_need_it(grown: Grown) -> None:

@@ -15,6 +15,7 @@ from zkprov.checks.health import Condition
 from zkprov.checks.stop_or_remove import ok_to_remove
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.dependents import _ask_brokers
+from zkprov.engine.events import Events
 from zkprov.ensemble import brokers
 from zkprov.ensemble.brokers import check_brokers, check_removal, with_broker_gate
 from zkprov.inventory.dependents import dependents_of
@@ -77,6 +78,7 @@ def test_a_run_stops_before_it_strands_a_broker(ensemble, monkeypatch) -> None:
     run = SimpleNamespace(
         ensemble=SimpleNamespace(size=None), plan=plan, clock=clock, pause=lambda s: now.__setitem__(0, now[0] + s)
     )
+    run.events = Events("4f1c", clock.monotonic, [])
     ways = (("", "restart first: k1"), ("zkprov remove-node zk1", "again"))
     for code, waited in ((3, False), (4, True)):
         refusal = Refusal("R13", "too few.", ("k1",), ways, code)

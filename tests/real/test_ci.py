@@ -248,9 +248,9 @@ def test_the_files_of_github_played_step_by_step(lab: Lab, tmp_path: Path) -> No
     assert "**stale** (exit 6)" in runner.summary.read_text() and "make a new plan" in runner.summary.read_text()
 
     # cut off by the limit; the same job again is told so; resumed, on another machine
-    runner.job("plan", CHANGE=f"add zk6 --settle {paced(6):g}s --samples 1")[0].expect(0)
-    done, outputs = runner.job("apply", LIMIT=f"{paced(4):g}s")
-    assert in_time(done.expect(7, "zkprov resume").took_s, paced(4) + 5 + 1) and outputs == {"code": "7"}
+    runner.job("plan", CHANGE=f"add zk6 --settle {paced(12):g}s --samples 1")[0].expect(0)
+    done, outputs = runner.job("apply", LIMIT=f"{paced(8):g}s")
+    assert in_time(done.expect(7, "zkprov resume").took_s, paced(8) + 5 + 1) and outputs == {"code": "7"}
     assert "failure" in outcomes(runner.junit("apply.xml")).values()
     assert "**interrupted** (exit 7)" in runner.summary.read_text()
     runner.job("apply")[0].expect(5, "is unfinished", "zkprov resume")

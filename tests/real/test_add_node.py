@@ -163,7 +163,7 @@ def test_status_and_check_agree_and_history_remembers(grown: Grown) -> None:
     told = grown.zkprov("history", run, "--output", "json").expect(0).json
     # of the progress events, the journal keeps a sample
     assert all(event in grown.events for event in told)
-    assert all(event in told for event in grown.events if event["kind"] != "progress")
+    assert [e for e in told if e["kind"] != "progress"] == [e for e in grown.events if e["kind"] != "progress"]
 
 
 def test_no_secret_is_anywhere_but_where_servers_need_it(grown: Grown) -> None:

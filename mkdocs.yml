@@ -57,6 +57,7 @@ nav:
   - Reference:
       - Commands: commands/
       - Variables of the inventory: variables.md
+      - Limits of inputs: limits.md
       - ZooKeeper releases: releases.md
       - ZooKeeper's settings: settings.md
       - Exit codes, JSON, reports: reference.md

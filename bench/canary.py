@@ -35,12 +35,13 @@ def load(port: int, seconds: float) -> None:
     """Write through one member, with many requests on their way."""
     from kazoo.security import OPEN_ACL_UNSAFE
 
+    from zkprov.connect.keyring import NO_KEYS
     from zkprov.ensemble.canary.member_session import MemberSession
     from zkprov.model.server import HostPort
     from zkprov.observe.sessions import Sessions
 
     async def write(sessions: Sessions) -> None:
-        session = await sessions.open_separate(MemberSession, HostPort("127.0.0.1", port), None, 30.0)
+        session = await sessions.open_separate(MemberSession, HostPort("127.0.0.1", port), NO_KEYS, 30.0)
         await session.create("/bench", OPEN_ACL_UNSAFE)
         until = time.monotonic() + seconds
         while time.monotonic() < until:

@@ -12,6 +12,7 @@ from tests.hosts.operator import QUICK, Operator
 from tests.real.arguments import Arguments
 from tests.real.driver import nobody_gets_in
 from zkprov.connect.kazoo_client import close, connect
+from zkprov.connect.keyring import Credentials, Keyring
 
 pytestmark = pytest.mark.real
 QUORUM, OURS, KAFKA = "c4nary-of-the-quorum", "c4nary-of-zkprov", "c4nary-of-kafka"
@@ -53,7 +54,7 @@ def test_with_sasl_nobody_else_gets_anything(
 
     at = made.host(1).client
     nobody_gets_in(at)
-    kafka = connect([at], None, sasl=("kafka", KAFKA))
+    kafka = connect([at], Keyring.for_addresses([at], Credentials(sasl=("kafka", KAFKA))))
     try:
         assert "zkprov" in kafka.get_children("/")
         with pytest.raises(KazooException):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 import signal
 import subprocess
@@ -166,6 +167,36 @@ def test_without_the_right_to_write_it_says_so(three: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="changes with a canary")
+def with_one_address(three: Zkprov, monkeypatch: pytest.MonkeyPatch, *arguments: str) -> Running:
+    """A canary that has the super user's password, and is given only the first member."""
+    assert three.lab.super_user is not None
+    monkeypatch.setenv("ZKPROV_SUPER_PASSWORD", three.lab.super_user[1].partition(":")[2])
+    return three.start("canary", "--connect", str(three.lab.founders[0].client), *arguments, inventory=False)
+
+
+def test_unlisted_members_are_verified_without_the_password(three: Zkprov, monkeypatch: pytest.MonkeyPatch) -> None:
+    done = with_one_address(three, monkeypatch, "--for", "2s", "--timeout", "10").wait().expect(0, "0 lost")
+    assert done.said.count("was only read: it is not listed") == 2
+
+
+def test_a_loss_is_found_on_unlisted_members_too(three: Zkprov, monkeypatch: pytest.MonkeyPatch) -> None:
+    hosts = three.lab.founders
+    earlier = set(numbers(*hosts))
+    running = with_one_address(three, monkeypatch, "--for", "10m", "--timeout", "10", "--output", "json")
+
+    def delete_a_new_number() -> bool:
+        for path in set(numbers(*hosts)) - earlier:
+            with client(*hosts) as session, contextlib.suppress(NoNodeError):
+                session.add_auth(*three.lab.super_user)
+                return bool(session.delete(path))
+        return False
+
+    wait_for(delete_a_new_number, what="a write of the canary")
+    writes = ended(running, 3)
+    assert writes["only_read"] == [str(host.client) for host in hosts[1:]]
+    assert all(name in writes["reasons"][0] for name in writes["only_read"])
+
+
 def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
     """All members get older data back, as after a wrong restore."""
     lab = make_lab(3)

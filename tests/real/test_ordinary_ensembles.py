@@ -91,7 +91,7 @@ def test_read_only_mode_hides_no_lost_quorum(make_lab: Any, tmp_path: Path) -> N
     assert zkprov.add("zk5").code in (3, 4)
     assert "sid=" not in word(lab.host(1), "cons"), "zkprov has a session on the read-only server"
     with pytest.raises(NotHealthyError):
-        close(connect([lab.host(1).client], None, patience_s=2.0))
+        close(connect([lab.host(1).client], patience_s=2.0))
 
 
 @pytest.mark.matrix(keep=1, of="unusual ids", among="long changes")

@@ -20,15 +20,13 @@ from zkprov.hosts.templates import render_host
 from zkprov.inventory import sasl_users as observed
 from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS, Listing
 from zkprov.inventory.read import inventory_of, read_inventory
-from zkprov.inventory.sasl_users import jaas_of, sasl_at, sasl_of
+from zkprov.inventory.sasl_users import jaas_of, sasl_of, sasl_of_options
 from zkprov.model.config import jaas
 from zkprov.model.config.secrets import Seal, shown
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import PASSWORDS, QUORUM_SASL_PASSWORD, SASL_PASSWORD
 from zkprov.model.members import Members
 from zkprov.model.release import Release
-from zkprov.model.sasl import Sasl
-from zkprov.model.server import HostPort
 from zkprov.model.tls_mode import TlsMode
 
 CANARY = "c4nary-S3cret"
@@ -223,7 +221,7 @@ def test_passwords_from_an_inventory_are_kept_nowhere(tmp_path: Path, monkeypatc
     inventory = read_inventory(path)
     assert CANARY not in repr(inventory)
     found = sasl_of(inventory)
-    assert found is not None and found.pair == ("zkprov", f"{CANARY}-z") and found.at == {inventory.hosts[0].client}
+    assert found is not None and found.pair == ("zkprov", f"{CANARY}-z")
     assert CANARY not in repr(found)
     sections = jaas.sections_of(jaas_of(inventory, inventory.hosts[0]))
     assert sections[jaas.SERVER][0].options == {
@@ -261,29 +259,22 @@ def test_where_passwords_come_from(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert QUORUM_SASL != SASL
 
 
-def test_without_an_inventory_the_named_servers_alone_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    one, two = HostPort("zk1", 2181), HostPort("zk2", 2181)
+def test_sasl_credentials_come_from_the_options(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "password"
     file.write_text(f"{CANARY}\n")
     file.chmod(0o600)
-    found = sasl_at([one], "kafka", str(file))
-    assert found.pair_at(one) == ("kafka", CANARY) and found.pair_at(two) is None and CANARY not in repr(found)
+    found = sasl_of_options("kafka", str(file))
+    assert found.pair == ("kafka", CANARY) and CANARY not in repr(found)
     monkeypatch.setenv(SASL_PASSWORD, "other")
-    assert sasl_at([one], "kafka", str(file)).pair == ("kafka", "other")
+    assert sasl_of_options("kafka", str(file)).pair == ("kafka", "other")
     monkeypatch.delenv(SASL_PASSWORD)
     with pytest.raises(BadInput, match="the password of the SASL user kafka is missing"):
-        sasl_at([one], "kafka", "")
+        sasl_of_options("kafka", "")
     with pytest.raises(BadInput, match="--sasl-user: not the name of a SASL user"):
-        sasl_at([one], 'a"b', str(file))
+        sasl_of_options('a"b', str(file))
     file.chmod(0o640)
     with pytest.raises(BadInput, match=r"others can read --sasl-password-file \(mode 0640\)"):
-        sasl_at([one], "kafka", str(file))
-
-
-def test_no_password_to_whom_the_inventory_does_not_name() -> None:
-    known = host(1).client
-    ours = Sasl("zkprov", CANARY, frozenset({known}))
-    assert ours.pair_at(known) == ("zkprov", CANARY) and ours.pair_at(host(2).client) is None
+        sasl_of_options("kafka", str(file))
 
 
 # -- what goes to a host

@@ -12,12 +12,12 @@ import pytest
 from tests.pace import paced
 from tests.unit.peers import TIMEOUT_S, Stubs, frame, opened, request, stubs
 from zkprov.connect.kazoo_client import connect
+from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.facts import Outcome, ServerFacts
 from zkprov.model.installed import Installed
-from zkprov.model.sasl import Sasl
 from zkprov.model.server import HostPort
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
@@ -70,8 +70,12 @@ def peer(said: list[Callable[[int], bytes]], seen: list[int]) -> Callable[..., o
     return handler
 
 
-def look(at: HostPort, sasl: Sasl) -> ServerFacts:
-    with Sessions(timeout_s=TIMEOUT_S, sasl=sasl) as sessions:
+def keyring_for(*listed: HostPort) -> Keyring:
+    return Keyring.for_addresses(listed, Credentials(sasl=("zkprov", CANARY)))
+
+
+def look(at: HostPort, keyring: Keyring) -> ServerFacts:
+    with Sessions(timeout_s=TIMEOUT_S, keyring=keyring) as sessions:
         survey = take_survey(
             [Target("zk1", at)], ensemble="e", timeout_s=paced(1.0), sessions=sessions, words=(), discover=False
         )
@@ -83,7 +87,7 @@ def test_an_odd_server(stubs: Stubs, kind: str) -> None:
     said, outcome, words = SERVERS[kind]
     seen: list[int] = []
     at = stubs.listen(peer(said, seen))
-    told = look(at, Sasl("zkprov", CANARY, frozenset({at}))).config
+    told = look(at, keyring_for(at)).config
     assert (told.outcome, words in told.detail) == (outcome, True), told
     assert CANARY not in str(told) and seen[0] == SASL
     assert (4 in seen) == (kind == "knows nobody by SASL"), "nothing is asked before it is clear who asks"
@@ -92,7 +96,7 @@ def test_an_odd_server(stubs: Stubs, kind: str) -> None:
 def test_who_is_not_of_the_inventory_is_told_nothing(stubs: Stubs) -> None:
     seen: list[int] = []
     at = stubs.listen(peer([], seen))
-    look(at, Sasl("zkprov", CANARY, frozenset()))
+    look(at, keyring_for())
     assert seen and SASL not in seen
 
 
@@ -101,7 +105,7 @@ def test_a_session_that_acts_tells_it_at_once(stubs: Stubs, kind: str) -> None:
     """kazoo itself would call the session open, and fail at the first request."""
     at = stubs.listen(peer(SERVERS[kind][0], []))
     with pytest.raises(NotHealthyError) as refused:
-        connect([at], None, sasl=("zkprov", CANARY), patience_s=5)
+        connect([at], keyring_for(at), patience_s=5)
     words = "refuse the SASL user zkprov" if kind == "refuses" else SERVERS[kind][2]
     assert words in str(refused.value) and CANARY not in str(refused.value)
     assert "zkprov_sasl_user" in refused.value.remedy
@@ -110,10 +114,10 @@ def test_a_session_that_acts_tells_it_at_once(stubs: Stubs, kind: str) -> None:
 def test_a_session_that_acts_is_stopped_while_it_waits(stubs: Stubs) -> None:
     at, stop = stubs.listen(peer(SERVERS["says nothing"][0], [])), threading.Event()
     with pytest.raises(NotHealthyError, match="no server opened a session"):
-        connect([at], None, sasl=("zkprov", CANARY), patience_s=0.3)
+        connect([at], keyring_for(at), patience_s=0.3)
     stop.set()
     with pytest.raises(InterruptedRun):
-        connect([at], None, sasl=("zkprov", CANARY), stop=stop)
+        connect([at], keyring_for(at), stop=stop)
 
 
 def test_drift_of_passwords_is_told_by_name() -> None:

@@ -63,10 +63,10 @@ class Connect(NamedTuple):
     def ensemble(self, timeout_s: float) -> Ensemble:
         """The ensemble of these servers and of the members that they name. Raises `BadInput`."""
         from zkprov.ensemble.ensemble import Ensemble
-        from zkprov.inventory.sasl_users import sasl_at
+        from zkprov.inventory.sasl_users import sasl_of_options
 
         endpoints = endpoints_of(self.endpoints)
-        sasl = sasl_at(endpoints, self.sasl_user, self.password_file) if self.sasl_user else None
+        sasl = sasl_of_options(self.sasl_user, self.password_file) if self.sasl_user else None
         return Ensemble.connected(endpoints, timeout_s=timeout_s, files=self.files, sasl=sasl)
 
 

@@ -12,6 +12,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.model.errors import InterruptedRun, NotAllowed, NotHealthyError
 from zkprov.model.server import HostPort
 
@@ -29,24 +30,28 @@ CLOSE_S = 1.0
 
 def connect(
     servers: Sequence[HostPort],
-    auth: tuple[str, str] | None,
+    keyring: Keyring = NO_KEYS,
     timeout_s: float = 10.0,
     patience_s: float = 8.0,
     stop: threading.Event | None = None,
     tls: ssl.SSLContext | None = None,
-    sasl: tuple[str, str] | None = None,
     tunnels: Tunnels | None = None,
 ) -> KazooClient:
-    """A started client. `auth`: (scheme, credential). `sasl`: (user, password). `tls`: for all of `servers`.
+    """A started client. It never connects to a server from which `keyring` withholds its credentials.
 
-    Raises `NotHealthyError` if no member opens a session within `patience_s` or if one refuses `sasl` or `auth`, and
-    `InterruptedRun` once `stop` is set.
+    `tls`: for all of `servers`. Raises `NotHealthyError` if no member opens a session within `patience_s` or if one
+    refuses the credentials, and `InterruptedRun` once `stop` is set.
     """
     from kazoo.client import KazooClient
 
     from zkprov.connect.kazoo_handler import Handler
 
-    handler = Handler(servers, tls=tls, tunnels=tunnels)
+    handler = Handler(servers, keyring=keyring, tls=tls, tunnels=tunnels)
+    unlisted = [at for at in servers if keyring.withholds_from(at)]
+    servers = handler.usable(servers)
+    if not servers:
+        raise _no_session(servers, unlisted)
+    auth, sasl = keyring.credentials_for(servers[0])
     quiet = logging.getLogger("zkprov.kazoo")
     quiet.setLevel(logging.CRITICAL)
     quiet.propagate = False
@@ -78,20 +83,34 @@ def connect(
             raise InterruptedRun("stopped by a signal; nothing was changed")
         if time.monotonic() - began > patience_s:
             close(client)
-            where = ", ".join(str(s) for s in servers[:9])
-            raise NotHealthyError("no server opened a session", place=where, remedy="zkprov status")
+            raise _no_session(servers, unlisted)
     if ours is not None and ours.refused:
         close(client)
         remedy = "compare zkprov_sasl_user and its password with jaas.conf on the servers"
-        raise NotHealthyError(ours.refused, place=", ".join(str(s) for s in servers[:9]), remedy=remedy)
+        raise NotHealthyError(ours.refused, place=_first_of(servers), remedy=remedy)
     if auth is not None and _is_rejected(client, auth, began + patience_s, stop or threading.Event()):
         close(client)
         remedy = (
             "with DigestAuthenticationProvider.enabled=false, use zkprov_sasl_super or zkprov_super_dn, and no password"
         )
         rejected = f"the servers reject zkprov's credentials of the scheme {auth[0]}"
-        raise NotAllowed(rejected, place=", ".join(str(s) for s in servers[:9]), remedy=remedy)
+        raise NotAllowed(rejected, place=_first_of(servers), remedy=remedy)
     return client
+
+
+def _no_session(tried: Sequence[HostPort], unlisted: Sequence[HostPort]) -> NotHealthyError:
+    """The error if none of `tried` opens a session. `unlisted`: the members that were left out."""
+    if not unlisted:
+        return NotHealthyError("no server opened a session", place=_first_of(tried), remedy="zkprov status")
+    problem = f"zkprov sends its password only to servers that you list, not to {_first_of(unlisted)}"
+    if tried:
+        problem = f"no server opened a session; {problem}"
+    remedy = "add these members to the inventory, or to --connect; zkprov status  shows which ones serve"
+    return NotHealthyError(problem, place=_first_of(tried), remedy=remedy)
+
+
+def _first_of(servers: Sequence[HostPort]) -> str:
+    return ", ".join(str(at) for at in servers[:9])
 
 
 def _is_rejected(client: KazooClient, auth: tuple[str, str], deadline: float, stop: threading.Event) -> bool:
@@ -109,8 +128,12 @@ def _is_rejected(client: KazooClient, auth: tuple[str, str], deadline: float, st
 
 
 def redirect(client: KazooClient, servers: Sequence[HostPort]) -> None:
-    """Use `servers` from the client's next connection on. The present connection stays."""
-    client.set_hosts(client.handler.named(servers))
+    """Use `servers` from the client's next connection on. The present connection stays.
+
+    If none of them may get the client's credentials, it keeps its present servers.
+    """
+    if hosts := client.handler.named(servers):
+        client.set_hosts(hosts)
 
 
 def reconnect_to(client: KazooClient, servers: Sequence[HostPort], patience_s: float = 3.0) -> None:
@@ -119,7 +142,7 @@ def reconnect_to(client: KazooClient, servers: Sequence[HostPort], patience_s: f
     If this takes longer than `patience_s`, it continues in the background.
     """
     redirect(client, servers)
-    if client.handler.is_at(servers):
+    if client.handler.is_at(servers) or not client.handler.usable(servers):
         return
     client.handler.drop()
     deadline = time.monotonic() + patience_s

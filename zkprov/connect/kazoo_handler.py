@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from kazoo.handlers.threading import SequentialThreadingHandler
 
+from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.model.errors import UnreachableError
 from zkprov.model.server import HostPort
 
@@ -38,20 +39,33 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
 
     The name of a tunnelled host may resolve only at the far end, and kazoo would skip it here. Therefore each tunnelled
     endpoint gets a number in place of its address.
+
+    kazoo repeats its credentials at each new connection. Therefore it learns no address from which `keyring` withholds them.
     """
 
     def __init__(
-        self, servers: Sequence[HostPort], *, tls: ssl.SSLContext | None = None, tunnels: Tunnels | None = None
+        self,
+        servers: Sequence[HostPort],
+        *,
+        keyring: Keyring = NO_KEYS,
+        tls: ssl.SSLContext | None = None,
+        tunnels: Tunnels | None = None,
     ) -> None:
         super().__init__()
+        self._keyring = keyring
         self._tls, self._tunnels = tls, tunnels
         self._numbered: dict[tuple[str, int], HostPort] = {}
         self._opened: tuple[str, socket.socket] | None = None
         self.hosts = self.named(servers)
         """The host list that the client gets. It requests connections by these names."""
 
+    def usable(self, servers: Sequence[HostPort]) -> list[HostPort]:
+        """Those of `servers` to which the client may connect."""
+        return [at for at in servers if not self._keyring.withholds_from(at)]
+
     def named(self, servers: Sequence[HostPort]) -> str:
-        """`servers` as a host list for the client. Endpoints keep their numbers, which the client may still use."""
+        """The usable ones of `servers` as a host list. Endpoints keep their numbers, which the client may still use."""
+        servers = self.usable(servers)
         for at in servers:
             if self._tunnels is not None and at in self._tunnels and at not in self._numbered.values():
                 self._numbered[("0.0.0.0", len(self._numbered) + 1)] = at  # noqa: S104

@@ -21,6 +21,7 @@ from zkprov.checks.kafka import (
 from zkprov.checks.stop_or_remove import Leave, Reason, in_removal_order
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, in_short
 from zkprov.connect.dial import MORE_S, Dialer, is_ip_address
+from zkprov.connect.keyring import NO_KEYS, Credentials, Keyring
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls, context_of
 from zkprov.ensemble.dependents import MARGIN_S, find_in_tree
@@ -196,10 +197,16 @@ def ask_clusters(ensemble: Ensemble, configurations: Iterable[Members]) -> tuple
 
 
 class _Secrets(NamedTuple):
-    """What opens one listener of Kafka. `login`: a SASL user with the password."""
+    """What opens one listener of Kafka. `keyring` has the password of `login`."""
 
     tls: Tls | None
-    login: tuple[Login, str] | None
+    login: Login | None = None
+    keyring: Keyring = NO_KEYS
+
+    def login_at(self, at: HostPort) -> tuple[Login, str] | None:
+        """The SASL user with the password, if this address may get them."""
+        sasl = self.keyring.credentials_for(at).sasl
+        return (self.login, sasl[1]) if self.login and sasl else None
 
 
 def _secrets(files: ClientFiles | None, login: Login | None, names: Iterable[str], prefix: str = "") -> _Secrets:
@@ -207,8 +214,9 @@ def _secrets(files: ClientFiles | None, login: Login | None, names: Iterable[str
     endpoints = frozenset(at for name in names if (at := _endpoint(name)) is not None)
     tls = Tls(context_of(files, f"{VARIABLE}: {prefix}tls: {{}}"), endpoints) if files else None
     if login is None:
-        return _Secrets(tls, None)
-    return _Secrets(tls, (login, read_password(login.password_file, f"{VARIABLE}: {prefix}sasl: password_file")))
+        return _Secrets(tls)
+    password = read_password(login.password_file, f"{VARIABLE}: {prefix}sasl: password_file")
+    return _Secrets(tls, login, Keyring.for_addresses(endpoints, Credentials(sasl=(login.user, password))))
 
 
 def _endpoint(broker: str) -> HostPort | None:
@@ -235,14 +243,15 @@ async def _ask_cluster(
         at = _endpoint(name)
         if at is None:
             return Broker(name, why=f"write it as host:port in {VARIABLE}")
-        fact = await dialer.fact(f"kafka@{at}", partial(ask_broker, dialer, at, to_brokers.login, access.ids.get(name)))
+        question = partial(ask_broker, dialer, at, to_brokers.login_at(at), access.ids.get(name))
+        fact = await dialer.fact(f"kafka@{at}", question)
         return Broker(name, fact.value, "" if fact.value else fact.detail or str(fact.outcome))
 
     async def controller(number: int, name: str) -> Controller:
         at = _endpoint(name)
         if at is None:
             return Controller(number, name, why=f"write it as ID@HOST:PORT in {VARIABLE}")
-        question = partial(ask_controller, controller_dialer, at, number, to_controllers.login)
+        question = partial(ask_controller, controller_dialer, at, number, to_controllers.login_at(at))
         fact = await controller_dialer.fact(f"kafka@{at}", question)
         return Controller(number, name, fact.value, "" if fact.value else fact.detail or str(fact.outcome))
 

@@ -19,13 +19,13 @@ def endpoints_of(survey: Survey, without: Set[int] = frozenset()) -> tuple[HostP
     serving = [f.client for f in members if f.client is not None and f.serving]
     if topology.live is None:
         return ()
-    if any(f.address is not None for f in topology.members):
-        # the configuration names no endpoint that serves zkprov (TLS, tunnels)
-        rest = [f.client for f in members if f.client is not None and f.client not in serving]
-    else:
+    # The inventory may have another name for a member than the configuration has, and only that name gets a password.
+    rest = [f.client for f in members if f.client is not None]
+    # With TLS or tunnels, the configuration names no endpoint that serves zkprov.
+    if all(f.address is None for f in topology.members):
         servers = (s for s in topology.live.servers if s.id not in without)
-        rest = [c for s in servers if (c := client_of(s)) is not None and c not in serving]
-    return (*serving, *rest) if serving else ()
+        rest += [at for s in servers if (at := client_of(s)) is not None]
+    return tuple(dict.fromkeys((*serving, *rest))) if serving else ()
 
 
 def _observers_without_lock(topology: Topology) -> frozenset[int]:

@@ -14,6 +14,7 @@ from weakref import WeakSet
 
 from zkprov.checks.data_size import DataSize, data_size
 from zkprov.checks.time_limits import QUICK_S, cut_short
+from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
 from zkprov.ensemble.local_disks import LocalDisks, LocalLook
@@ -87,11 +88,11 @@ class Ensemble:
         self.sessions = Sessions(
             timeout_s=10.0,
             tls=self._tls,
-            sasl=self._sasl,
+            keyring=self._keyring(None, self._sasl),
             tunnels=self.tunnels,
             loop=loop,
             admin_tls=cache(partial(admin_context, inventory)),
-            demanded_auth=self._credential_for,
+            demanded_keyring=self._demanded_keyring,
             opened=lambda: self._connections.last_opened if self._connections else (0.0, 0.0),
         )
         self._opening = threading.Lock()
@@ -163,11 +164,26 @@ class Ensemble:
 
         threading.Thread(target=read, daemon=True, name="zkprov-credential").start()
 
-    def _credential_for(self, at: HostPort) -> tuple[str, str] | None:
-        """The credential for a survey's session at a server that demands one.
+    def is_listed(self, at: HostPort) -> bool:
+        """Whether the operator has named this address, in the inventory or with `--connect`.
 
-        Only a host of the inventory gets it, and only if the inventory says that the host demands this scheme.
+        A host whose client port is being changed is listed with its present port too. Its former address is not,
+        because that may belong to another machine by now.
         """
+        if any(target.client == at for target in self._extra):
+            return True
+        on_that_host = (host for host in self.inventory.hosts if host.client.host == at.host)
+        return any(at in (host.client, self._at(host).client) for host in on_that_host)
+
+    def acting_keyring(self) -> Keyring:
+        """The credentials for changes. Raises `BadInput` if they cannot be read."""
+        return self._keyring(acting_credential(self.inventory), self._sasl)
+
+    def _keyring(self, auth: tuple[str, str] | None, sasl: Sasl | None) -> Keyring:
+        return Keyring(Credentials(auth, sasl.pair if sasl else None), self.is_listed)
+
+    def _demanded_keyring(self, at: HostPort) -> Keyring | None:
+        """The credentials for a survey's session, if the inventory says that the server demands their scheme."""
         hosts = [host for host in self.inventory.hosts if self._at(host).client == at]
         schemes = {word.strip() for host in hosts for word in host.effective.get("enforce.auth.schemes", "").split(",")}
         if not schemes - {""}:
@@ -176,11 +192,13 @@ class Ensemble:
             credential = acting_credential(self.inventory)
         except ZkprovError:
             return None  # the survey reports that the server demands authentication
-        return credential if credential is not None and credential[0] in schemes else None
+        if credential is None or credential[0] not in schemes:
+            return None
+        return self._keyring(credential, self._sasl)
 
     def connect(self, endpoints: Sequence[HostPort], stop: threading.Event | None = None) -> KazooClient:
         """A client for changes, connected to any of `endpoints`. Raises like `connect.kazoo_client.connect`."""
-        return self._connect(endpoints, acting_credential(self.inventory), self._sasl, stop)
+        return self._connect(endpoints, self.acting_keyring(), stop)
 
     @property
     def tls(self) -> bool:
@@ -211,19 +229,16 @@ class Ensemble:
         """Like `connect`, but authenticated only as `who`, and by zkprov's certificate if it has one."""
         own = digest_of(self.inventory) if who.scheme == "digest" else None
         by_sasl = who.scheme == "sasl" or not self.inventory.hosts[0].sasl_super
-        return self._connect(endpoints, ("digest", own) if own else None, self._sasl if by_sasl else None)
+        keyring = self._keyring(("digest", own) if own else None, self._sasl if by_sasl else None)
+        return self._connect(endpoints, keyring)
 
     def _connect(
-        self,
-        endpoints: Sequence[HostPort],
-        auth: tuple[str, str] | None,
-        sasl: Sasl | None,
-        stop: threading.Event | None = None,
+        self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None = None
     ) -> KazooClient:
         from zkprov.connect.kazoo_client import connect
 
-        tls, pair = self._tls.context if self._tls else None, sasl.pair if sasl else None
-        client = connect(endpoints, auth, SESSION_S, stop=stop, tls=tls, sasl=pair, tunnels=self.tunnels)
+        tls = self._tls.context if self._tls else None
+        client = connect(endpoints, keyring, SESSION_S, stop=stop, tls=tls, tunnels=self.tunnels)
         self._acting.add(client)
         return client
 

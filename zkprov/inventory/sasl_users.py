@@ -6,7 +6,6 @@ They are kept in memory only, and never shown.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
 from functools import lru_cache
 
 from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS, sasl_passwords
@@ -16,25 +15,22 @@ from zkprov.model.config.jaas import jaas, unfit
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import QUORUM_SASL_PASSWORD, SASL_PASSWORD, Inventory, InventoryHost
 from zkprov.model.sasl import Sasl
-from zkprov.model.server import HostPort
 
 _ENVIRONMENT = {QUORUM_SASL: QUORUM_SASL_PASSWORD, SASL: SASL_PASSWORD}
 
 
 def sasl_of(inventory: Inventory) -> Sasl | None:
     """zkprov's SASL credentials for the inventory's servers; None if clients do not use SASL. Raises `BadInput`."""
-    at = frozenset(host.client for host in inventory.hosts if host.client_sasl)
-    if not at:
+    if not any(host.client_sasl for host in inventory.hosts):
         return None
     # equal on all hosts, which was checked when the inventory was read
-    return Sasl(inventory.hosts[0].sasl_user, _password(inventory, SASL), at)
+    return Sasl(inventory.hosts[0].sasl_user, _password(inventory, SASL))
 
 
-def sasl_at(endpoints: Iterable[HostPort], user: str, password_file: str) -> Sasl:
-    """zkprov's SASL credentials for these servers, without an inventory. Raises `BadInput`.
+def sasl_of_options(user: str, password_file: str) -> Sasl:
+    """zkprov's SASL credentials without an inventory. Raises `BadInput`.
 
-    The password is `$ZKPROV_SASL_PASSWORD`, otherwise the single line of the file. It is not sent to further servers
-    that these name.
+    The password is `$ZKPROV_SASL_PASSWORD`, otherwise the single line of the file.
     """
     try:
         name = str(READERS["sasl_user"](user))
@@ -50,7 +46,7 @@ def sasl_at(endpoints: Iterable[HostPort], user: str, password_file: str) -> Sas
             place="--connect",
             remedy=f"set {SASL_PASSWORD} in the environment, or name a file of mode 0600 with --sasl-password-file",
         )
-    return Sasl(name, password, frozenset(endpoints))
+    return Sasl(name, password)
 
 
 def jaas_of(inventory: Inventory, host: InventoryHost) -> str:

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, end, running_servers
 from zkprov.inventory.super_user import hashed
@@ -289,7 +290,8 @@ class Lab:
 
         first = hosts[0]
         endpoints = [host.client for host in hosts]
-        client = connect(endpoints, None, tls=certificates.context_for(first), sasl=sasl.client_of(first))
+        keyring = Keyring.for_addresses(endpoints, Credentials(sasl=sasl.client_of(first)))
+        client = connect(endpoints, keyring, tls=certificates.context_for(first))
         try:
             with contextlib.suppress(NodeExistsError):
                 client.create(FIRST_ZNODE, self.name.encode())

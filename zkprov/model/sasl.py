@@ -10,7 +10,6 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov.model.release import Release
-from zkprov.model.server import HostPort
 
 PROVIDER = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
 SUPER_USER = "superUser"
@@ -38,11 +37,10 @@ _FIPS_SINCE = (3, 9)
 
 
 class Sasl(msgspec.Struct, frozen=True):
-    """SASL credentials, sent only to the servers at `at`."""
+    """zkprov's SASL user."""
 
     user: str
     password: str
-    at: frozenset[HostPort] = frozenset()
 
     def __repr__(self) -> str:
         # a traceback prints values, and one of them is the password
@@ -51,9 +49,6 @@ class Sasl(msgspec.Struct, frozen=True):
     @property
     def pair(self) -> tuple[str, str]:
         return self.user, self.password
-
-    def pair_at(self, endpoint: HostPort) -> tuple[str, str] | None:
-        return self.pair if endpoint in self.at else None
 
 
 def is_true(settings: Mapping[str, str], key: str) -> bool:

@@ -17,6 +17,7 @@ from kazoo.protocol import serialization as wire
 
 from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered, unanswered
 from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
+from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.model.acls import Acl, Identity, Right
 from zkprov.model.facts import NO_RIGHT, Outcome
 from zkprov.model.server import HostPort
@@ -62,12 +63,9 @@ class Session:
     (reconfig, ledger, lock) are kazoo clients, see `connect/kazoo_client.py`.
     """
 
-    def __init__(
-        self, at: HostPort, timeout_s: float, auth: tuple[str, str] | None, sasl: tuple[str, str] | None = None
-    ) -> None:
-        """`auth`: (scheme, credential); `sasl`: (user, password)."""
+    def __init__(self, at: HostPort, timeout_s: float, keyring: Keyring = NO_KEYS) -> None:
         self.at = at
-        self._sasl = sasl
+        self._keyring = keyring
         self.id = ""
         self._key = 0, bytes(16)
         """The id and the password, which continue the session on another server."""
@@ -77,7 +75,6 @@ class Session:
         self.needs_authentication = False
         """Whether the server has ended it because it had not authenticated."""
         self._timeout_s = timeout_s
-        self._auth = auth
         self._xid = 0
         self._waiting: dict[int, asyncio.Future[bytes]] = {}
         self._tasks: list[asyncio.Task[None]] = []
@@ -91,9 +88,9 @@ class Session:
     def alive(self) -> bool:
         return self._writer is not None and self._why is None
 
-    def moved_to(self, at: HostPort, sasl: tuple[str, str] | None) -> Session:
+    def moved_to(self, at: HostPort, keyring: Keyring) -> Session:
         """This session on another server. Its `open` raises `Unanswered` with ABSENT if it has expired."""
-        moved = Session(at, self._timeout_s, self._auth, sasl)
+        moved = Session(at, self._timeout_s, keyring)
         moved._key = self._key
         return moved
 
@@ -104,10 +101,11 @@ class Session:
             await self._opened.wait()
             if self._why:
                 raise self._why
-            if self._sasl:
-                await self._authenticate(*self._sasl)
-            if self._auth:
-                await self._call(wire.Auth(0, *self._auth), AUTH_XID)
+            credentials = self._keyring.credentials_for(self.at)
+            if credentials.sasl:
+                await self._authenticate(*credentials.sasl)
+            if credentials.auth:
+                await self._call(wire.Auth(0, *credentials.auth), AUTH_XID)
         except BaseException:
             self.cut()
             raise

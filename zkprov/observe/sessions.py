@@ -12,11 +12,11 @@ from functools import partial
 from typing import Any, TypeVar
 
 from zkprov.connect.dial import MAX_SOCKETS, Dialer, Limits, Unanswered
+from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls
 from zkprov.connect.tunnels import Tunnels
 from zkprov.model.facts import Fact, Outcome
-from zkprov.model.sasl import Sasl
 from zkprov.model.server import HostPort
 from zkprov.observe.admin_server import Connection, TlsSource
 from zkprov.observe.long_answers import END_S, LongAnswers
@@ -88,30 +88,29 @@ class Loop:
 class Sessions:
     """The sessions of a run or a watch, by server. Use it with `with`.
 
-    `timeout_s`: the session timeout to request. `auth`: (scheme, credential). `tls`,
-    `sasl`, `tunnels`: how to connect. `loop`: an event loop to share; without it they have
-    their own, which ends with them.
+    `timeout_s`: the session timeout to request. `keyring`, `tls`, `tunnels`: how to connect.
+    `loop`: an event loop to share; without it they have their own, which ends with them.
     """
 
     def __init__(
         self,
         *,
         timeout_s: float = 10.0,
-        auth: tuple[str, str] | None = None,
+        keyring: Keyring = NO_KEYS,
         tls: Tls | None = None,
-        sasl: Sasl | None = None,
         tunnels: Tunnels | None = None,
         loop: Loop | None = None,
         opened: Callable[[], tuple[float, float]] | None = None,
         admin_tls: TlsSource = lambda: None,
-        demanded_auth: Callable[[HostPort], tuple[str, str] | None] = lambda at: None,
+        demanded_keyring: Callable[[HostPort], Keyring | None] = lambda at: None,
     ) -> None:
-        """`opened`: see `Dialer`. `demanded_auth`: the credential for a server that serves no session without one."""
-        self._admin_tls, self._demanded_auth = admin_tls, demanded_auth
-        self._auth_at: dict[HostPort, tuple[str, str]] = {}
-        self._tls, self._sasl, self._tunnels, self._opened = tls, sasl, tunnels, opened
+        """`opened`: see `Dialer`. `demanded_keyring`: for a server that serves no session without a password."""
+        self._admin_tls = admin_tls
+        self._keyring = keyring
+        self._demanded_keyring = demanded_keyring
+        self._demanded: dict[HostPort, Keyring] = {}
+        self._tls, self._tunnels, self._opened = tls, tunnels, opened
         self._timeout_s = timeout_s
-        self._auth = auth
         self._open: dict[HostPort, Session] = {}
         self._ids: set[str] = set()
         self._unclosed: list[Session] = []
@@ -147,7 +146,7 @@ class Sessions:
         if kept and kept.alive:
             kept.kept = True
             return kept
-        session = await self._new(Session, at, self._auth_for(at), dialer)
+        session = await self._new(Session, at, self._keyring_for(at), dialer)
         other = self._open.get(at)
         if other and other.alive:
             await session.close()
@@ -160,7 +159,7 @@ class Sessions:
 
         Opening a session is a transaction too, but not with `localSessionsEnabled`. Call it on the loop's thread only.
         """
-        session = await self._new(Session, at, self._auth_for(at), dialer)
+        session = await self._new(Session, at, self._keyring_for(at), dialer)
         try:
             await session.commit_nothing()
         except BaseException:
@@ -170,23 +169,23 @@ class Sessions:
 
     async def authenticate_at(self, at: HostPort, dialer: Dialer) -> bool:
         """Give a credential in all later sessions to `at`. Returns False if there is none, or if it is given already."""
-        if self._auth_for(at) is not None:
+        if at in self._demanded:
             return False
         try:
             # in a thread, because Ansible may have to be asked for it
             async with dialer.in_time():
-                credential = await in_thread(partial(self._demanded_auth, at), dialer.limits.threads)
+                keyring = await in_thread(partial(self._demanded_keyring, at), dialer.limits.threads)
         except TimeoutError:
             return False
-        if credential is not None:
-            self._auth_at[at] = credential
-        return credential is not None
+        if keyring is not None:
+            self._demanded[at] = keyring
+        return keyring is not None
 
-    def _auth_for(self, at: HostPort) -> tuple[str, str] | None:
-        return self._auth or self._auth_at.get(at)
+    def _keyring_for(self, at: HostPort) -> Keyring:
+        return self._demanded.get(at, self._keyring)
 
-    async def _new(self, kind: type[S], at: HostPort, auth: tuple[str, str] | None, dialer: Dialer) -> S:
-        session = kind(at, self._timeout_s, auth, self._sasl.pair_at(at) if self._sasl else None)
+    async def _new(self, kind: type[S], at: HostPort, keyring: Keyring, dialer: Dialer) -> S:
+        session = kind(at, self._timeout_s, keyring)
         try:
             await session.open(dialer)
         finally:
@@ -201,7 +200,7 @@ class Sessions:
         Otherwise these sessions would expire, and ZooKeeper would count them like those of lost clients.
         """
         for cut in [s for s in self._unclosed if not s.alive and not s.was_closed]:
-            moved = cut.moved_to(at, self._sasl.pair_at(at) if self._sasl else None)
+            moved = cut.moved_to(at, self._keyring_for(at))
             try:
                 await moved.open(dialer)
             except Unanswered as reason:
@@ -211,17 +210,17 @@ class Sessions:
             await moved.close()
             cut.was_closed = True
 
-    async def open_separate(self, kind: type[S], at: HostPort, auth: tuple[str, str] | None, timeout_s: float) -> S:
+    async def open_separate(self, kind: type[S], at: HostPort, keyring: Keyring, timeout_s: float) -> S:
         """A session that is not kept here, on the loop of the caller, which closes it. It does not count as a client either.
 
         Raises what `Session.open` does, and TimeoutError.
         """
         async with asyncio.timeout(timeout_s):
-            return await self._new(kind, at, auth, Dialer(timeout_s, self._tls, self._tunnels))
+            return await self._new(kind, at, keyring, Dialer(timeout_s, self._tls, self._tunnels))
 
     async def open_as(self, kind: type[S], at: HostPort, timeout_s: float) -> S:
         """Like `open_separate`, with the credential of the other sessions."""
-        return await self.open_separate(kind, at, self._auth_for(at), timeout_s)
+        return await self.open_separate(kind, at, self._keyring_for(at), timeout_s)
 
     @contextlib.asynccontextmanager
     async def admin(self, at: HostPort) -> AsyncIterator[Connection]:

@@ -32,6 +32,7 @@ def canary_lines(document: CanaryDocument) -> list[str]:
     replayed = f", {counted(writes.replayed, 'write')} of an earlier canary replayed" * bool(writes.replayed)
     lines = [head, f"  {counted(writes.acknowledged, 'write')} acknowledged in {document.took_s:.0f} s{replayed}"]
     lines += [f"  {reason}" for reason in writes.reasons]
+    lines += [f"  {name} was only read: it is not listed, so it got no password" for name in writes.only_read]
     following = {Verdict.PASS: [], Verdict.FAIL: ["zkprov check --trees"], Verdict.UNKNOWN: ["zkprov status"]}
     return lines + [f"next  {command}" for command in following[writes.verdict]]
 

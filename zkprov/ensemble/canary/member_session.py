@@ -20,6 +20,7 @@ FAILURES = (Unanswered, OSError, TimeoutError, EOFError)
 """What the methods of a session raise."""
 AT_ONCE = 500
 """How many znodes are deleted in one transaction; its request must stay far below 1 MB."""
+POLL_S = 0.05
 READ_ONLY = READ_ACL_UNSAFE
 """The ACL of numbers and fences. They never change, and the ACL of their folder decides who may delete them.
 
@@ -54,14 +55,21 @@ class MemberSession(Session):
             path=self.fence,
         )
 
-    async def mark(self, folder: str, data: bytes) -> None:
-        """Write the folder's data.
+    async def mark(self, folder: str, data: bytes) -> int:
+        """Write the folder's data, and return the zxid of that write.
 
         When the answer arrives, this member has applied every write that was acknowledged before, by whatever member. `sync` does not
         prove that: a leader that was deposed, and does not know it, answers it too.
         """
-        if await self._ask(wire.SetData(folder, data, -1)) is None:
+        stat = await self._ask(wire.SetData(folder, data, -1))
+        if stat is None:
             raise Unanswered(Outcome.ABSENT, f"{folder} was deleted")
+        return int(stat.mzxid)
+
+    async def wait_for_mark(self, folder: str, zxid: int) -> None:
+        """Returns when this member has applied the `mark` with this zxid, and so every earlier write. It only reads."""
+        while (stat := await self.stat(folder)) is None or stat.mzxid < zxid:
+            await asyncio.sleep(POLL_S)
 
     async def delete(self, path: str) -> None:
         """Delete the znode, if it exists. Like `mark`, this proves that the member has applied every earlier write."""
@@ -97,10 +105,14 @@ class MemberSession(Session):
 
 
 class Member:
-    """A member, the canary's session to it, and why that does not work."""
+    """A member, the canary's session to it, and why that does not work.
 
-    def __init__(self, name: str, at: HostPort | None) -> None:
+    `only_read`: the operator has not listed it, so it gets no password, and the canary cannot write through it.
+    """
+
+    def __init__(self, name: str, at: HostPort | None, *, only_read: bool = False) -> None:
         self.name, self.at = name, at
+        self.only_read = only_read
         self.session: MemberSession | None = None
         self.why = "" if at else "its client address is unknown"
         self.answered = asyncio.get_running_loop().time()
@@ -113,5 +125,7 @@ class Member:
     def drop(self, why: Exception) -> None:
         """Close the session after a failure: it cannot be known what became of its requests."""
         self.why = str(why) or "does not answer"
+        if self.only_read and isinstance(why, Unanswered) and why.outcome is Outcome.DENIED:
+            self.why += "; it gets the password only if the inventory or --connect lists it"
         if self.session is not None:
             self.session.cut()

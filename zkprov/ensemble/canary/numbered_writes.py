@@ -3,6 +3,8 @@
 Each member gets a session of its own. Before a session writes, it creates a znode, its fence, and each of its writes is applied only
 while that exists. If the outcome of a write is unknown, the fence is deleted first, so the write cannot be applied later. Then the
 number is looked for, and written again only if it is missing.
+
+A member that the operator has not listed gets no password. The canary only reads it.
 """
 
 from __future__ import annotations
@@ -29,7 +31,6 @@ from zkprov.ensemble.canary.dead_letter_file import (
 from zkprov.ensemble.canary.member_session import FAILURES, Member, MemberSession
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.inventory.super_user import acting_credential
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.facts import Outcome, Survey
 from zkprov.model.server import HostPort
@@ -58,7 +59,8 @@ class NumberedWrites:
 
     def __init__(self, ensemble: Ensemble, acl: Sequence[Any], folder: Path) -> None:
         self._ensemble, self._acl = ensemble, acl
-        self._credential, self._answer_s = acting_credential(ensemble.inventory), ANSWER_S
+        self._keyring = ensemble.acting_keyring()
+        self._answer_s = ANSWER_S
         name = secrets.token_hex(6)
         self.folder = f"{CANARY}/{name}"
         self.problem = ""
@@ -111,7 +113,8 @@ class NumberedWrites:
     def _present_account(self) -> Account:
         left = [f"{x.path}: writes of an earlier canary are not settled" for x in self._leftovers]
         problems = [self.problem] if self.problem else [*self._unread, *self._notes, *left]
-        return self._numbers.account(problems=problems)
+        only_read = [member.name for member in list(self._members.values()) if member.only_read]
+        return self._numbers.account(problems=problems, only_read=only_read)
 
     def finish(self, patience_s: float) -> Account:
         """Settle and verify all writes, delete the canary's znodes, and end its sessions. A second call does nothing.
@@ -173,7 +176,8 @@ class NumberedWrites:
                 del self._members[name]
         for name, at in found.items():
             if name not in self._members:
-                self._members[name] = member = Member(name, at)
+                only_read = at is not None and self._keyring.withholds_from(at)
+                self._members[name] = member = Member(name, at, only_read=only_read)
                 member.task = asyncio.create_task(self._guarded(self._write_through(member)))
 
     async def _write_through(self, member: Member) -> None:
@@ -184,9 +188,10 @@ class NumberedWrites:
                 try:
                     session = member.live
                     if session is None:
-                        session = member.session = await self._open(member.at)
+                        session = member.session = await self._open(member.at, with_fence=not member.only_read)
                     if not self._ending.is_set() and not self.problem:
-                        await self._write(member, session)
+                        if not member.only_read:
+                            await self._write(member, session)
                         await self._read_changes(member, session)
                         member.answered = asyncio.get_running_loop().time()
                     member.why, attempt = "", 0
@@ -210,8 +215,10 @@ class NumberedWrites:
             async with asyncio.timeout(wait_s):
                 await self._ending.wait()
 
-    async def _open(self, at: HostPort) -> MemberSession:
-        session = await self._ensemble.sessions.open_separate(MemberSession, at, self._credential, self._answer_s)
+    async def _open(self, at: HostPort, *, with_fence: bool) -> MemberSession:
+        session = await self._ensemble.sessions.open_separate(MemberSession, at, self._keyring, self._answer_s)
+        if not with_fence:
+            return session
         try:
             self._fences += 1
             session.fence = f"{self.folder}/fence-{self._fences}"
@@ -265,8 +272,8 @@ class NumberedWrites:
                 self.problem = str(wrong)
 
     def _any_member(self, first: str = "") -> Member | None:
-        """A member with a session, if possible the one named `first`."""
-        live = [m for m in self._members.values() if m.live]
+        """A member with a session that may write, if possible the one named `first`."""
+        live = [m for m in self._members.values() if m.live and not m.only_read]
         return next((m for m in live if m.name == first), live[0] if live else None)
 
     async def _settle_all(self) -> None:
@@ -341,8 +348,11 @@ class NumberedWrites:
     async def _verify(self) -> bool:
         """Look for all acknowledged numbers on every member. Returns whether every member was read."""
         due, members = self._numbers.unverified, list(self._members.values())
-        read = await asyncio.gather(*(self._read(member) for member in members))
-        listings = {m.name: names for m, names in zip(members, read, strict=True) if names is not None}
+        listings: dict[str, list[str]] = {}
+        marks: list[int] = []
+        await asyncio.gather(*(self._read(m, listings, marks) for m in members if not m.only_read))
+        if marks:
+            await asyncio.gather(*(self._read(m, listings, marks) for m in members if m.only_read))
         self._unread = [f"{m.name}: {m.why or 'no session'}" for m in members if m.name not in listings]
         complete = bool(members) and not self._unread
         names = self._numbers.judge(due, listings, complete=complete)
@@ -355,17 +365,23 @@ class NumberedWrites:
                 member.drop(wrong)
         return complete
 
-    async def _read(self, member: Member) -> list[str] | None:
-        """The names of the numbers that the member has now; None if it cannot be read."""
+    async def _read(self, member: Member, listings: dict[str, list[str]], marks: list[int]) -> None:
+        """Add the names of the numbers that the member has now to `listings`, if it can be read.
+
+        It is read after a write that it must have applied. `marks` collects the zxids of those writes, for the members
+        through which the canary cannot write.
+        """
         if (session := member.live) is None:
-            return None
+            return
         try:
             async with asyncio.timeout(self._answer_s):
-                await session.mark(self.folder, b"%d" % self._numbers.highest)
-                return await session.children(self.folder) or []
+                if member.only_read:
+                    await session.wait_for_mark(self.folder, min(marks))
+                else:
+                    marks.append(await session.mark(self.folder, b"%d" % self._numbers.highest))
+                listings[member.name] = await session.children(self.folder) or []
         except FAILURES as wrong:
             member.drop(wrong)
-            return None
 
     # The end --------------------------------------------------------------------------------------------------------
 

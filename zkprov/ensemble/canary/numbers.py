@@ -25,6 +25,7 @@ class Account(msgspec.Struct, frozen=True):
     `replayed`: writes that an earlier canary could not finish
     `verdict`: `pass` only if every number is known to exist exactly once on every member
     `reasons`: what is wrong or unknown, one fact each
+    `only_read`: members that were verified but not written through, because they are not listed and got no password
     """
 
     verdict: Verdict = Verdict.UNKNOWN
@@ -37,6 +38,7 @@ class Account(msgspec.Struct, frozen=True):
     unsettled: int = 0
     replayed: int = 0
     reasons: tuple[str, ...] = ()
+    only_read: tuple[str, ...] = ()
 
 
 def delay_s(attempt: int, chance: float, longest_s: float = 2.0) -> float:
@@ -130,7 +132,7 @@ class Numbers:
         """These znodes are gone on every member that is read after another write through it."""
         self._deleting -= {n for name in names if (n := number_of(name)) is not None}
 
-    def account(self, problems: Sequence[str] = ()) -> Account:
+    def account(self, problems: Sequence[str] = (), only_read: Sequence[str] = ()) -> Account:
         """`problems`: why something could not be found out."""
         unverified, reasons = len(self._acknowledged), list(self._backwards.values())
         reasons += [f"{at} lost write {_list(n)}" for at, n in _by_members(self._lost)]
@@ -156,6 +158,7 @@ class Numbers:
             unsettled=self.open,
             replayed=self.replayed,
             reasons=tuple(reasons),
+            only_read=tuple(only_read),
         )
 
 

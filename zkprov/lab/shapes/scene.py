@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from zkprov.connect.kazoo_client import close, connect
+from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding, outage
 from zkprov.lab.incident import Side
@@ -96,7 +97,8 @@ class Scene:
     @contextmanager
     def client(self, hosts: Sequence[InventoryHost]) -> Iterator[KazooClient]:
         """A session of the super user with one of these servers."""
-        client = connect([host.client for host in hosts], self.lab.super_user)
+        endpoints = [host.client for host in hosts]
+        client = connect(endpoints, Keyring.for_addresses(endpoints, Credentials(self.lab.super_user)))
         try:
             yield client
         finally:

@@ -194,6 +194,9 @@ def confirm(run: ActiveRun, step: Step) -> str:
         health = run.gates.wait_until_passed(expect=step.after)
     live = live_of(health)
     served = [(f.name, f.client) for f in health.topology.members if f.serving and f.client is not None]
+    keyring = run.ensemble.acting_keyring()
+    unlisted = [name for name, address in served if keyring.withholds_from(address)]
+    served = [(name, address) for name, address in served if name not in unlisted]
     for name, address in served:
         run.checkpoint()
         try:
@@ -212,7 +215,10 @@ def confirm(run: ActiveRun, step: Step) -> str:
     confirm_on_disks(run, health, live)
     digests = health.gate("digests")
     equal = "digests equal" if digests.verdict is Verdict.PASS else f"digests unknown ({digests.summary})"
-    return f"one leader, one history, {equal}; a write through each of {len(served)} servers succeeded"
+    result = f"one leader, one history, {equal}; a write through each of {len(served)} servers succeeded"
+    if unlisted:
+        result += f"; none was tried through {', '.join(unlisted)}, which the inventory does not list"
+    return result
 
 
 def _write_until_digest(run: ActiveRun) -> None:

@@ -1,0 +1,50 @@
+"""Holds zkprov's passwords for servers, and decides which addresses get them.
+
+A configuration, a znode or an answer can name any address, and a digest password travels in clear. So code that
+opens a session takes a `Keyring`, never a password.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+from zkprov.model.server import HostPort
+
+
+class Credentials(NamedTuple):
+    """What one server gets. `auth`: (scheme, credential). `sasl`: (user, password)."""
+
+    auth: tuple[str, str] | None = None
+    sasl: tuple[str, str] | None = None
+
+    def __repr__(self) -> str:
+        # a traceback may print values
+        return "Credentials(hidden)"
+
+
+ANONYMOUS = Credentials()
+
+
+class Keyring:
+    """Credentials, and the addresses that may get them. `is_listed`: whether the operator has named an address."""
+
+    def __init__(self, credentials: Credentials, is_listed: Callable[[HostPort], bool]) -> None:
+        self._credentials = credentials
+        self._is_listed = is_listed
+
+    @classmethod
+    def for_addresses(cls, addresses: Iterable[HostPort], credentials: Credentials) -> Keyring:
+        return cls(credentials, frozenset(addresses).__contains__)
+
+    def credentials_for(self, at: HostPort) -> Credentials:
+        """What the server at `at` gets. This is the only way to the passwords."""
+        return self._credentials if self._is_listed(at) else ANONYMOUS
+
+    def withholds_from(self, at: HostPort) -> bool:
+        """Whether there are credentials, but not for this address."""
+        return self.credentials_for(at) != self._credentials
+
+
+NO_KEYS = Keyring.for_addresses((), ANONYMOUS)
+"""For sessions without credentials, which may go to any address."""

@@ -186,8 +186,7 @@ def test_a_loss_is_found_on_unlisted_members_too(three: Zkprov, monkeypatch: pyt
 
     def delete_a_new_number() -> bool:
         for path in set(numbers(*hosts)) - earlier:
-            with client(*hosts) as session, contextlib.suppress(NoNodeError):
-                session.add_auth(*three.lab.super_user)
+            with client(*hosts, lab=three.lab) as session, contextlib.suppress(NoNodeError):
                 return bool(session.delete(path))
         return False
 
@@ -219,6 +218,9 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
     for host in lab.founders:
         LocalHost(host).start()
     wait_for(lambda: all(mode(h) for h in lab.founders))
+    restored = set(numbers(*lab.founders))
+    # the canary reads after each write, so more writes than members prove a read
+    wait_for(lambda: len(set(numbers(*lab.founders)) - restored) > 3, what="writes after the restore")
     writes = ended(running, 3)
     assert writes["verdict"] == "fail" and writes["lost"] and writes["backwards"], writes
 

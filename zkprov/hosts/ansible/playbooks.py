@@ -24,6 +24,7 @@ from typing import Any
 import msgspec
 
 from zkprov.hosts.ansible.events import PlaySummary, condensed, message_of, part_of, read_event
+from zkprov.hosts.ansible.plain_values import as_plain_values
 from zkprov.hosts.ansible.ssh_args import VARIABLE, ssh_extra_args
 from zkprov.hosts.own_files import plain_files
 from zkprov.model.environment import for_others, without_private
@@ -119,7 +120,8 @@ class Plays:
                 variables["zkprov_files"] = str(work / "files")
             (work / "env").mkdir(mode=0o700)
             # a file, because everyone can read a command line; JSON is also YAML
-            _private(work / "env" / "extravars", msgspec.json.encode(variables))
+            plain = as_plain_values(msgspec.to_builtins(variables))
+            _private(work / "env" / "extravars", msgspec.json.encode(plain))
             return self._run(work, playbook, name, host, check, diff)
 
     def hooks(self, when: str, phase: str, host: str, run: str) -> bool:

@@ -296,3 +296,12 @@ def test_what_is_rendered_is_judged() -> None:
     assert len(flagless) == 1 and "-Djava.security.auth.login.config=/etc/zk/jaas.conf is missing" in flagless[0]
     fips = judged({**whole, "zoo.cfg": re.sub("(?m)^fips-mode=.*\n", "", whole["zoo.cfg"])})
     assert len(fips) == 1 and "fips-mode must be false, not unset: because of zkprov_quorum_sasl" in fips[0]
+
+
+def test_a_password_file_comes_before_the_inventory(tmp_path):
+    file = tmp_path / "password"
+    file.write_text("from-the-file\n")
+    file.chmod(0o600)
+    both = {"zkprov_sasl_password": "from-the-inventory", "zkprov_sasl_password_file": str(file)}
+    found = sasl_of(read_inventory(written(tmp_path, zkprov_client_sasl="true", **both)))
+    assert found.password == "from-the-file"

@@ -369,3 +369,8 @@ def test_what_is_shown_hides_secrets() -> None:
     assert "hunter2" not in shown("jvm_flags", "-Xmx1g\n-Dzookeeper.ssl.keyStore.password=hunter2\n")
     assert "hunter2" not in shown("zoo.cfg", "\ufeffssl.keyStore.password=hunter2")
     assert "hunter2" not in "".join(str(v) for v in judged(files | {"myid": "x"}))
+
+
+def test_by_default_the_admin_server_listens_on_the_host_itself():
+    files = render_host(HOST, WISH, release=Release.parse("3.9.5"))
+    assert "admin.serverAddress=127.0.0.1" in files["zoo.cfg"].splitlines()

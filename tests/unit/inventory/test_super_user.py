@@ -9,14 +9,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.facts_made import inventory
+from tests.unit.facts_made import host, inventory
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.inventory import super_user
 from zkprov.inventory.ansible import password
 from zkprov.inventory.read import read_inventory
-from zkprov.inventory.super_user import SETTING, credential_of, super_settings
+from zkprov.inventory.super_user import SETTING, acting_credential, credential_of, super_settings
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import SUPER_PASSWORD, Inventory
+from zkprov.model.tls_mode import ClientFiles
 
 SECRET = "c4nary-S3cret"
 DIGEST = base64.b64encode(hashlib.sha1(f"super:{SECRET}".encode(), usedforsecurity=False).digest()).decode()
@@ -93,3 +94,25 @@ def test_a_password_that_is_null_is_none(tmp_path: Path) -> None:
     (tmp_path / "i.yml").write_text("zk:\n  hosts: {zk1: {ansible_connection: local, zkprov_super_password: null}}\n")
     inventory = read_inventory(str(tmp_path / "i.yml"))
     assert inventory.super_password == "" and credential_of(inventory) is None
+
+
+def test_a_file_comes_before_the_inventory(tmp_path):
+    both = msgspec.structs.replace(with_file(tmp_path), super_password="zk1")
+    assert credential_of(both) == ("digest", "other:pw")
+
+
+@pytest.mark.parametrize(
+    ("settings", "has_certificate", "sends_password"),
+    [
+        ({"super_dn": "CN=zkprov"}, True, False),
+        ({"super_dn": "CN=zkprov"}, False, True),
+        ({}, True, True),
+        ({"client_sasl": True}, False, False),
+        ({"client_sasl": True, "sasl_super": False}, False, True),
+    ],
+)
+def test_a_super_user_by_certificate_or_sasl_sends_no_password(monkeypatch, settings, has_certificate, sends_password):
+    monkeypatch.setenv(SUPER_PASSWORD, SECRET)
+    files = ClientFiles("ca.pem", "me.pem", "me.key") if has_certificate else None
+    given = msgspec.structs.replace(inventory(), hosts=(host(1, **settings),), client_files=files)
+    assert (acting_credential(given) is not None) is sends_password

@@ -111,3 +111,8 @@ def test_every_start_of_a_process_names_its_environment() -> None:
             if copied or (started and given.get("env", "os.environ") == "os.environ"):
                 without.append(f"{path.relative_to(package)}:{node.lineno}")
     assert not without, "take the environment from zkprov.model.environment"
+
+
+def test_every_variable_with_a_password_is_private():
+    passwords = {"ZKPROV_SUPER_PASSWORD", "ZKPROV_SASL_PASSWORD", "ZKPROV_QUORUM_SASL_PASSWORD"}
+    assert set(PRIVATE) >= {*passwords, "ZKPROV_BECOME_PASSWORD", "ZKPROV_NOTIFY"}

@@ -39,6 +39,7 @@ def of(posture: str, **variables: Any):
     [
         ("plain", ";2181", 2181),
         ("quorum-tls", ";2181", 2181),
+        ("tls-optional", ";2181", 2181),
         ("tls", ";127.0.0.1:2181", 2281),
         ("tls-only", "", 2281),
     ],

@@ -134,3 +134,21 @@ def test_the_servers_user_cannot_choose_another_account_by_a_link(home: Path) ->
     os.lchown(home / "data/version-2", (home / "data").stat().st_uid, -1)
     with pytest.raises(Problem, match="it is a link"):
         commands(home).succeeds(f"{home}/bin/zkServer.sh status")
+
+
+@as_root
+@pytest.mark.parametrize("script", ["zookeeper-server-start.sh", "zookeeper-server-stop"])
+def test_the_scripts_of_kafka_run_as_the_server_s_user(home, script):
+    shutil.copy(home / "bin/zkServer.sh", home / "bin" / script)
+    assert commands(home).run(f"{home}/bin/{script}") == (0, USER)
+
+
+@as_root
+def test_the_server_s_user_is_the_owner_of_the_newest_data_file(home):
+    snapshot = home / "data/version-2/snapshot.1"
+    snapshot.touch()
+    give(snapshot, to="daemon")
+    owners = ((0, USER), (2**31, "daemon"))
+    for written_at, user in owners:
+        os.utime(snapshot, (written_at, written_at))
+        assert commands(home).run(f"{home}/bin/zkServer.sh start") == (0, user)

@@ -134,3 +134,11 @@ def test_a_program_that_fails_is_not_run_again(keys: Keys, sshds: Make) -> None:
     with with_password(RIGHT) as connections:
         assert refusal(connections, keys.host(sshd, sudo=True), "raise SystemExit(1)").outcome == Outcome.JUNK
     assert len(sshd.commands) == 1
+
+
+def test_a_host_with_an_unknown_key_gets_no_password(keys, sshds):
+    sudo = Sudo()
+    sshd = sshds(sudo, known=False)
+    with with_password(RIGHT) as connections:
+        assert refusal(connections, keys.host(sshd, sudo=True)).outcome == Outcome.DENIED
+    assert sudo.tried == []

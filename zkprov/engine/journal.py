@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.engine import database
 from zkprov.engine.events import Event
 from zkprov.engine.process_lock import lock_file
 from zkprov.engine.progress import ProgressSampler
@@ -91,12 +92,9 @@ class Journal:
             if create:
                 path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             elif not path.exists():
-                self._db = sqlite3.connect(":memory:")
-                self._db.executescript(f"{SCHEMA};{LATER}")
+                self._db = database.in_memory(f"{SCHEMA};{LATER}")
                 return
-            self._db = sqlite3.connect(
-                path, timeout=1, isolation_level=None, check_same_thread=False, factory=_Connection
-            )
+            self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
             found = self._format()
             if found > FORMAT:
                 raise BadInput(
@@ -109,15 +107,13 @@ class Journal:
                 raise BadInput(
                     "this file is not a zkprov journal", place=str(path), remedy="name another file with --journal"
                 )
+            database.check_structure(self._db, f"{SCHEMA};{LATER}")
             self._db.execute("PRAGMA journal_mode=WAL")
             self._db.execute("PRAGMA synchronous=FULL")
             if found == 0:
                 self._create_tables()
             self._db.execute(LATER)
             self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
-            damage = self._db.execute("PRAGMA quick_check(1)").fetchone()[0]
-            if damage != "ok":
-                raise sqlite3.DatabaseError(f"damaged: {' '.join(damage.split())}")
             path.chmod(0o600)
 
     def _format(self) -> int:
@@ -141,7 +137,8 @@ class Journal:
         try:
             yield
         except sqlite3.Error as wrong:
-            text = str(wrong)
+            database.raise_if_interrupted(wrong)
+            text = database.error_text(wrong)
             if "malformed" not in text and ("disk" in text or "full" in text):
                 remedy = "free disk space for the journal; zkprov changes nothing that it cannot record"
             elif "locked" in text:

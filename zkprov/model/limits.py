@@ -63,3 +63,37 @@ YAML_VALUES = Limit(
     remedy="remove the aliases that refer to other aliases",
 )
 RUNBOOK = Limit("a runbook", 256 * 1024, remedy="split it into several runbooks")
+
+# Files that the operator names.
+PLAN_FILE = Limit("a plan file", 4 * MB, remedy="make a new plan file: zkprov plan … --out FILE")
+PASSWORD_FILE = Limit("a file with a password", 64 * KB)
+KEY_FILE = Limit("a file of keys or certificates", 10 * MB)
+KNOWN_HOSTS = Limit("a known_hosts file", 64 * MB)
+ANSIBLE_CFG = Limit("ansible.cfg", 10 * MB)
+TEMPLATE = Limit("a template", 1 * MB)
+RENDERED_FILE = Limit("what a template renders", 1 * MB, remedy="correct the template")
+TEMPLATE_LOOPS = Limit("the ranges of a template", 1_000_000, "numbers", remedy="correct the template")
+_ONLY_OWN_FILES = "name a folder with only your playbooks and the files that they use"
+OWN_FOLDER = Limit("a folder of templates or playbooks", 20 * MB, remedy=_ONLY_OWN_FILES)
+OWN_FILES = Limit("the files in a folder of templates or playbooks", 2000, "files", remedy=_ONLY_OWN_FILES)
+CONNECT = Limit("the list of `--connect`", 1000, "servers", remedy="name a few members; they name the others")
+
+# What servers and hosts have.
+SERVER_LINES = Limit(
+    "the `server`, `group` and `weight` lines of a configuration", 3000, "lines", remedy="check what wrote these lines"
+)
+DIFF_LINES = Limit("a file whose changes are shown line by line", 2000, "lines")
+
+# What zkprov stores. Journals, files of stranded writes and canary files grow with use, so only their records have limits.
+DATABASE_RECORD = Limit("a record of the journal, or a stranded write", 300 * MB)
+CANARY_RECORD = Limit("a record of a canary file", 1 * MB)
+CANARY_DAMAGE = Limit("the damage in a canary file", 10_000, "records")
+STATE_FILE = Limit("a lock, a cache, or a file of a lab", 16 * MB, remedy="move the file away")
+WRITER_RECORD = Limit("a record of a lab's writer", 1 * MB, remedy="move the file away")
+
+# What programs write.
+CHILD_OUTPUT = Limit("the output of zkprov within a runbook or `--all`", 256 * MB, remedy="zkprov history")
+PROGRAM_OUTPUT = Limit("the output of a hook or a probe", 8 * 1024 * 1024)
+LOG_TAIL = Limit("the end of a log on this machine", 16 * MB)
+SYSTEM_FILE = Limit("a file of `/proc`, or of an installed package", 64 * MB)
+DOWNLOAD = Limit("a jar that a lab downloads", 1 * GB, remedy="check the address of the Maven repository")

@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.engine import database
 from zkprov.model.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 
@@ -31,6 +32,7 @@ CREATE TABLE fate (
   number INTEGER PRIMARY KEY, fate TEXT NOT NULL, said TEXT NOT NULL, at REAL NOT NULL, mzxid INTEGER NOT NULL, version INTEGER NOT NULL,
   aversion INTEGER NOT NULL);
 """
+AFTER_THE_WRITES = "CREATE INDEX letter_of_path ON letter (path); CREATE TABLE seal (sum BLOB NOT NULL);"
 COLUMNS = (
     "number, zxid, part, time, session, kind, path, version, owner, ephemeral, why, disks, doubt, kept_mzxid, kept_version, kept_aversion, "
     "last, acl, data"
@@ -58,7 +60,7 @@ def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
             f"cannot be created: {wrong.strerror}", place=str(path), remedy="give -o another folder"
         ) from None
     try:
-        with contextlib.closing(sqlite3.connect(part, isolation_level=None)) as db:
+        with contextlib.closing(database.connect(part, "rw")) as db:
             db.executescript("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA page_size=8192;")
             db.executescript(SCHEMA)
             seal = hashlib.blake2b(digest_size=32)
@@ -72,15 +74,14 @@ def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
             seal.update(document)
             db.execute("INSERT INTO origin VALUES (?)", (document,))
             db.execute("COMMIT")
-            db.executescript(
-                f"CREATE INDEX letter_of_path ON letter (path); CREATE TABLE seal (sum BLOB NOT NULL);"
-                f"PRAGMA application_id={APPLICATION}; PRAGMA user_version={FORMAT};"
-            )
+            db.executescript(f"{AFTER_THE_WRITES} PRAGMA application_id={APPLICATION}; PRAGMA user_version={FORMAT};")
             db.execute("INSERT INTO seal VALUES (?)", (seal.digest(),))
         with part.open("rb") as made:
             os.fsync(made.fileno())
         os.link(part, path)
     except (sqlite3.OperationalError, OSError) as wrong:
+        if isinstance(wrong, sqlite3.Error):
+            database.raise_if_interrupted(wrong)
         if isinstance(wrong, FileExistsError):
             raise BadInput("the file exists already", place=str(path), remedy="give -o another name") from None
         raise NotHealthyError(
@@ -112,10 +113,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         if to_apply:
             self._take()
         try:
-            how = "rw" if to_apply else "ro"
-            self._db = sqlite3.connect(
-                f"{path.absolute().as_uri()}?mode={how}", uri=True, isolation_level=None, timeout=2
-            )
+            self._db = database.connect(path, "rw" if to_apply else "ro", timeout=2)
             self._check_file()
             if to_apply:
                 self._db.execute("PRAGMA journal_mode=WAL")
@@ -154,9 +152,11 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             raise BadInput(f"cannot be written: {wrong.strerror}", place=str(self.path), remedy=NOT_ONE) from None
 
     def _error_for(self, wrong: sqlite3.DatabaseError) -> BadInput | BusyError:
+        database.raise_if_interrupted(wrong)
         if "locked" in str(wrong):
             return BusyError("another process is writing to it", place=str(self.path), remedy="wait until it ends")
-        return BadInput(f"not a file of stranded writes, or damaged: {wrong}", place=str(self.path), remedy=NOT_ONE)
+        problem = f"not a file of stranded writes, or damaged: {database.error_text(wrong)}"
+        return BadInput(problem, place=str(self.path), remedy=NOT_ONE)
 
     def _check_file(self) -> None:
         """Raises `BadInput` unless this is an unchanged file of a known format."""
@@ -171,6 +171,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
                 place=place,
                 remedy="use a newer zkprov",
             )
+        database.check_structure(self._db, SCHEMA + AFTER_THE_WRITES)
         document = self._db.execute("SELECT document FROM origin").fetchone()
         stored = self._db.execute("SELECT sum FROM seal").fetchone()
         seal = hashlib.blake2b(digest_size=32)
@@ -232,6 +233,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         try:
             self._db.execute("INSERT OR REPLACE INTO fate VALUES (?, ?, ?, ?, ?, ?, ?)", values)
         except sqlite3.Error as wrong:
+            database.raise_if_interrupted(wrong)
             raise NotHealthyError(
                 f"the result of write {number} cannot be recorded: {wrong}",
                 place=str(self.path),

@@ -275,6 +275,6 @@ def test_what_became_of_letters_is_damaged(tmp_path: Path, damage: str) -> None:
     file = made(tmp_path / "f", LETTERS)
     with sqlite3.connect(file) as database:
         database.execute(damage)
-    with DeadLetterFile(file) as found, pytest.raises(BadInput, match="damaged") as refused:
+    with pytest.raises(BadInput, match="damaged") as refused, DeadLetterFile(file) as found:
         list(found.letters())
     assert refused.value.remedy

@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
+from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
@@ -73,3 +74,26 @@ def _check_kind(descriptor: int, path: str, pipe: bool) -> None:
 
 def _is_null_device(status: os.stat_result) -> bool:
     return stat.S_ISCHR(status.st_mode) and status.st_rdev == Path(os.devnull).stat().st_rdev
+
+
+def read_tail(path: Path | str, limit: Limit) -> str:
+    """The end of a log, as much as the limit allows. Never raises `TooLarge`."""
+    with open_file(path) as file:
+        file.seek(max(0, os.fstat(file.fileno()).st_size - limit.most))
+        return file.read(limit.most).decode("utf-8", "replace")
+
+
+def read_lines(stream: BinaryIO, limit: Limit, place: str) -> Iterator[bytes]:
+    """The lines of a file of any size, each with its line break if it has one. `limit`: for one line."""
+    while line := stream.readline(limit.most + 1):
+        if len(line) > limit.most:
+            raise TooLarge(limit, place)
+        yield line
+
+
+def check_file(path: Path | str, limit: Limit) -> None:
+    """Check a file that a library will read. A pipe is not opened, because it can be read only once."""
+    status = Path(path).stat()
+    if not stat.S_ISFIFO(status.st_mode):
+        open_file(path).close()
+        limit.check(status.st_size, str(path))

@@ -17,7 +17,9 @@ from typing import Annotated
 
 import msgspec
 
+from zkprov.limited_read import open_file, read_lines
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.limits import CANARY_DAMAGE, CANARY_RECORD, TooLarge
 
 SUFFIX = ".letters"
 DAMAGED = ".damaged"
@@ -159,16 +161,43 @@ def encoded(record: Record) -> bytes:
     return b"%08x %s\n" % (zlib.crc32(data), data)
 
 
-def read_records(data: bytes) -> tuple[list[Record], int]:
-    """The undamaged records, and how many others there are."""
-    found: list[Record] = []
-    lines = data.split(b"\n")
-    for line in (*lines[:-1], *filter(None, lines[-1:])):
-        total, _, text = line.partition(b" ")
-        with contextlib.suppress(msgspec.MsgspecError):
-            if total == b"%08x" % zlib.crc32(text):
-                found.append(_DECODER.decode(text))
-    return found, len(lines) - 1 + bool(lines[-1]) - len(found)
+def _decoded(line: bytes) -> Record | None:
+    """None for a damaged record."""
+    total, _, text = line.removesuffix(b"\n").partition(b" ")
+    if total != b"%08x" % zlib.crc32(text):
+        return None
+    try:
+        record: Record = _DECODER.decode(text)
+    except (msgspec.MsgspecError, ValueError, RecursionError):
+        return None
+    return record
+
+
+def _read_leftover(path: Path, lock: int) -> Leftover:
+    """Read a file of any size, and keep only the writes that are not settled.
+
+    Beyond a limit, the rest of the file is not read and counts as one damaged record.
+    """
+    folders: set[str] = set()
+    writes: dict[int, FailedWrite] = {}
+    damaged = 0
+    try:
+        with open_file(path) as file:
+            for line in read_lines(file, CANARY_RECORD, str(path)):
+                match _decoded(line):
+                    case Origin(folder=folder):
+                        folders.add(folder)
+                    case FailedWrite() as write:
+                        writes[write.number] = write
+                    case Settled(number=number):
+                        writes.pop(number, None)
+                    case None:
+                        CANARY_DAMAGE.check(damaged + 1, str(path))
+                        damaged += 1
+    except TooLarge:
+        damaged += 1
+    folders.update(write.folder for write in writes.values())
+    return Leftover(path, lock, frozenset(folders), tuple(writes.values()), damaged)
 
 
 def take_leftovers(folder: Path, ensemble: str) -> list[Leftover]:
@@ -181,12 +210,7 @@ def take_leftovers(folder: Path, ensemble: str) -> list[Leftover]:
             continue
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            records, damaged = read_records(path.read_bytes())
+            found.append(_read_leftover(path, lock))
         except OSError:
             os.close(lock)  # its canary still runs
-            continue
-        settled = {r.number for r in records if isinstance(r, Settled)}
-        writes = {r.number: r for r in records if isinstance(r, FailedWrite) and r.number not in settled}
-        folders = {r.folder for r in records if isinstance(r, Origin)} | {w.folder for w in writes.values()}
-        found.append(Leftover(path, lock, frozenset(folders), tuple(writes.values()), damaged))
     return found

@@ -103,4 +103,4 @@ def _may_be_copied(key: str) -> bool:
 
 
 def _plain(value: str | None) -> str:
-    return re.sub(r"\s*,\s*", ",", value or "").strip().lower()
+    return ",".join(part.strip() for part in (value or "").split(",")).lower()

@@ -234,4 +234,4 @@ def _differ(host: str, by_list: str) -> bool:
 def _literal(host: str) -> str:
     """The IP address that `host` is; empty for a name."""
     host = "127.0.0.1" if host in ("", "localhost") else host
-    return printed(host) if re.fullmatch(r"[0-9.]+|.*:.*", host) else ""
+    return printed(host) if ":" in host or re.fullmatch(r"[0-9.]+", host) else ""

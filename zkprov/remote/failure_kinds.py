@@ -14,15 +14,15 @@ FAILURE_KINDS = [
     ("open-files", r"Too many open files"),
     ("key-store", r"KeyManagerException|TrustManagerException"),
     ("access", r"Permission denied|AccessDeniedException|Read-only file system|Cannot write to \w+ directory"),
-    ("port", r"BindException.*Address already in use"),
-    ("address", r"BindException.*Cannot assign requested address"),
+    ("port", r"BindException.{0,500}Address already in use"),
+    ("address", r"BindException.{0,500}Cannot assign requested address"),
     ("too-large", r"Unreasonable length"),
-    ("log-header", r"has invalid magic number|(?s:EOFException.*\.inStreamCreated\()"),
+    ("log-header", r"has invalid magic number|(?s:EOFException.{0,5000}\.inStreamCreated\()"),
     ("log", r"CRC check failed|Committed proposal cached out of order"),
     ("snapshot", r"Not able to find valid snapshots"),
     ("no-snapshot", r"No snapshot found, but there are log entries"),
     ("later-epoch", r"Leaders epoch, \w+ is less than accepted epoch"),
-    ("epoch", r"Found .* in .*Epoch|The (?:current|accepted) epoch, .* is (?:older|less) than"),
+    ("epoch", r"Found .{0,100} in .{0,500}Epoch|The (?:current|accepted) epoch, .{0,100} is (?:older|less) than"),
 ]
 """Kind → its words in an entry with the stack trace. The first that matches counts."""
 EXHAUSTED = ("threads", "memory", "disk-space", "open-files")

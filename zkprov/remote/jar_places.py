@@ -11,7 +11,7 @@ if "." in __name__:
     from .safe_files import is_private
     from .unit_command import classpath_of_unit, without_dots
 
-SERVER_JAR = re.compile(r"zookeeper(?:-([0-9]+\.[0-9]+\.[0-9]+)[^/]*)?\.jar")
+SERVER_JAR = re.compile(r"zookeeper(?:-([0-9]+\.[0-9]+\.[0-9]+)(?![0-9])[^/]*)?\.jar")
 JUTE_JAR = re.compile(r"zookeeper-jute(-[0-9][^/]*)?\.jar")
 LOGGING_JAR = re.compile(r"/[\w./+-]*/(slf4j|log4j|reload4j|logback)-[\w.+-]*\.jar")
 SHARED_JAR_FOLDERS = ("/usr/share/java", "/usr/local/share/java")

@@ -50,7 +50,8 @@ MOST = 1000000
 PLACES = os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin"
 LOGS = re.compile(r".*\.(log|out)(\.\d+)?")
 WRITTEN_BY = re.compile(
-    r"(?im)^[ \t]*[#!][# \t]*(.*\b(?:ansible[ _]managed|(?:managed|generated|controlled|maintained) by\b|puppet|chef|salt(?:stack)?\b).*)$"
+    r"(?im)^[ \t]*[#!][# \t]*(?![# \t])"
+    r"(.*\b(?:ansible[ _]managed|(?:managed|generated|controlled|maintained) by\b|puppet|chef|salt(?:stack)?\b).*)$"
 )
 """A comment in zoo.cfg that another program manages the file."""
 SECRET_WORDS = re.compile(r"(?i)superDigest|passw|secret")
@@ -317,7 +318,7 @@ def sasl_users(pid: "int", words: "list[bytes]", owner: "os.stat_result") -> "di
     option = b"-Djava.security.auth.login.config="
     named = next((word[len(option) :].lstrip(b"=") for word in reversed(words) if word.startswith(option)), b"")
     text = content(within(pid, named.decode("utf-8", "surrogateescape")), owner)[0] if named else ""
-    learner = re.search(r"QuorumLearner\s*\{([^}]*)\}", text or "")
+    learner = re.search(r"QuorumLearner\s*\{([^}]*)", text or "")
     user = re.search(r'\busername\s*=\s*"?([^"\s;]+)', learner.group(1) if learner else "")
     return {"quorum_user": user.group(1) if user else "", "kerberos": "Krb5LoginModule" in (text or "")}
 

@@ -80,7 +80,9 @@ def install_dir_of_unit(unit: str) -> str:
     adopted = start_folder(unit) + "/current"
     if os.path.islink(adopted):
         return os.path.dirname(os.readlink(adopted))
-    named = re.findall(r"(/[\w./+@~-]*?)/current\b", text_of_unit(unit))
+    paths = re.findall(r"/[\w./+@~-]*", text_of_unit(unit))
+    matches = [re.match(r"(/.*?)/current\b", path) for path in paths]
+    named = [found.group(1) for found in matches if found]
     return next((folder for folder in named if release_started_by(unit, folder)), "")
 
 

@@ -329,7 +329,7 @@ def apply_builtin(scope: "Scope", name: str, arguments: "List[str]") -> bool:
     elif name == "read":
         scope.values.update(dict.fromkeys(arguments, UNKNOWN))
     elif name == "set":
-        scope.exports_all |= any(re.fullmatch(r"-\w*a\w*|allexport", word) for word in arguments)
+        scope.exports_all |= any(re.fullmatch(r"-(?=\w*a)\w+|allexport", word) for word in arguments)
     else:
         return False
     return True

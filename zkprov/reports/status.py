@@ -26,7 +26,7 @@ MEMBERS = ("voter", "newcomer", "observer")
 """Roles of servers in the configuration."""
 ADMIN_SERVER = ("zabstate", "leader", "hash")
 """The questions to an AdminServer."""
-TENTHS = re.compile(r"(\d+)\.\d s\b")
+TENTHS = re.compile(r"(\d)\.\d s\b")
 NOT_READ = {"disk: not read": "needs SSH: zkprov discover --help"}
 """Reasons that a command can remove."""
 PLACE = re.compile(r"^(\S+) at \S+: ")

@@ -11,8 +11,8 @@ from zkprov.plan.step import StepKind
 LEAST = 24
 """Columns that a wrapped text gets at least, however narrow the terminal is."""
 COMMAND = re.compile(
-    r"(?:[A-Z_]+=\S+ )*zkprov (?:(?:backup|lab|plan|retired|runbook|salvage) )?\S+"
-    r"(?: (?:-\S+(?: [^-\s]\S*)?|\S*[\dA-Z/…]\S*))*"
+    r"(?:(?<!\S)[^\w\s]?[A-Z_]+=\S+ ){0,20}zkprov (?:(?:backup|lab|plan|retired|runbook|salvage) )?\S++"
+    r"(?: (?>-\S+(?: [^-\s]\S*)?|\S*[\dA-Z/…]\S*))*"
 )
 """A command within a sentence: its words are options, their values, and names with a digit, a capital letter or a slash."""
 _JOINED = "\x00"

@@ -8,6 +8,8 @@ from typing import Any
 
 import msgspec
 
+from zkprov.model.line_diff import line_diff
+
 
 class PlaySummary(msgspec.Struct):
     changed: int = 0
@@ -67,10 +69,8 @@ def diff_of(diff: Any) -> list[str]:
             continue
         before, after = str(one.get("before") or ""), str(one.get("after") or "")
         if before != after:
-            from difflib import unified_diff
-
             old, new = (str(one.get(f"{side}_header") or side) for side in ("before", "after"))
-            lines += unified_diff(before.splitlines(), after.splitlines(), old, new, lineterm="")
+            lines += line_diff(before.splitlines(), after.splitlines(), old, new)
     return lines
 
 

@@ -23,6 +23,7 @@ from collections.abc import Sequence
 
 from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, PropertyLine, given_twice, last_wins, scan
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import SERVER_LINES
 from zkprov.model.members import Members
 from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.server_ids import id_in
@@ -109,7 +110,9 @@ def read_list(
     groups: _Lines = {}
     weights: _Lines = {}
     found: list[Server] = []
-    for key, line in last_wins(lines).items():
+    by_key = last_wins(lines)
+    SERVER_LINES.check(sum(map(is_list_key, by_key)), place)
+    for key, line in by_key.items():
         at = f"{place}:{line.number}"
         if key.startswith("server."):
             server = parse_server_line(key.removeprefix("server."), line.value, at)
@@ -142,7 +145,7 @@ def read_list(
                 place=at,
                 remedy="Only server.N, group.N, weight.N (and version, in `.next`) are allowed here; settings belong into zoo.cfg.",
             )
-    stated = last_wins(lines).get("version")
+    stated = by_key.get("version")
     if version is None and stated is not None:
         version = parse_version(stated.value, f"{place}:{stated.number}")
     in_order = tuple(sorted(found, key=lambda s: s.id))
@@ -175,6 +178,7 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
         except _Wrong as wrong:
             raise BadInput(f"{line.key}: {wrong}", place=f"{place}:{line.number}", remedy="Write a number.") from None
     group_of: dict[int, int] = {}
+    voters = plain.voters
     for gid, line in groups.items():
         at = f"{place}:{line.number}"
         try:
@@ -185,13 +189,13 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
             if server_id in group_of:
                 raise BadInput(f"server {server_id} is in two groups", place=at, remedy="Keep it in one group.")
             group_of[server_id] = gid
-            if server_id not in plain.voters and weight.get(server_id) != 0:
+            if server_id not in voters and weight.get(server_id) != 0:
                 raise BadInput(
                     f"{line.key} contains server {server_id}, which is no participant",
                     place=at,
                     remedy=f"Remove server {server_id} from the group, or write weight.{server_id}=0.",
                 )
-    for server_id in sorted(plain.voters - group_of.keys()):
+    for server_id in sorted(voters - group_of.keys()):
         raise BadInput(
             f"server {server_id} is in no group",
             place=f"{place}:{servers[server_id].number}",

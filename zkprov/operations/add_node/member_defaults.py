@@ -66,7 +66,7 @@ def _is_free(key: str, value: str, host: InventoryHost, files: Mapping[str, str]
 
 def plain(value: str | None) -> str:
     """A setting's value for a comparison: ZooKeeper ignores blanks after commas, and mostly upper case."""
-    return re.sub(r"\s*,\s*", ",", value or "").strip().lower()
+    return ",".join(part.strip() for part in (value or "").split(",")).lower()
 
 
 def _flags(host: InventoryHost, running: Sequence[Jvm], own: Jvm) -> tuple[tuple[str, ...], str]:

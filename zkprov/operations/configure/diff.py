@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from difflib import unified_diff
 from enum import StrEnum
 
 import msgspec
@@ -14,6 +13,7 @@ from zkprov.model.config.secrets import shown, unsealed
 from zkprov.model.config.zoo_cfg import BOOLEANS, HIDDEN, is_secret, scan_zoo_cfg
 from zkprov.model.errors import BadInput
 from zkprov.model.installed import Installed
+from zkprov.model.line_diff import line_diff
 from zkprov.model.release import Release
 
 ZOO_CFG, FLAGS, LOGBACK, MY_ID, JAAS = "zoo.cfg", "jvm_flags", "logback.xml", "myid", jaas.NAME
@@ -136,7 +136,7 @@ def _compared(name: str, want: str, found: str, *, flags_of_process: bool) -> It
             yield FileDrift(name, Kind.DIFFERS, True, differ, _by_text(name, *sorted_), note)
     elif name in (LOGBACK, LOG4J):
         if _lines(want) != _lines(found):
-            scans = re.search(r"<configuration\b[^>]*\bscan\s*=\s*[\"']true[\"']", found) is not None
+            scans = re.search(r"<configuration\b[^<>]*\bscan\s*=\s*[\"']true[\"']", found) is not None
             note = "the server reads it again without a restart" if scans else ""
             yield FileDrift(name, Kind.DIFFERS, not scans, (), _by_text(name, found, want), note)
     elif name == JAAS:
@@ -217,8 +217,8 @@ def _by_text(name: str, there: str, wanted: str) -> tuple[str, ...]:
     return tuple(_diff(name, before, after))
 
 
-def _diff(name: str, before: tuple[str, ...], after: tuple[str, ...]) -> Iterator[str]:
-    return unified_diff(before, after, f"now/{name}", f"wanted/{name}", lineterm="")
+def _diff(name: str, before: tuple[str, ...], after: tuple[str, ...]) -> list[str]:
+    return line_diff(before, after, f"now/{name}", f"wanted/{name}")
 
 
 def _lines(text: str) -> list[str]:

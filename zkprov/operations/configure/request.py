@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 import secrets
 from collections.abc import Sequence
@@ -26,6 +25,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.facts import Fact, Outcome, ServerFacts
 from zkprov.model.installed import Installed
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.line_diff import line_diff
 from zkprov.model.release import Release
 from zkprov.model.server import Server
 from zkprov.operations.configure.diff import OF_START, UNIT, WantedFiles
@@ -155,9 +155,7 @@ class Preview(msgspec.Struct, frozen=True):
                 f"the files there could not be read: {why}", place=name, remedy="use zkprov render without --diff"
             )
         before = self.present.get(name, "").splitlines(keepends=True)
-        lines = difflib.unified_diff(
-            before, self.files[name].splitlines(keepends=True), f"now/{name}", f"rendered/{name}"
-        )
+        lines = line_diff(before, self.files[name].splitlines(keepends=True), f"now/{name}", f"rendered/{name}", "\n")
         return "".join(line if line.endswith("\n") else line + "\n" for line in lines)
 
 

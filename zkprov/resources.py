@@ -13,9 +13,14 @@ def resource_folder(name: str) -> Path:
     return inside if inside.is_dir() else PACKAGE.parent / name
 
 
+def resource_text(folder: str, name: str) -> str:
+    """The text of a file that comes with zkprov."""
+    return (resource_folder(folder) / name).read_text()
+
+
 def module_text(name: str) -> str:
     """The text of the module `name` of `remote`."""
-    return (resource_folder("remote") / f"{name}.py").read_text()
+    return resource_text("remote", f"{name}.py")
 
 
 @lru_cache(maxsize=16)

@@ -39,7 +39,8 @@ def sha1_of(path: str) -> str:
         with open(path, "rb") as file:
             found = os.fstat(file.fileno())
             ours = (found.st_uid, found.st_gid, found.st_mode & 0o7777) == (0, 0, 0o644)
-            return hashlib.sha1(file.read()).hexdigest() if ours else ""  # noqa: S324
+            # a larger file is none that zkprov wrote, and its beginning has another hash too
+            return hashlib.sha1(file.read(1_000_000)).hexdigest() if ours else ""  # noqa: S324
     except OSError:
         return ""
 

@@ -13,8 +13,9 @@ from hypothesis import strategies as st
 
 from tests.unit.plans_made import plan
 from zkprov.engine import plan_file
-from zkprov.engine.plan_file import MAX_BYTES, load_plan, save_plan
+from zkprov.engine.plan_file import load_plan, save_plan
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import PLAN_FILE
 from zkprov.plan.plan import FORMAT, Options
 
 
@@ -100,9 +101,9 @@ def test_no_plan_at_all(path: Path, text: str) -> None:
 
 
 def test_too_large(path: Path) -> None:
-    path.write_bytes(b" " * (MAX_BYTES + 1))
+    path.write_bytes(b" " * (PLAN_FILE.most + 1))
     refused(path, "too large")
-    refused(Path("/dev/zero"), "too large")
+    refused(Path("/dev/zero"), "it is a device")
 
 
 def test_a_folder_and_nothing(path: Path) -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zkprov.cli.options import output_option
+from zkprov.cli.seconds import Seconds
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.target_options import connect_options, ensemble_of, ensemble_option, inventory_option
 from zkprov.live.line import working
@@ -35,7 +36,7 @@ UNBOUNDED = 2**62
 @click.option(
     "--timeout",
     "timeout_s",
-    type=click.FloatRange(0, 3600),
+    type=Seconds(0, 3600),
     default=None,
     help=f"Seconds to wait for all servers [default: {LOOK_S:g}], and for the search [default: {SEARCH_S:g}].",
 )

@@ -239,7 +239,9 @@ def _print_json(runs: Iterable[Run]) -> None:
     callback=_known_word,
     help="Only runs that ended so: done, undone, stopped, aborted, running or refused (exit 3).",
 )
-@click.option("--limit", type=click.IntRange(1), help="Show only the newest N runs. [default: 20; with json, all]")
+@click.option(
+    "--limit", type=click.IntRange(1, 10**9), help="Show only the newest N runs. [default: 20; with json, all]"
+)
 @output_option
 @click.pass_context
 def history(

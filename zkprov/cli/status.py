@@ -13,6 +13,7 @@ from zkprov.cli.ci_reports import account, report_options
 from zkprov.cli.fleet_options import fleet_look
 from zkprov.cli.monitoring_options import metrics_options, notify_option, outlets, plugin
 from zkprov.cli.options import number_option, output_option
+from zkprov.cli.seconds import Seconds
 from zkprov.cli.suggested import completed
 from zkprov.cli.target_options import ensemble_of, target_options
 
@@ -33,7 +34,7 @@ MOST_FOR_NAGIOS = 50_000
 @target_options(connect=True)
 @output_option
 @click.option("--watch", is_flag=True, help="Repeat until Ctrl-C.")
-@number_option("--interval", click.FloatRange(0.2, 3600), 2.0, "Seconds between two updates of --watch.")
+@number_option("--interval", Seconds(0.2, 3600), 2.0, "Seconds between two updates of --watch.")
 @notify_option
 @metrics_options
 @fleet_look

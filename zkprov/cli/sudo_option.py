@@ -18,12 +18,15 @@ def _ask(ctx: click.Context, param: click.Parameter, given: bool) -> None:
     if not given or ctx.resilient_parsing or ctx.meta.get(_ASKED):
         return
     from zkprov.model.inventory import BECOME_PASSWORD
+    from zkprov.model.limits import PASSWORD_FILE, TooLarge
 
     ctx.meta[_ASKED] = True
     if sys.stdin.isatty():
         password = click.prompt("Password for sudo on the hosts", "", hide_input=True, show_default=False, err=True)
     else:
-        password = sys.stdin.readline().rstrip("\r\n")
+        password = sys.stdin.readline(PASSWORD_FILE.most + 1).rstrip("\r\n")
+        if len(password) > PASSWORD_FILE.most:
+            raise TooLarge(PASSWORD_FILE, "-K")
     if not password:
         raise click.UsageError(f"-K got no password. Without a terminal, set {BECOME_PASSWORD} instead.", ctx)
     os.environ[BECOME_PASSWORD] = password

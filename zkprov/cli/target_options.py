@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 import click
 
 from zkprov.cli.ci_reports import account
+from zkprov.cli.seconds import Seconds
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import F, target_option
 from zkprov.model.errors import BadInput
@@ -35,7 +36,7 @@ ensemble_option = target_option(
 timeout_option = click.option(
     "--timeout",
     "timeout_s",
-    type=click.FloatRange(0.05, 300),
+    type=Seconds(0.05, 300),
     default=3.0,
     show_default=True,
     help="Seconds to wait for the answers of all servers.",
@@ -186,6 +187,7 @@ def endpoints_of(text: str) -> tuple[HostPort, ...]:
 
     A chroot at the end (`/kafka`) is ignored, because zkprov looks at the whole ensemble.
     """
+    from zkprov.model.limits import CONNECT
     from zkprov.model.server import HostPort
 
     servers, slash, chroot = text.strip().partition("/")
@@ -202,4 +204,5 @@ def endpoints_of(text: str) -> tuple[HostPort, ...]:
             raise BadInput(f"not host:port: {entry!r}", place="--connect", remedy=remedy) from None
     if not found:
         raise BadInput(f"no server in {text!r:.100}", place="--connect", remedy=remedy)
+    CONNECT.check(len(set(found)), "--connect")
     return tuple(dict.fromkeys(found))

@@ -7,8 +7,10 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.limited_read import check_file
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import Inventory
+from zkprov.model.limits import KEY_FILE
 from zkprov.model.server import HostPort
 from zkprov.model.tls_mode import ClientFiles
 
@@ -45,6 +47,7 @@ def context_of(files: ClientFiles, named: str = "zkprov_{}_file") -> ssl.SSLCont
     # `create_default_context` would also trust the system's authorities, if ours cannot be read
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
+        check_file(files.ca, KEY_FILE)
         context.load_verify_locations(files.ca)
     except (OSError, ssl.SSLError) as error:
         why = _reason(error, "it has no certificate")
@@ -53,6 +56,8 @@ def context_of(files: ClientFiles, named: str = "zkprov_{}_file") -> ssl.SSLCont
         return context
     _private(files.key, key)
     try:
+        check_file(files.cert, KEY_FILE)
+        check_file(files.key, KEY_FILE)
         # without a password function, OpenSSL would ask on the terminal
         context.load_cert_chain(files.cert, files.key, password=lambda: "")
     except (OSError, ssl.SSLError) as error:

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import PLAN_FILE
 from zkprov.plan.plan import FORMAT, Plan
-
-MAX_BYTES = 4_000_000
 
 
 class PlanFile(msgspec.Struct, frozen=True):
@@ -38,14 +38,11 @@ def save_plan(plan: Plan, path: Path) -> None:
 
 def load_plan(path: Path) -> Plan:
     """Raises `BadInput` if the file is not a plan, or is incomplete, edited or of a newer format."""
-    again = "make a new plan file: zkprov plan … --out FILE"
+    again = PLAN_FILE.remedy
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_BYTES + 1)
+        data = read_bytes(path, PLAN_FILE, pipe=True)
     except OSError as wrong:
         raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy=again) from None
-    if len(data) > MAX_BYTES:
-        raise BadInput("this file is too large for a plan", place=str(path), remedy=again)
     try:
         head = msgspec.json.decode(data)
         if isinstance(head, dict) and isinstance(head.get("format"), int) and head["format"] > FORMAT:

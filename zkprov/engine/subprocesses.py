@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov.live.area import AREA
 from zkprov.model.environment import for_others
+from zkprov.model.limits import PROGRAM_OUTPUT
 from zkprov.model.printable import harmless
 
 STOPPED_WITHIN_S = 8.0
@@ -151,7 +152,7 @@ def _read(stream: object, into: bytearray, show: Callable[[bytes], None] | None)
     read = getattr(stream, "read1", None)
     while read is not None and (part := read(65536)):
         # a program may print without end
-        if len(into) < 8 * 1024 * 1024:
+        if len(into) < PROGRAM_OUTPUT.most:
             into += part
         if show is not None:
             show(part)

@@ -17,8 +17,10 @@ import zkprov
 from zkprov.engine.event_file import EventFile
 from zkprov.engine.events import Event
 from zkprov.engine.result import Result
+from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.environment import for_zkprov
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
 from zkprov.plan.plan import Plan, Refusal
 
 GIVE_UP_S = 4.5
@@ -87,21 +89,21 @@ class Child:
             self._process.kill()
 
     def said(self) -> ChangeOutput:
-        with contextlib.suppress(OSError, msgspec.MsgspecError):
-            return msgspec.json.decode(self._out.read_bytes(), type=ChangeOutput)
+        with contextlib.suppress(msgspec.MsgspecError):
+            return msgspec.json.decode(self.output, type=ChangeOutput)
         return ChangeOutput()
 
     @property
     def output(self) -> bytes:
         with contextlib.suppress(OSError):
-            return self._out.read_bytes()
+            return read_bytes(self._out, CHILD_OUTPUT)
         return b""
 
     def complaint(self) -> tuple[str, tuple[str, ...]]:
         """Its error message, and the commands that it suggested."""
         text = ""
         with contextlib.suppress(OSError):
-            text = self._err.read_text(errors="replace")
+            text = read_tail(self._err, LOG_TAIL)
         lines = [line.rstrip() for line in text.splitlines() if line.strip()]
         for word in ("error: ", "Error: "):
             for number, line in enumerate(lines):

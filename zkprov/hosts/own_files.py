@@ -9,7 +9,8 @@ from __future__ import annotations
 import hashlib
 from pathlib import Path
 
-from zkprov.model.errors import BadInput
+from zkprov.limited_read import read_bytes
+from zkprov.model.limits import OWN_FILES, OWN_FOLDER, TooLarge
 
 _PREFIX = "own:"
 _NONE = f"{_PREFIX}none"
@@ -34,7 +35,6 @@ _FORMER = [
     "08167ab8c1f9c445",
 ]
 """Beginnings of the digests in plans of early versions without files of the operator."""
-_MOST_FILES, _MOST_BYTES = 2000, 20_000_000
 
 
 def own_files_digest(templates: Path | None, playbooks: Path | None) -> str:
@@ -43,7 +43,7 @@ def own_files_digest(templates: Path | None, playbooks: Path | None) -> str:
     found = 0
     for kind, folder in (("templates", templates), ("playbooks", playbooks)):
         for path in plain_files(folder) if folder else ():
-            content = path.read_bytes()
+            content = read_bytes(path, OWN_FOLDER)
             digest.update(f"{kind}/{path.relative_to(folder or path)}\0{len(content)}\0".encode() + content)
             found += 1
     return f"{_PREFIX}{digest.hexdigest()}" if found else _NONE
@@ -63,14 +63,13 @@ def plain_files(folder: Path) -> list[Path]:
     """All files below a folder, sorted, without hidden ones. Raises `BadInput` for a folder that is too large."""
     found: list[Path] = []
     size = 0
-    for path in sorted(folder.rglob("*")):
+    for path in folder.rglob("*"):
         if any(p.startswith(".") or p == "__pycache__" for p in path.relative_to(folder).parts) or not path.is_file():
             continue
         found.append(path)
         size += path.stat().st_size
-        if len(found) > _MOST_FILES or size > _MOST_BYTES:
-            what = f"more than {_MOST_FILES} files or {_MOST_BYTES // 1_000_000} MB"
-            raise BadInput(
-                what, place=str(folder), remedy="name a folder with only your playbooks and the files that they use"
-            )
-    return found
+        if len(found) > OWN_FILES.most:
+            raise TooLarge(OWN_FILES, str(folder))
+        if size > OWN_FOLDER.most:
+            raise TooLarge(OWN_FOLDER, str(folder))
+    return sorted(found)

@@ -22,6 +22,7 @@ from zkprov.model.config.zoo_cfg import RULES, why_not_settable
 from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import TooLarge
 from zkprov.model.members import Members
 from zkprov.model.release import Release
 from zkprov.model.server import Role, Server
@@ -163,18 +164,19 @@ def _setting(key: str, value: object) -> str:
 
 @lru_cache(maxsize=8)
 def _environment(templates: Path | None) -> Environment:
-    from jinja2 import BaseLoader, ChoiceLoader, FileSystemLoader, PrefixLoader, StrictUndefined
-    from jinja2.sandbox import ImmutableSandboxedEnvironment
+    from jinja2 import BaseLoader, ChoiceLoader, PrefixLoader, StrictUndefined
+
+    from zkprov.hosts.template_sandbox import LimitedLoader, Sandbox
 
     if templates is not None and not templates.is_dir():
         raise BadInput(
             "no such folder of templates", place=str(templates), remedy="Give --templates an existing folder."
         )
-    ours = FileSystemLoader(resource_folder("templates"))
+    ours = LimitedLoader(resource_folder("templates"))
     loaders: list[BaseLoader] = [ours, PrefixLoader({OURS: ours})]
     if templates is not None:
-        loaders.insert(0, FileSystemLoader(templates))
-    return ImmutableSandboxedEnvironment(
+        loaders.insert(0, LimitedLoader(templates))
+    return Sandbox(
         loader=ChoiceLoader(loaders),
         undefined=StrictUndefined,
         trim_blocks=True,
@@ -187,8 +189,12 @@ def _environment(templates: Path | None) -> Environment:
 def _render(environment: Environment, name: str, variables: Mapping[str, Any]) -> str:
     from jinja2 import TemplateSyntaxError
 
+    from zkprov.hosts.template_sandbox import render
+
     try:
-        return environment.get_template(name).render(variables)
+        return render(environment.get_template(name), variables)
+    except TooLarge:
+        raise
     except TemplateSyntaxError as error:
         place = f"{error.filename or error.name or name}:{error.lineno}"
         raise BadInput(f"template: {error.message}", place=place, remedy="Correct the template.") from None

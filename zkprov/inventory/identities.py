@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 from zkprov.inventory.read import read_auth
 from zkprov.inventory.super_user import USER, algorithm_of, credential_of, hashed
+from zkprov.limited_read import read_bytes
 from zkprov.model.acls import Identity
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import Inventory
+from zkprov.model.limits import KEY_FILE
 
 
 def identities_of(inventory: Inventory) -> tuple[Identity, ...]:
@@ -50,6 +51,6 @@ def _subject(path: str) -> str:
     from cryptography import x509
 
     try:
-        return x509.load_pem_x509_certificate(Path(path).read_bytes()).subject.rfc4514_string()
+        return x509.load_pem_x509_certificate(read_bytes(path, KEY_FILE)).subject.rfc4514_string()
     except (OSError, ValueError):
         raise BadInput("zkprov_cert_file: it has no certificate", place=path, remedy="name a PEM file") from None

@@ -30,7 +30,7 @@ def make(folder: Path, address: str = "127.0.0.1") -> str:
     write_private(folder / CA, authority.cert_pem.bytes().decode())
     write_private(folder / CERT, client.cert_chain_pems[0].bytes().decode())
     write_private(folder / KEY, _pkcs8(client.private_key_pem.bytes()).decode())
-    return x509.load_pem_x509_certificate((folder / CERT).read_bytes()).subject.rfc4514_string()
+    return x509.load_pem_x509_certificate(client.cert_chain_pems[0].bytes()).subject.rfc4514_string()
 
 
 def _pkcs8(pem: bytes) -> bytes:

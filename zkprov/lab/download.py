@@ -16,6 +16,7 @@ import requests
 from jgo.maven import PythonResolver
 
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.limits import DOWNLOAD, TooLarge
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
@@ -71,6 +72,8 @@ class CheckedResolver(PythonResolver):
                 response.raise_for_status()
                 for chunk in response.iter_content(chunk_size=1 << 16):
                     file.write(chunk)
+                    if file.tell() > DOWNLOAD.most:
+                        raise TooLarge(DOWNLOAD, artifact.filename)
                     digest.update(chunk)
                     self._advance(artifact.filename, len(chunk))
             whole = digest.hexdigest() == published.text.split()[0].strip().lower()

@@ -17,7 +17,9 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.home import cache_home, locked, sha256_of
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import Software
+from zkprov.limited_read import read_text
 from zkprov.model.errors import ZkprovError
+from zkprov.model.limits import STATE_FILE, TooLarge
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
 
@@ -49,8 +51,8 @@ def fast_start(software: Software, flags: Sequence[str], folder: Path) -> tuple[
 def _whole(cache: Path) -> bool:
     """Whether the cache has the checksum next to it. Java checks only that it fits this Java and the jars."""
     try:
-        return sha256_of(cache) == cache.with_suffix(".sha256").read_text()
-    except OSError:
+        return sha256_of(cache) == read_text(cache.with_suffix(".sha256"), STATE_FILE)
+    except (OSError, TooLarge):
         return False
 
 

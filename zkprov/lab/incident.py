@@ -8,6 +8,8 @@ import msgspec
 
 from zkprov.lab.record import write_private
 from zkprov.lab.writers import Writer
+from zkprov.limited_read import read_bytes
+from zkprov.model.limits import STATE_FILE, TooLarge
 
 FILE = "incident.json"
 
@@ -39,6 +41,6 @@ def keep(folder: Path, incident: Incident) -> None:
 def incident_of(folder: Path) -> Incident | None:
     """The incident of the lab in `folder`; None if it was not broken, or not completely."""
     try:
-        return msgspec.json.decode((folder / FILE).read_bytes(), type=Incident)
-    except (OSError, msgspec.MsgspecError):
+        return msgspec.json.decode(read_bytes(folder / FILE, STATE_FILE), type=Incident)
+    except (OSError, msgspec.MsgspecError, TooLarge):
         return None

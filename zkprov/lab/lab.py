@@ -27,8 +27,10 @@ from zkprov.lab.provision import DEFAULT_RELEASE, provision
 from zkprov.lab.record import LabStatus, State, write_private
 from zkprov.lab.sasl import SaslUse
 from zkprov.lab.writers import LOAD_MODULE, stop_writers
+from zkprov.limited_read import read_bytes, read_text
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory import STOPPED, InventoryHost, ReleaseSource
+from zkprov.model.limits import PASSWORD_FILE, STATE_FILE, TooLarge
 from zkprov.model.members import Seat
 from zkprov.model.tls_mode import TlsMode
 
@@ -212,7 +214,7 @@ class Lab:
     @property
     def super_user(self) -> tuple[str, str]:
         """(scheme, credential) of the user that may call reconfig."""
-        scheme, _, credential = self.auth_file.read_text().strip().partition(":")
+        scheme, _, credential = read_text(self.auth_file, PASSWORD_FILE).strip().partition(":")
         return scheme, credential
 
     @property
@@ -341,8 +343,8 @@ class Lab:
     def read(self) -> State | None:
         """None if there is no lab, or if its creation was interrupted before it was recorded."""
         try:
-            return msgspec.json.decode((self.folder / "lab.json").read_bytes(), type=State)
-        except (OSError, msgspec.MsgspecError):
+            return msgspec.json.decode(read_bytes(self.folder / "lab.json", STATE_FILE), type=State)
+        except (OSError, msgspec.MsgspecError, TooLarge):
             return None
 
     def _state(self) -> State:

@@ -15,7 +15,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from zkprov.lab.home import locked
+from zkprov.limited_read import read_text
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.limits import STATE_FILE, SYSTEM_FILE
 
 SERVERS = 9
 PORTS_EACH = 5
@@ -35,7 +37,7 @@ def claim(folder: Path) -> int:
         for base in blocks:
             mark = claims / str(base)
             with contextlib.suppress(FileNotFoundError):
-                if Path(mark.read_text()).is_dir():
+                if Path(read_text(mark, STATE_FILE)).is_dir():
                     continue
             if all(_is_free(port) for port in range(base, base + SERVERS * PORTS_EACH)):
                 mark.write_text(str(folder))
@@ -47,7 +49,7 @@ def claim(folder: Path) -> int:
 def release(folder: Path) -> None:
     with _claims() as claims:
         for mark in claims.iterdir():
-            if mark.name.isdigit() and mark.read_text() == str(folder):
+            if mark.name.isdigit() and read_text(mark, STATE_FILE) == str(folder):
                 mark.unlink()
 
 
@@ -64,7 +66,7 @@ def _claims() -> Iterator[Path]:
 
 def _blocks() -> range:
     try:
-        low = int(_EPHEMERAL.read_text().split()[0])
+        low = int(read_text(_EPHEMERAL, SYSTEM_FILE).split()[0])
     except (OSError, ValueError, IndexError):
         low = 32_768
     # If the ephemeral range begins near our ports, a client's connection may take a port

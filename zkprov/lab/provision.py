@@ -18,9 +18,11 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.lab.home import cache_home, locked, sha256_of
+from zkprov.limited_read import read_bytes
 from zkprov.live.area import can_redraw
 from zkprov.live.line import counting
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.limits import STATE_FILE, TooLarge
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
@@ -104,8 +106,8 @@ def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Softwa
 def _from_cache(manifest_path: Path, repository: Path) -> list[Path] | None:
     """The jars if all are there and unchanged, otherwise None. A damaged jar is removed."""
     try:
-        manifest = msgspec.json.decode(manifest_path.read_bytes(), type=_Manifest)
-    except (OSError, msgspec.MsgspecError):
+        manifest = msgspec.json.decode(read_bytes(manifest_path, STATE_FILE), type=_Manifest)
+    except (OSError, msgspec.MsgspecError, TooLarge):
         return None
     good = [_verified(repository / jar.path, jar.sha256) for jar in manifest.jars]
     return [repository / jar.path for jar in manifest.jars] if all(good) and good else None

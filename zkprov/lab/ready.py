@@ -11,8 +11,10 @@ from pathlib import Path
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.certificates import context_for
+from zkprov.limited_read import read_tail
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import LOG_TAIL
 
 _EVERY_S = 0.05
 
@@ -86,7 +88,7 @@ def check_runs(host: InventoryHost) -> None:
 def _last_words(host: InventoryHost) -> str:
     for name in ("zookeeper.log", "out.log"):
         try:
-            lines = (Path(host.log_dir) / name).read_text(errors="replace").splitlines()
+            lines = read_tail(Path(host.log_dir) / name, LOG_TAIL).splitlines()
         except OSError:
             continue
         telling = [line for line in lines if "ERROR" in line or "Exception" in line or "rror:" in line] or lines

@@ -15,7 +15,9 @@ from zkprov.lab.certificates import context_for
 from zkprov.lab.lab import Lab
 from zkprov.lab.ready import await_modes, mode
 from zkprov.lab.record import write_private
+from zkprov.limited_read import read_bytes, read_text
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import INVENTORY_FILE, STATE_FILE
 
 _HEAP = re.compile(r"-Xmx(\d+)m")
 _HEAP_FLAG = re.compile(r"(-Xm[sx])\d+[kmg]")
@@ -39,7 +41,7 @@ def resize(lab: Lab, data: Data) -> None:
             _change_server(host, data, limits)
 
     # Only these values are replaced, because the operator may have edited the inventory.
-    inventory = _with_heap_text(lab.inventory_path.read_text(), data)
+    inventory = _with_heap_text(read_text(lab.inventory_path, INVENTORY_FILE), data)
     for limit, ticks in limits.items():
         inventory = re.sub(rf"\b{limit}: .*", f"{limit}: '{ticks}'", inventory)
     write_private(lab.inventory_path, inventory)
@@ -70,10 +72,10 @@ def _change_server(host: InventoryHost, data: Data, limits: Mapping[str, str]) -
     # a running server may rewrite its zoo.cfg
     local.stop(_STOP_S)
     zoo_cfg = Path(host.zoo_cfg)
-    zoo_cfg.write_bytes(with_settings(zoo_cfg.read_bytes(), limits, host.zoo_cfg))
+    zoo_cfg.write_bytes(with_settings(read_bytes(zoo_cfg, STATE_FILE), limits, host.zoo_cfg))
     flags = Path(host.config_dir) / "jvm_flags"
     if flags.exists():
-        flags.write_text(_with_heap_text(flags.read_text(), data))
+        flags.write_text(_with_heap_text(read_text(flags, STATE_FILE), data))
     if was_running:
         local.start()
         late = "the server does not serve after its restart with a larger heap"

@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from zkprov.lab.record import write_private
+from zkprov.limited_read import read_text
 from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import PASSWORD_FILE
 
 QUORUM_FILE, CLIENT_FILE = "quorum-password", "client-password"
 
@@ -67,4 +69,4 @@ def _folder(host: InventoryHost) -> Path:
 
 
 def _password(host: InventoryHost, name: str) -> str:
-    return (_folder(host) / name).read_text().strip()
+    return read_text(_folder(host) / name, PASSWORD_FILE).strip()

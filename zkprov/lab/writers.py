@@ -14,15 +14,18 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from pathlib import Path
 
 import msgspec
 
 import zkprov
 from zkprov.lab.writer import Acknowledged
+from zkprov.limited_read import open_file, read_bytes, read_lines
 from zkprov.model.environment import for_others
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import SYSTEM_FILE, WRITER_RECORD
 
 FOLDER = "writers"
 MODULE = "zkprov.lab.writer"
@@ -81,10 +84,13 @@ def await_writes(record: Path, more: int, timeout_s: float = 30.0) -> None:
 def read(record: Path) -> list[Acknowledged]:
     """The operations in a record, in order. An incomplete last line is left out."""
     try:
-        lines = record.read_bytes().split(b"\n")[:-1]
+        file = open_file(record)
     except FileNotFoundError:
         return []
-    return [msgspec.json.decode(line, type=Acknowledged) for line in lines]
+    with file:
+        # the writer may append the rest of an incomplete line while this reads
+        whole = takewhile(lambda line: line.endswith(b"\n"), read_lines(file, WRITER_RECORD, str(record)))
+        return [msgspec.json.decode(line, type=Acknowledged) for line in whole]
 
 
 def records(lab: Path) -> tuple[Path, ...]:
@@ -103,7 +109,7 @@ def running_writers(lab: Path, module: str = MODULE) -> Iterator[int]:
 
 def _is_writer(pid: int, lab: Path, module: str) -> bool:
     try:
-        words = (_PROC / str(pid) / "cmdline").read_bytes().split(b"\0")
+        words = read_bytes(_PROC / str(pid) / "cmdline", SYSTEM_FILE).split(b"\0")
     except OSError:
         return False
     return module.encode() in words and any(word.startswith(f"{lab}/".encode()) for word in words)

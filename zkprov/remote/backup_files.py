@@ -30,6 +30,7 @@ TIME = struct.Struct(">q")  # in ms since 1970, after those
 TIME_END = RECORD.size + TXN.size + TIME.size
 CHECKSUM = struct.Struct(">q")  # before SEAL: the Adler-32 of all bytes before it
 MOST_CONFIG = 1_000_000
+LARGEST_RECORD = 256 << 20
 LONGEST_NAME = 240
 """Leaves space for a number within the 255 bytes of a file name."""
 ZEROS = 16
@@ -173,7 +174,7 @@ def finished(snapshot: str) -> bool:
     with opened(snapshot) as file:
         size = file.seek(0, os.SEEK_END)
         file.seek(max(0, size - len(SEAL)))
-        return size > len(SEAL) and file.read() == SEAL
+        return size > len(SEAL) and file.read(len(SEAL) + 1) == SEAL
 
 
 def check_snapshot(snapshot: str) -> None:
@@ -183,7 +184,7 @@ def check_snapshot(snapshot: str) -> None:
         left = os.fstat(file.fileno()).st_size - CHECKSUM.size - len(SEAL)
         for start in range(0, left, CHUNK):
             checksum = zlib.adler32(file.read(min(CHUNK, left - start)), checksum)
-        if file.read() != CHECKSUM.pack(checksum) + SEAL:
+        if file.read(CHUNK) != CHECKSUM.pack(checksum) + SEAL:
             raise ValueError("its checksum is wrong")
 
 
@@ -305,6 +306,8 @@ def records(log: str) -> Iterator[Tuple[int, bytes]]:
                 return
             if length < TXN.size or at + RECORD.size + length + 1 > size:
                 return
+            if length > LARGEST_RECORD:
+                raise ValueError(f"a transaction of {length} bytes at byte {at}")
             body = file.read(length)
             if file.read(1) != b"B" or zlib.adler32(body) & 0xFFFFFFFF != crc:
                 raise ValueError(f"damaged at byte {at}")
@@ -324,6 +327,8 @@ class JuteReader:
         self.file = file
 
     def take(self, size: int) -> bytes:
+        if size > LARGEST_RECORD:
+            raise ValueError(f"a record of {size} bytes")
         found = self.file.read(size) if size > 0 else b""
         if size > 0 and len(found) < size:
             raise ValueError("it ends in the middle of a record")

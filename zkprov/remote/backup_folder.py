@@ -17,6 +17,7 @@ if "." in __name__:
     from .problem import Problem
     from .safe_files import Refused, entries, is_same_place, is_there, open_file, status_of
 
+LARGEST_MANIFEST = 50_000_000
 MANIFEST = "manifest.json"
 NAME = re.compile(r"[0-9]{8}T[0-9]{6}Z-[A-Za-z0-9._-]{1,64}")
 FOLDERS = ("config", "data", "data/version-2")
@@ -76,7 +77,7 @@ def manifest(folder: str, name: str = MANIFEST) -> Optional[Dict[str, Any]]:
     """The manifest of the backup in `folder`; None if it is missing or damaged."""
     try:
         with open_file(os.path.join(folder, name)) as file:
-            found = json.loads(file.read(50_000_000).decode())
+            found = json.loads(file.read(LARGEST_MANIFEST).decode())
         ours = isinstance(found, dict) and all(checked(f["path"]) and f["sha256"] for f in found["files"])
         return found if ours else None
     except (FileNotFoundError, NotADirectoryError, Refused, ValueError, KeyError, TypeError, AttributeError):

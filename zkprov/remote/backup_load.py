@@ -313,8 +313,10 @@ def figures(srvr: str, mntr: str, by_zxid: Dict[str, int]) -> Dict[str, Any]:
 
 def last_words(folder: str) -> str:
     """The last line of the log with an exception and its message, otherwise the last line."""
-    with open(os.path.join(folder, "out.log"), errors="replace") as file:
-        lines = [line.strip() for line in file.read()[-100_000:].splitlines() if line.strip()]
+    with open(os.path.join(folder, "out.log"), "rb") as file:
+        file.seek(max(0, file.seek(0, os.SEEK_END) - 100_000))
+        tail = file.read(100_000).decode(errors="replace")
+    lines = [line.strip() for line in tail.splitlines() if line.strip()]
     wrong = [x for x in lines if re.search(r"\w(Exception|Error): \S", x)]
     wrong = wrong or [x for x in lines if re.search(r"Exception|Error", x)] or lines
     return wrong[-1].replace(folder + "/data", "the backup")[:300] if wrong else ""

@@ -43,7 +43,7 @@ def unwritten(folder: "str", now: "float") -> "tuple[str, str, float] | None":
             with open_file(path) as file:
                 file.seek(0, 2)
                 file.seek(max(0, file.tell() - TAIL))
-                said = failure(file.read(), now)
+                said = failure(file.read(TAIL), now)
         except OSError:
             continue
         if said is not None:

@@ -38,7 +38,7 @@ def start(arguments: "list[str]") -> "Any":
     os.close(write_output)
     os.close(write_failed)
     with os.fdopen(failed, "rb") as file:
-        number = file.read()
+        number = file.read(100)
     if number:
         os.close(output)
         os.waitpid(pid, 0)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 if "." in __name__:
     from .file_changes import check_not_system, make_folder, move, remove_file, sync_folder, write_file
     from .problem import Problem, refusal, result_of
-    from .safe_files import Refused, entries, is_folder, is_there, open_file, status_of
+    from .safe_files import Refused, entries, is_folder, is_there, open_file, read_whole, status_of
     from .server_owner import belongs_to, server_users
     from .server_processes import is_zoo_cfg, server_commands
 
@@ -270,7 +270,7 @@ def record_in(path: str) -> "Dict[str, Any]":
         with open_file(path) as file:
             import json  # most programs need no record, and this takes as long as all they do
 
-            return dict(json.loads(file.read().decode()))
+            return dict(json.loads(read_whole(file).decode()))
     except (FileNotFoundError, NotADirectoryError, ValueError):
         return {}
 

@@ -36,7 +36,7 @@ if "." in __name__:
     from .moved_zoo_cfg import move_zoo_cfg, return_zoo_cfg, undo_second_move
     from .problem import Problem, result_of
     from .releases import current, has_release, point, releases, starts_current
-    from .safe_files import is_folder, is_there, open_file, status_of
+    from .safe_files import is_folder, is_there, open_file, read_whole, status_of
     from .server_files import check_plain_file, remove_start_files
     from .server_owner import may_write
     from .server_processes import full_path, server_commands, unit_of
@@ -145,7 +145,7 @@ def is_in_place(a: Dict[str, Any], start: Dict[str, Any], pid: int) -> bool:
         if not is_there(path):
             return False
         with open_file(path) as file:
-            if file.read() != content:
+            if read_whole(file) != content:
                 return False
     return not pid or runs_current(a, pid)
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 if "." in __name__:
     from .file_changes import make_folders, own_folder, replace_link, write_file
     from .host_state import write
-    from .safe_files import is_same_place, is_there, open_file
+    from .safe_files import is_same_place, is_there, open_file, read_whole
     from .server_files import POINTER
 
 LIST_NAME = re.compile(r"zoo\.cfg\.dynamic\.[0-9a-f]{1,16}")
@@ -26,12 +26,12 @@ def move_zoo_cfg(control: str, zoo_cfg: str, folder: str, owner: "List[int]") ->
     if os.path.islink(zoo_cfg):
         return
     with open_file(zoo_cfg) as file:
-        content = file.read()
+        content = read_whole(file)
     write(os.path.join(control, "zoo.cfg"), content)
     if is_there(target):
         # another program has replaced the link
         with open_file(target) as file:
-            write(os.path.join(control, "zoo.cfg.replaced"), file.read())
+            write(os.path.join(control, "zoo.cfg.replaced"), read_whole(file))
     make_folders(folder, 0o750, (owner[0], owner[1]))
     own_folder(folder, 0o750, (owner[0], owner[1]))
     write_file(target, content, 0o640, (owner[0], owner[1]))
@@ -49,14 +49,14 @@ def return_zoo_cfg(control: str, zoo_cfg: str, known: "Dict[str, Any]", live: st
         return
     folder, rights = known["folder"], known["rights"]
     with open_file(folder + "/zoo.cfg") as file:
-        content = file.read()
+        content = read_whole(file)
     owner, mode = (rights[0], known["owner"][1]), 0o640
     # the server's user can write this file, and must not choose another name in a folder from which root may run programs
-    pointer = re.search(rb"(?m)^[ \t]*dynamicConfigFile[ \t]*[=:][ \t]*(.*?)[ \t]*$", content)
-    named = os.fsdecode(pointer.group(1)) if pointer else ""
+    pointer = re.search(rb"(?m)^[ \t]*dynamicConfigFile[ \t]*[=:](.*)$", content)
+    named = os.fsdecode(pointer.group(1).strip(b" \t")) if pointer else ""
     if named and LIST_NAME.fullmatch(os.path.basename(named)) and is_same_place(os.path.dirname(named), folder):
         with open_file(named) as file:
-            members = file.read()
+            members = read_whole(file)
         place = os.path.join(os.path.dirname(zoo_cfg), os.path.basename(named))
         write_file(place, members, mode, owner)
         content = POINTER.sub(lambda _: b"dynamicConfigFile=" + os.fsencode(place), content)
@@ -68,7 +68,7 @@ def return_zoo_cfg(control: str, zoo_cfg: str, known: "Dict[str, Any]", live: st
         content += b"\nreconfigEnabled=true\ndynamicConfigFile=" + os.fsencode(place) + b"\n"
     elif not pointer:
         with open_file(os.path.join(control, "zoo.cfg")) as file:
-            content = file.read()
+            content = read_whole(file)
         owner, mode = (rights[0], rights[1]), rights[2]
     write_file(zoo_cfg, content, mode, owner)
 
@@ -80,6 +80,6 @@ def undo_second_move(control: str, zoo_cfg: str, known: "Dict[str, Any]") -> Non
     replaced, rights = os.path.join(control, "zoo.cfg.replaced"), known["rights"]
     if is_there(replaced):
         with open_file(replaced) as file:
-            write_file(known["folder"] + "/zoo.cfg", file.read(), 0o640, (known["owner"][0], known["owner"][1]))
+            write_file(known["folder"] + "/zoo.cfg", read_whole(file), 0o640, (known["owner"][0], known["owner"][1]))
     with open_file(os.path.join(control, "zoo.cfg")) as file:
-        write_file(zoo_cfg, file.read(), rights[2], (rights[0], rights[1]))
+        write_file(zoo_cfg, read_whole(file), rights[2], (rights[0], rights[1]))

@@ -29,7 +29,7 @@ if "." in __name__:
         write,
     )
     from .problem import Problem
-    from .safe_files import allows, is_there, open_file, status_of, user_groups
+    from .safe_files import allows, is_there, open_file, read_whole, status_of, user_groups
     from .server_files import forget_layout, mark_disk
     from .unit_start import start_unit
     from .zoo_cfg import zoo_cfg_in_use
@@ -46,8 +46,7 @@ SECRET = re.compile(r"(?i)^(\s*[^#=:\s]*(?:pass|secret|digest|credential)[^=:\s]
 def content_of(path: str) -> "bytes | None":
     try:
         with open_file(path) as file:
-            content: bytes = file.read()
-            return content
+            return read_whole(file)
     except FileNotFoundError:
         return None
 
@@ -82,8 +81,8 @@ def new_zoo_cfg(p: "dict[str, Any]") -> str:
 
 def laid_before(control: str) -> "dict[str, str]":
     """Name → SHA-256 of the files that zkprov wrote here last."""
-    with contextlib.suppress(OSError, ValueError), open(f"{control}/laid") as file:
-        known = json.load(file)
+    with contextlib.suppress(OSError, ValueError), open(f"{control}/laid", "rb") as file:
+        known = json.loads(read_whole(file).decode())
         return known if isinstance(known, dict) else {}
     return {}
 

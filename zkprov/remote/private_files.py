@@ -18,7 +18,7 @@ if "." in __name__:
     from .file_changes import make_folders
     from .host_state import check_fence, disk_problem, record_in, write
     from .problem import Problem, result_of
-    from .safe_files import OPEN_FILE, Place, status_of
+    from .safe_files import OPEN_FILE, Place, read_whole, status_of
 
 NOTE = "rights"
 OTHERS = 0o007
@@ -124,7 +124,7 @@ def holds(path: str, key: str) -> bool:
     if descriptor is None:
         return False
     with os.fdopen(descriptor, "rb") as file:
-        return re.search(rb"(?m)^\s*" + re.escape(key.encode()) + rb"\s*[=:]", file.read()) is not None
+        return re.search(rb"(?m)^[^\S\n]*" + re.escape(key.encode()) + rb"\s*[=:]", read_whole(file)) is not None
 
 
 def open_one(path: str, folder: bool) -> Any:

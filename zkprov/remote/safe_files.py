@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     Path = Union[str, bytes, "os.PathLike[str]"]
 
 MOST_LINKS = 40
+LARGEST_FILE = 16000000
+"""Bytes of a file that is read whole, in order to copy, compare or edit it."""
 OPEN_FOLDER = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 READ_FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 OPEN_FILE = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
@@ -242,6 +244,17 @@ def is_same_place(one: "Path", other: "Path") -> bool:
         return one == other or os.path.samestat(status_of(one), status_of(other))
     except (OSError, ValueError):
         return False
+
+
+def read_whole(file: "BinaryIO") -> bytes:
+    """The content of an open plain file. Raises OSError beyond `LARGEST_FILE`, so that a part is never taken for the whole."""
+    content = file.read(LARGEST_FILE + 1)
+    if len(content) > LARGEST_FILE:
+        path = os.readlink("/proc/self/fd/%d" % file.fileno())
+        raise Refused(
+            "too large: more than %d MB" % (LARGEST_FILE // 1000000), "check that this is the right file", path
+        )
+    return content
 
 
 def open_file(path: "Path") -> "BinaryIO":

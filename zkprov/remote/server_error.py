@@ -129,7 +129,7 @@ def log_tails(folder: str, within_s: float) -> Iterator[Tuple[str, bool]]:
         try:
             with open_file(path) as file:
                 file.seek(max(0, file.seek(0, os.SEEK_END) - TAIL))
-                yield file.read().decode("utf-8", "replace"), os.path.basename(path) == "out.log"
+                yield file.read(TAIL).decode("utf-8", "replace"), os.path.basename(path) == "out.log"
         except OSError:
             continue
 

@@ -18,7 +18,7 @@ if "." in __name__:
     from .file_changes import discard, remove_file, remove_tree, sync_folder
     from .host_state import COPY, holds_data, record_in, systemctl, text_in, write
     from .problem import Problem
-    from .safe_files import is_folder, is_same_place, is_there, open_file, status_of
+    from .safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
     from .start_paths import drop_in_path, links_folder, links_unit_path, start_folder
 
 DISK, NOTE = ".zkprov-disk", ".zkprov-data"
@@ -72,7 +72,7 @@ def read_zoo_cfg(zoo_cfg: str) -> str:
     """The file as latin-1, so that each byte is written back unchanged."""
     check_plain_file(zoo_cfg)
     with open_file(zoo_cfg) as file:
-        return file.read().decode("latin-1")
+        return read_whole(file).decode("latin-1")
 
 
 def edit_zoo_cfg(kept: str, zoo_cfg: str, text: str, was: str) -> None:
@@ -96,7 +96,7 @@ def lay_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = "utf
         if is_there(place):
             name = str(len(known))
             with open_file(place) as file:
-                write(os.path.join(kept, name), file.read())
+                write(os.path.join(kept, name), read_whole(file))
         known[place] = name
         write(os.path.join(kept, "index"), json.dumps(known).encode())
     sync_folder(os.path.dirname(kept))
@@ -111,12 +111,12 @@ def put_back(kept: str, unit: str) -> bool:
     for place, name in known.items():
         if name:
             with open_file(os.path.join(kept, name)) as file:
-                former = file.read()
+                former = read_whole(file)
             now = None
             if is_there(place):
                 check_plain_file(place)
                 with open_file(place) as file:
-                    now = file.read()
+                    now = read_whole(file)
             pointer = POINTER.findall(now or b"")
             if pointer and not POINTER.search(former):
                 # the list became a dynamic one meanwhile

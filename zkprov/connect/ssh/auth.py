@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.connect.ssh.config import SshTarget
 from zkprov.connect.ssh.errors import unreachable
+from zkprov.limited_read import check_file, read_bytes
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Outcome
+from zkprov.model.limits import KEY_FILE, TooLarge
 
 if TYPE_CHECKING:
     import paramiko
@@ -118,8 +120,12 @@ def _load(file: str, found: _Keys) -> paramiko.PKey | None:
         if status.st_mode & 0o077 and status.st_uid == os.getuid():
             found.notes.append(f"{file} can be read by others, so it is not used (chmod 600)")
             return None
+        check_file(file, KEY_FILE)
         key: paramiko.PKey = paramiko.PKey.from_path(file)
         return key
+    except TooLarge as error:
+        found.notes.append(str(error))
+        return None
     except (paramiko.PasswordRequiredException, TypeError):
         encrypted = True
     except OSError as error:
@@ -138,14 +144,14 @@ def _load(file: str, found: _Keys) -> paramiko.PKey | None:
 def _public_half(file: str) -> bytes | None:
     """The public key of a private key file, from the `.pub` file or the file itself, without the passphrase."""
     try:
-        words = Path(f"{file}.pub").read_bytes().split()
+        words = read_bytes(f"{file}.pub", KEY_FILE).split()
         return base64.b64decode(words[1], validate=True)
-    except (OSError, IndexError, binascii.Error, ValueError):
+    except (OSError, IndexError, binascii.Error, ValueError, TooLarge):
         pass
     try:
-        text = Path(file).read_bytes()[:100_000]
+        text = read_bytes(file, KEY_FILE)
         raw = base64.b64decode(b"".join(line for line in text.splitlines() if not line.startswith(b"-----")))
-    except (OSError, binascii.Error, ValueError):
+    except (OSError, binascii.Error, ValueError, TooLarge):
         return None
     if not raw.startswith(_MAGIC):
         return None

@@ -12,12 +12,14 @@ import hmac
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from pathlib import Path
+from fnmatch import fnmatchcase
 
 import msgspec
 
+from zkprov.limited_read import read_text
+from zkprov.model.limits import KNOWN_HOSTS
+
 _HASHED = "|1|"
-_MAX_BYTES = 64_000_000
 
 
 class KnownKey(msgspec.Struct, frozen=True):
@@ -98,8 +100,7 @@ def _scan(name: str) -> str:
 
 def _lines(file: str) -> Iterator[tuple[str, str, KnownKey]]:
     try:
-        with Path(file).open("rb") as opened:
-            text = opened.read(_MAX_BYTES).decode("utf-8", "replace")
+        text = read_text(file, KNOWN_HOSTS, pipe=True, errors="replace")
     except (OSError, ValueError):
         return
     for number, line in enumerate(text.splitlines(), start=1):
@@ -131,9 +132,8 @@ def _wild(pattern: str, name: str) -> bool:
     pattern = pattern.lower()
     if "*" not in pattern and "?" not in pattern:
         return pattern == name
-    # fnmatch would take the brackets of [host]:port for a set of letters
-    expression = "".join(".*" if c == "*" else "." if c == "?" else re.escape(c) for c in re.sub(r"\*+", "*", pattern))
-    return re.fullmatch(expression, name) is not None
+    # fnmatch would take the bracket of [host]:port for the beginning of a set of letters
+    return fnmatchcase(name, pattern.replace("[", "[[]"))
 
 
 def _is_hash_of(hashed: str, name: str) -> bool:

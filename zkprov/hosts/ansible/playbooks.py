@@ -27,9 +27,11 @@ from zkprov.hosts.ansible.events import PlaySummary, condensed, message_of, part
 from zkprov.hosts.ansible.plain_values import as_plain_values
 from zkprov.hosts.ansible.ssh_args import VARIABLE, ssh_extra_args
 from zkprov.hosts.own_files import plain_files
+from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.environment import for_others, without_private
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.inventory import BECOME_PASSWORD
+from zkprov.model.limits import LOG_TAIL, SYSTEM_FILE
 from zkprov.resources import resource_folder
 
 TIMEOUT_S = 600.0
@@ -346,7 +348,7 @@ def _last_words(work: Path) -> str:
     """The error message of Ansible itself, if it ended before the first task."""
     lines: list[str] = []
     for path in work.glob("artifacts/*/stdout"):
-        lines += path.read_text(errors="replace").splitlines()
+        lines += read_tail(path, LOG_TAIL).splitlines()
     errors = [line for line in lines if re.match(r"\[?ERROR", line.strip())]
     return condensed(re.sub(r"^\[?ERROR\]?[:!]*\s*", "", errors[0].strip())) if errors else ""
 
@@ -399,7 +401,7 @@ def _end_all(mark: str) -> None:
         for entry in Path("/proc").iterdir():
             if entry.name.isdigit():
                 with contextlib.suppress(OSError):
-                    if word in (entry / "environ").read_bytes().split(b"\0"):
+                    if word in read_bytes(entry / "environ", SYSTEM_FILE).split(b"\0"):
                         os.kill(int(entry.name), signal.SIGKILL)
                         left = True
         if not left:

@@ -7,6 +7,9 @@ import os
 import stat
 from pathlib import Path
 
+from zkprov.limited_read import read_text
+from zkprov.model.limits import ANSIBLE_CFG
+
 VARIABLE = "ANSIBLE_SSH_EXTRA_ARGS"
 ALIVE = "-o ServerAliveInterval=10 -o ServerAliveCountMax=3"
 """Ends a connection after 40 s without an answer. ssh uses the first value of an option, so those of the operator come first."""
@@ -25,7 +28,7 @@ def _configured() -> str:
         return ""
     parser = configparser.ConfigParser(inline_comment_prefixes=(";",), interpolation=None)
     try:
-        parser.read_string(found.read_text())
+        parser.read_string(read_text(found, ANSIBLE_CFG))
     except (OSError, ValueError, configparser.Error):
         return ""  # Ansible itself reports the error
     return parser.get("ssh_connection", "ssh_extra_args", fallback="").strip()

@@ -11,7 +11,9 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import NamedTuple
 
+from zkprov.limited_read import read_text
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.limits import SYSTEM_FILE
 
 
 class Pythons(NamedTuple):
@@ -42,5 +44,5 @@ def pythons_of(package: Path) -> Pythons:
 
 
 def _versions(file: Path, pattern: str) -> list[tuple[int, int]]:
-    text = file.read_text(encoding="utf-8") if file.is_file() else ""
+    text = read_text(file, SYSTEM_FILE) if file.is_file() else ""
     return [(int(major), int(minor)) for major, minor in re.findall(pattern, text, re.MULTILINE)]

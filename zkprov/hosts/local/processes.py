@@ -15,6 +15,8 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.limited_read import read_bytes, read_text
+from zkprov.model.limits import SYSTEM_FILE
 from zkprov.remote.server_owner import belongs_to, server_users
 from zkprov.remote.server_processes import MAIN_CLASS as MAIN_CLASS_BYTES
 from zkprov.remote.server_processes import process_state
@@ -63,7 +65,7 @@ def server_process(pid: int) -> ServerProcess | None:
 def command_line(server: ServerProcess) -> tuple[str, ...]:
     """The command line of a server; empty if it has ended."""
     try:
-        words = (_PROC / str(server.pid) / "cmdline").read_bytes().split(b"\0")[:-1]
+        words = read_bytes(_PROC / str(server.pid) / "cmdline", SYSTEM_FILE).split(b"\0")[:-1]
     except OSError:
         return ()
     return tuple(os.fsdecode(word) for word in words) if server_process(server.pid) == server else ()
@@ -71,7 +73,7 @@ def command_line(server: ServerProcess) -> tuple[str, ...]:
 
 def since(server: ServerProcess) -> float:
     """The start of a server, in seconds since 1970."""
-    uptime = float((_PROC / "uptime").read_text().split()[0])
+    uptime = float(read_text(_PROC / "uptime", SYSTEM_FILE).split()[0])
     return time.time() - uptime + server.started / os.sysconf("SC_CLK_TCK")
 
 

@@ -7,8 +7,10 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.limited_read import read_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.model.limits import STATE_FILE
 from zkprov.model.release import Release
 from zkprov.remote.file_changes import write_file
 from zkprov.remote.java import java_of
@@ -22,7 +24,7 @@ CURRENT = "release"
 def current_release(control: Path) -> str:
     """The release that was started or switched to last; empty if there is none, or if its name is unknown."""
     try:
-        return (control / CURRENT).read_text(errors="replace").strip()[:40]
+        return read_text(control / CURRENT, STATE_FILE, errors="replace").strip()[:40]
     except (FileNotFoundError, NotADirectoryError):
         return ""
 

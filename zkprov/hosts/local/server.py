@@ -18,15 +18,17 @@ import msgspec
 from zkprov.hosts.backup_programs import problem_of
 from zkprov.hosts.local import releases as local_releases
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, end, running_servers, server_process
+from zkprov.limited_read import read_tail
 from zkprov.model.environment import for_others, for_servers
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.model.limits import LOG_TAIL
 from zkprov.remote.command_user import ServerFiles
 from zkprov.remote.file_changes import create_file, make_folders, remove_tree, write_file
 from zkprov.remote.host_state import disk_problem
 from zkprov.remote.operator_commands import OperatorCommands
 from zkprov.remote.problem import Problem
-from zkprov.remote.safe_files import is_trusted, open_file, status_of
+from zkprov.remote.safe_files import is_trusted, open_file, read_whole, status_of
 from zkprov.resources import resource_folder
 
 CLASS_CACHES = ("-XX:AOTCache=", "-XX:SharedArchiveFile=")
@@ -142,7 +144,7 @@ class LocalServer:
         deadline = time.monotonic() + 5.0
         while (process := server_process(child.pid)) is None:
             if child.poll() is not None or time.monotonic() > deadline:
-                said = (log_dir / "out.log").read_text(errors="replace").strip().splitlines()
+                said = read_tail(log_dir / "out.log", LOG_TAIL).strip().splitlines()
                 raise NotHealthyError(
                     f"the server does not start{': ' + said[-1][:200] if said else ''}",
                     place=self.host.name,
@@ -208,7 +210,7 @@ class LocalServer:
         """The flags in the file `jvm_flags` next to zoo.cfg, which a template writes, otherwise those of the inventory."""
         try:
             with disk_of(self.host, but=FileNotFoundError), open_file(f"{self.host.config_dir}/jvm_flags") as file:
-                lines = file.read().decode().splitlines()
+                lines = read_whole(file).decode().splitlines()
         except FileNotFoundError:
             return self.host.flags
         return tuple(line.strip() for line in lines if line.strip() and not line.startswith("#"))

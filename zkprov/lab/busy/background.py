@@ -15,7 +15,9 @@ from zkprov.lab.busy.process import RECORD_FILE, REQUEST_FILE, Request
 from zkprov.lab.busy.record import Loss, Record
 from zkprov.lab.busy.sizes import Load
 from zkprov.lab.record import LoadStatus, write_private
+from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.limits import STATE_FILE
 
 _ERRORS_FILE = "errors.log"
 _STOP_S = 30.0
@@ -74,7 +76,7 @@ class BackgroundLoad:
     def record(self) -> Record | None:
         """The last record; None if no load has run."""
         try:
-            return msgspec.json.decode((self.folder / RECORD_FILE).read_bytes(), type=Record)
+            return msgspec.json.decode(read_bytes(self.folder / RECORD_FILE, STATE_FILE), type=Record)
         except FileNotFoundError:
             return None
 

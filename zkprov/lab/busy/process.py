@@ -21,6 +21,8 @@ from zkprov.lab.busy.members import Members
 from zkprov.lab.busy.record import Record
 from zkprov.lab.busy.sizes import Load
 from zkprov.lab.record import write_private
+from zkprov.limited_read import read_bytes
+from zkprov.model.limits import STATE_FILE
 
 REQUEST_FILE = "request.json"
 RECORD_FILE = "record.json"
@@ -122,7 +124,7 @@ async def _run(folder: Path, request: Request) -> None:
 
 def main() -> None:
     folder = Path(sys.argv[1])
-    request = msgspec.json.decode((folder / REQUEST_FILE).read_bytes(), type=Request)
+    request = msgspec.json.decode(read_bytes(folder / REQUEST_FILE, STATE_FILE), type=Request)
     # each session needs a socket
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))

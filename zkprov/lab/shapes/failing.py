@@ -13,7 +13,9 @@ from zkprov.lab.lab import write_files
 from zkprov.lab.ready import mode
 from zkprov.lab.shapes.scene import Scene, logged
 from zkprov.lab.shapes.scene import names as called
+from zkprov.limited_read import read_text
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import STATE_FILE
 from zkprov.model.server import Role
 
 DISK_FULL = "File too large"
@@ -83,7 +85,7 @@ def unresolvable_name(scene: Scene) -> None:
 
 def _switch_on(host: InventoryHost) -> None:
     zoo_cfg = Path(host.config_dir) / "zoo.cfg"
-    zoo_cfg.write_text(zoo_cfg.read_text() + "reconfigEnabled=true\n")
+    zoo_cfg.write_text(read_text(zoo_cfg, STATE_FILE) + "reconfigEnabled=true\n")
 
 
 def pending_promotion(scene: Scene) -> None:

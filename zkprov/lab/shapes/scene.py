@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from zkprov.connect.dial import MAX_ANSWER
 from zkprov.connect.kazoo_client import close, connect
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
@@ -19,8 +20,10 @@ from zkprov.lab.incident import Side
 from zkprov.lab.lab import Lab, write_files
 from zkprov.lab.ready import check_runs, mode
 from zkprov.lab.writers import Writer, await_writes, start_writer
+from zkprov.limited_read import read_tail, read_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.limits import LOG_TAIL, STATE_FILE
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -160,7 +163,7 @@ def follows(host: InventoryHost) -> int | None:
         return None
     try:
         with urllib.request.urlopen(f"http://{host.admin}/commands/leader", timeout=2) as answer:
-            leader = json.load(answer).get("leader_id")
+            leader = json.loads(answer.read(MAX_ANSWER)).get("leader_id")
     except (OSError, ValueError):
         return None
     return leader if isinstance(leader, int) else None
@@ -168,14 +171,14 @@ def follows(host: InventoryHost) -> int | None:
 
 def logged(host: InventoryHost, words: str) -> int:
     """How often the regular expression `words` is found in a server's log."""
-    text = "".join(p.read_text(errors="replace") for p in sorted(Path(host.log_dir).glob("zookeeper.log*")))
+    text = "".join(read_tail(p, LOG_TAIL) for p in sorted(Path(host.log_dir).glob("zookeeper.log*")))
     return len(re.findall(words, text))
 
 
 def epoch(host: InventoryHost) -> int:
     """The epoch of the last leader that a server followed, by its disk; 0 if it has none."""
     try:
-        return int((Path(host.data_dir) / "version-2" / "currentEpoch").read_text())
+        return int(read_text(Path(host.data_dir) / "version-2" / "currentEpoch", STATE_FILE))
     except (OSError, ValueError):
         return 0
 

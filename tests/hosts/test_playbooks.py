@@ -99,6 +99,7 @@ def test_from_bare_to_serving_and_gone(
     assert plays.play("start", "zk1").changed == 1
     assert plays.play("start", "zk1").changed == 0
     until(lambda: serves(machine), "it serves")
+    assert machine.shell("stat -c %U /proc/$(systemctl show --value -p MainPID zookeeper)") == "zookeeper\n"
     assert "-Xmx128m" in machine.shell("tr '\\0' '\\n' </etc/zookeeper/jvm_flags"), "goes before the unit's own"
     with pytest.raises(PlayFailed, match="a server is running here"):
         plays.play("configure", "zk1", {}, {**files, "myid": "2\n"})

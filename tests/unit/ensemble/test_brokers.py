@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
+from tests.pace import paced
 from tests.unit.facts_made import healthy, inventory
 from tests.unit.observe.test_kafka import MIGRATING, broker, controller
 from tests.unit.peers import Stubs, stubs  # noqa: F401
@@ -16,7 +17,7 @@ from zkprov.checks.stop_or_remove import ok_to_remove
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.dependents import _ask_brokers
 from zkprov.engine.events import Events
-from zkprov.ensemble.brokers import check_brokers, check_removal, with_broker_gate
+from zkprov.ensemble.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
 from zkprov.inventory.dependents import dependents_of
 from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.observe.sessions import Sessions
@@ -32,7 +33,7 @@ def ensemble():
             system = {"preset": "kafka", "chroot": "/kafka", **kafka}
             known = dependents_of("hosts.yml", {"zk1": {"zkprov_dependents": [system]}})
             named = msgspec.structs.replace(inventory(9), dependents=known)
-            return SimpleNamespace(inventory=named, last=None, sessions=sessions, timeout_s=1.0)
+            return SimpleNamespace(inventory=named, last=None, sessions=sessions, timeout_s=paced(1.0))
 
         yield make
 
@@ -104,3 +105,20 @@ def test_check_and_ok_to_remove_ask_the_controllers(ensemble, stubs: Stubs) -> N
     assert f"controller 30@{narrow} knows only zk2" in reason.evidence[0] and len(reason.evidence) == 1
     unknown = check_removal(ensemble(brokers=brokers), health, ok_to_remove(health, ["zk1"])).reasons[-1]
     assert "lacks 30@c1:9093, 31@c2:9093" in unknown.evidence[0]
+
+
+def test_a_password_goes_only_to_the_addresses_of_its_entry(ensemble, stubs: Stubs, tmp_path) -> None:  # noqa: F811
+    (tmp_path / "password").write_text("secret")
+    (tmp_path / "password").chmod(0o600)
+    login = {"user": "zkprov", "password_file": str(tmp_path / "password"), "mechanism": "SCRAM-SHA-256"}
+    advertised = {1: "127.0.0.1", 2: "127.0.0.2"}
+    listed = stubs.listen(broker(users={"zkprov": "secret"}, advertised=advertised))
+    visits = []
+
+    async def unlisted(reader, writer):
+        visits.append(writer.get_extra_info("peername"))
+
+    stubs.listen(unlisted, "127.0.0.2", listed.port)
+    (cluster,) = ask_clusters(ensemble(brokers=str(listed), sasl=login), ())
+    assert f"127.0.0.2:{listed.port}" in cluster.brokers[0].facts.brokers.values()
+    assert visits == []

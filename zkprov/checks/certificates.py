@@ -40,6 +40,7 @@ from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.release import Release
 from zkprov.model.server import Server
+from zkprov.model.shell import shell_command
 
 GATE = "certificates"
 NO_TLS = "no TLS"
@@ -153,7 +154,7 @@ def _keys(
         yield closed
     if closed is not None or store is None:
         return
-    convert = f"replace the key by the output of: openssl pkcs8 -topk8 -nocrypt -in {store.path}"
+    convert = "replace the key by the output of: " + shell_command("openssl pkcs8 -topk8 -nocrypt -in {}", store.path)
     match store.form:
         case KeyForm.NONE if not store.damage:
             yield Finding(server.label, f"{store.path} has no private key", f"add the key to {store.path}, as PKCS#8")

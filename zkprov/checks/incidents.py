@@ -28,6 +28,7 @@ from zkprov.checks.unjoinable import members_that_cannot_join, origin, voters_le
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, Verdict, listed, names_in
 from zkprov.model.facts import Mode, Survey
 from zkprov.model.members import Members
+from zkprov.model.shell import shell_command
 from zkprov.model.znode_stats import Compared
 
 LEADERS, ROGUE, ALONE, HISTORY, DIGESTS = "one leader", "no rogue", "no standalone", "same history", "digests"
@@ -386,9 +387,9 @@ def _restart(topology: Topology, leader: Leader) -> tuple[str, ...]:
     """
     facts = topology.survey.by_name(leader.name)
     line = topology.live.get(leader.id) if topology.live is not None and leader.id is not None else None
-    own = line.address.host if line is not None else "its own name"
+    look = shell_command("getent hosts {}; df -h", line.address.host) if line is not None else "getent hosts …; df -h"
     return (
-        f"getent hosts {own}; df -h    on {leader.name}: its own name must resolve, and its disk must have space",
+        f"{look}    on {leader.name}: its own name must resolve, and its disk must have space",
         f"{stop_command(facts.disk.value if facts else None)}    on {leader.name}; the others then elect a new leader",
         f"zkprov restart --only {leader.name}    start it again",
         "zkprov check",

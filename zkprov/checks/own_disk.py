@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import posixpath
-import shlex
 
 import msgspec
 
@@ -12,6 +11,7 @@ from zkprov.model.disk_facts import Disk, History
 from zkprov.model.facts import Outcome, ServerFacts
 from zkprov.model.release import Release
 from zkprov.model.server import Server
+from zkprov.model.shell import shell_command
 
 
 def why_not_its_disk(disk: Disk | None, server: Server, *, left: bool = False) -> str:
@@ -104,7 +104,7 @@ def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str
     own, folder = disk.acting.members.get(server.id), disk.settings.get("dataDir")
     if disk.server_elsewhere or disk.data_elsewhere or own is None or not own.same_place(server) or not folder:
         return None
-    command = f"echo {server.id} > {shlex.quote(posixpath.join(folder, 'myid'))}"
+    command = shell_command("echo {} > {}", server.id, posixpath.join(folder, "myid"))
     return command, f"on {name}, if its data is its own, not a copy"
 
 

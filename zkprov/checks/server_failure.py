@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
+import re
 
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.server_failure import FailureKind, ServerFailure
+from zkprov.model.shell import shell_command
 
 DAMAGED = frozenset({FailureKind.LOG, FailureKind.SNAPSHOT, FailureKind.NO_SNAPSHOT, FailureKind.EPOCH})
 """Kinds after which the server cannot use its data."""
@@ -65,20 +66,23 @@ def remedy_for(failure: ServerFailure, host: InventoryHost, *, has_quorum: bool,
 
 def _corrections(failure: ServerFailure, host: InventoryHost) -> list[str]:
     """What corrects the failure and keeps the server's data."""
-    name, folders = host.name, " ".join(map(shlex.quote, dict.fromkeys((host.data_dir, host.data_log_dir))))
+    name, folders = host.name, list(dict.fromkeys((host.data_dir, host.data_log_dir)))
     if failure.kind is FailureKind.EMPTY_LOG:
         # ZooKeeper reads every file in version-2 whose name begins with `log.`
-        files = " ".join(map(shlex.quote, failure.files))
-        return [f"mv {files} {shlex.quote(host.data_log_dir)}/    on {name}; no transaction is lost by that"]
+        logs = [path for path in failure.files if _is_transaction_log(path, host)]
+        move = shell_command("mv {} {}/", logs, host.data_log_dir)
+        return [f"{move}    on {name}; no transaction is lost by that"]
     flags = "-Xmx in zkprov_jvm_flags" if host.connection == "local" else "zkprov_heap, or -Xmx in your own unit"
     ports = f"{host.client_port}, {host.quorum_port} and {host.election_port}"
     corrections = {
         FailureKind.THREADS: f"raise TasksMax of the unit on {name}, or ulimit -u of the server's user",
         FailureKind.MEMORY: f"give {name} a larger heap ({flags}); its host must have that much memory",
-        FailureKind.DISK_SPACE: f"df -h {folders}    on {name}: free disk space there, or raise the quota",
+        FailureKind.DISK_SPACE: shell_command("df -h {}", folders)
+        + f"    on {name}: free disk space there, or raise the quota",
         FailureKind.OPEN_FILES: f"raise LimitNOFILE of the unit on {name}, or ulimit -n of the server's user",
         FailureKind.KEY_STORE: f"correct location, type and password of ssl.*keyStore and ssl.*trustStore on {name}",
-        FailureKind.ACCESS: f"ls -lR {folders}    on {name}: the server's user must be able to write all of this",
+        FailureKind.ACCESS: shell_command("ls -lR {}", folders)
+        + f"    on {name}: the server's user must be able to write all of this",
         FailureKind.PORT: f"ss -ltnp    on {name}: shows what listens at the ports {ports}; stop that process",
         FailureKind.ADDRESS: f"ip address    on {name}: it must show the address of its server line and clientPortAddress",
         FailureKind.TOO_LARGE: f"give {name} the -Djute.maxbuffer of the other members (zkprov_jvm_flags)",
@@ -88,9 +92,15 @@ def _corrections(failure: ServerFailure, host: InventoryHost) -> list[str]:
     return [corrections[failure.kind]] if failure.kind in corrections else []
 
 
+def _is_transaction_log(path: str, host: InventoryHost) -> bool:
+    """Whether a path that the host reported is a transaction log of its server, by the inventory."""
+    folder, _, name = path.rpartition("/")
+    return folder == f"{host.data_log_dir}/version-2" and re.fullmatch(r"log\.[0-9a-f]+", name) is not None
+
+
 def _replace_data(host: InventoryHost, *, has_quorum: bool) -> list[str]:
-    folders = [shlex.quote(f"{folder}/version-2") for folder in dict.fromkeys((host.data_dir, host.data_log_dir))]
-    aside = " && ".join(f"mv {folder} {folder}.damaged" for folder in folders)
+    folders = [f"{folder}/version-2" for folder in dict.fromkeys((host.data_dir, host.data_log_dir))]
+    aside = " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)
     if not has_quorum:
         return [
             f"{aside}    on {host.name}, if another member has the data; otherwise restore a backup",

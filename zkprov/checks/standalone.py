@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zkprov.checks.server_reports import is_standalone
 from zkprov.model.facts import ServerFacts, Survey
+from zkprov.model.shell import shell_command
 
 CONVERT = "zkprov adopt  converts the standalone server into an ensemble of one, with one short outage"
 
@@ -21,7 +22,10 @@ def how_to_convert(facts: ServerFacts) -> str:
     """The next command for the server of `lone_standalone`."""
     if "inventory" in facts.known_as:
         return CONVERT
-    return f"zkprov discover --connect {facts.client}  writes an inventory, with which zkprov adopt converts the server"
+    return (
+        shell_command("zkprov discover --connect {}", str(facts.client))
+        + "  writes an inventory, with which zkprov adopt converts the server"
+    )
 
 
 def _has_server(facts: ServerFacts) -> bool:

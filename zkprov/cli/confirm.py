@@ -11,6 +11,7 @@ import click
 from zkprov.cli.suggested import typed_target
 from zkprov.live.area import AREA
 from zkprov.model.errors import BadInput
+from zkprov.model.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ledger import RunDocument
@@ -56,7 +57,7 @@ def confirm_run(found: RunDocument, why: str) -> bool:
 
     show_unconfirmed(found, why)
     if not _agrees("Is this your run?", err=True):
-        end = f"zkprov abort --ledger-only {found.run}{typed_target()}"
+        end = shell_command("zkprov abort --ledger-only {}", found.run) + typed_target()
         click.echo(f"nothing was changed\nnext   {end}  # ends this run", err=True)
         raise click.exceptions.Exit(0)
     return True

@@ -16,6 +16,7 @@ from zkprov.cli.output import check_writable, print_document, print_json
 from zkprov.cli.target_options import Connect, ensemble_of, inventory_of, target_options
 from zkprov.live.line import working
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.operations.discover.plan import Wish
@@ -120,7 +121,9 @@ def _check_out(out: Path, overwrite: bool) -> None:
     if out.suffix not in (".yml", ".yaml", ""):
         raise BadInput("the inventory is YAML", place=str(out), remedy=f"name it {out.with_suffix('.yml')}")
     if not out.parent.is_dir():
-        raise BadInput(f"there is no folder {out.parent}", place="--out", remedy=f"mkdir -p {out.parent}")
+        raise BadInput(
+            f"there is no folder {out.parent}", place="--out", remedy=shell_command("mkdir -p {}", str(out.parent))
+        )
     if out.is_dir():
         raise BadInput("this is a folder", place=str(out), remedy=f"name a file: --out {out / 'hosts.yml'}")
     if out.exists() and not overwrite:

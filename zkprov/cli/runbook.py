@@ -18,6 +18,7 @@ from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import target_option
 from zkprov.cli.target_options import inventory_of, inventory_option
 from zkprov.model.errors import BadInput
+from zkprov.model.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.model.inventory import Inventory
@@ -246,7 +247,7 @@ def schedule(
         return
     for name, text in made.systemd(unit, words, os.getcwd(), user, environment).items():  # noqa: PTH109
         click.echo(f"# /etc/systemd/system/{name}\n{text}")
-    click.echo(f"# then: systemctl enable --now zkprov-{unit}.timer")
+    click.echo("# then: " + shell_command("systemctl enable --now zkprov-{}.timer", unit))
 
 
 @runbook.command()

@@ -12,6 +12,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory import Inventory
 from zkprov.model.limits import KEY_FILE
 from zkprov.model.server import HostPort
+from zkprov.model.shell import shell_command
 from zkprov.model.tls_mode import ClientFiles
 
 
@@ -74,7 +75,11 @@ def _private(path: str, named: str) -> None:
     except OSError as error:
         raise BadInput(f"{named}: {_reason(error, '')}", place=path, remedy="name the certificate's key") from None
     if mode & 0o077:
-        raise BadInput(f"others can read the key (mode {mode & 0o777:04o})", place=path, remedy=f"chmod 600 {path}")
+        raise BadInput(
+            f"others can read the key (mode {mode & 0o777:04o})",
+            place=path,
+            remedy=shell_command("chmod 600 {}", str(path)),
+        )
 
 
 def _reason(error: OSError, otherwise: str) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.result import Result
 from zkprov.model.members import Members
+from zkprov.model.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
 from zkprov.plan.run_state import State
 
@@ -45,10 +46,10 @@ def fences_left(run: ActiveRun, live: Members, fenced: Sequence[str]) -> str:
     A server that is being removed may no longer be in the inventory. Then no variable says where its fence is.
     """
     known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
-    files = {name: run.ensemble.host(name).fence_file for name in known}
+    removals = {name: shell_command("rm {}", run.ensemble.host(name).fence_file) for name in known}
     texts = [
-        f"; {name} could not be reached and still has this run's fence, which stops other runs: on {name}, rm {file}"
-        for name, file in files.items()
+        f"; {name} could not be reached and still has this run's fence, which stops other runs: on {name}, {remove}"
+        for name, remove in removals.items()
     ]
     # a run fences the host of a leaving server only once that server is no longer a member
     gone = [x for x in run.plan.leavers if x.host in fenced and x.host not in known and x.server.id not in live.ids]
@@ -58,8 +59,8 @@ def fences_left(run: ActiveRun, live: Members, fenced: Sequence[str]) -> str:
 def _unseen(leaver: Leaver) -> str:
     from zkprov.hosts.ansible.host import CONTROL
 
-    file = f"{CONTROL}/{leaver.host}/run (with ansible_connection local: <zkprov_config_dir>.zkprov/run)"
+    remove = shell_command("rm {}", f"{CONTROL}/{plain_name(leaver.host)}/run")
     return (
         f"; {leaver.host} is not in this inventory, so its server may still run, and this run's fence may still be there: "
-        f"stop the server, and rm {file}"
+        f"stop the server, and {remove} (with ansible_connection local: <zkprov_config_dir>.zkprov/run)"
     )

@@ -19,6 +19,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.facts import Survey
 from zkprov.model.inventory import Inventory
 from zkprov.model.members import Members
+from zkprov.model.shell import plain_name
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 
@@ -137,5 +138,5 @@ def handler_of(plan: Plan, handlers: Mapping[str, Handler]) -> Handler:
     """Raises `BadInput` for an unknown kind of plan, which a newer zkprov has made."""
     if (found := handlers.get(plan.kind)) is None:
         what = f"this version of zkprov does not know plans of the kind {plan.kind}"
-        raise BadInput(what, place=f"plan {plan.id}", remedy=f"use zkprov {plan.zkprov}")
+        raise BadInput(what, place=f"plan {plan.id}", remedy=f"use zkprov {plain_name(plan.zkprov)}")
     return found

@@ -13,6 +13,7 @@ import re
 from pathlib import Path
 
 from zkprov.model.errors import BadInput, BusyError
+from zkprov.model.shell import shell_command
 
 HOLDER = r"\(pid ([0-9]+)\)$"
 """How the text in a locked file ends."""
@@ -75,6 +76,6 @@ class ProcessLock:
 
 def _busy(run: str, holder: str) -> BusyError:
     pid = re.search(HOLDER, holder)
-    end = f"kill {pid[1]} (if it hangs: kill -9 {pid[1]})" if pid else "see zkprov history"
+    end = shell_command("kill {} (if it hangs: kill -9 {})", pid[1], pid[1]) if pid else "see zkprov history"
     what = f"run {run} is in progress on this machine, started by {holder}"
     return BusyError(what, remedy=f"wait until it ends, or end it: {end}; then try again")

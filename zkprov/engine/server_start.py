@@ -19,6 +19,7 @@ from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.facts import Outcome, ServerFacts
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.server_failure import ServerFailure
+from zkprov.model.shell import shell_command
 from zkprov.plan.step import Step
 
 if TYPE_CHECKING:
@@ -200,7 +201,7 @@ def log_of(host: InventoryHost) -> str:
     """Where to find the log of a server that does not start."""
     journal = host.connection != "local" and not host.start_command
     look = (
-        f"see its log: journalctl -u {host.unit} on {host.name}"
+        f"see its log: {shell_command('journalctl -u {}', host.unit)} on {host.name}"
         if journal
         else f"see its log in {host.log_dir} on {host.name}"
     )

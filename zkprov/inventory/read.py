@@ -21,6 +21,7 @@ from zkprov.model.config.jaas import unfit
 from zkprov.model.dependents import Watch
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.shell import shell_command
 from zkprov.model.tls_mode import ClientFiles
 
 _SECURITY = ("posture", "super_dn", "enforce_auth")
@@ -124,7 +125,7 @@ def _read_private(path: str, name: str, unreadable: str, variable: str) -> str:
         raise BadInput(f"{unreadable}: {reason}", place=path, remedy=f"correct {variable}") from None
     if mode & 0o077:
         what = f"others can read {name} (mode {mode & 0o777:04o})"
-        raise BadInput(what, place=path, remedy=f"chmod 600 {path}")
+        raise BadInput(what, place=path, remedy=shell_command("chmod 600 {}", str(path)))
     return text
 
 

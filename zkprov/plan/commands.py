@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
-
+from zkprov.model.printable import printable
 from zkprov.model.server import Role
+from zkprov.model.shell import shell_command
 from zkprov.plan.plan import (
     ADOPTION,
     CONVERSION,
@@ -46,8 +46,9 @@ def command_of(plan: Plan) -> str:
         CONVERSION: ["adopt"],
     }
     overrides = [word for rule in sorted(plan.options.overrides) for word in ("--override", rule)]
-    reason = ["--reason", shlex.quote(plan.options.reason)] if plan.options.reason else []
-    return " ".join(["zkprov", *words.get(plan.kind, [plan.kind]), *overrides, *reason])
+    reason = ["--reason", printable(plan.options.reason)] if plan.options.reason else []
+    # a plan from the ledger or a file has only plain names (`bounds.unsafe_name_in`), so none is read as an option
+    return shell_command("zkprov {:text}", [*words.get(plan.kind, [plan.kind]), *overrides, *reason])
 
 
 def overriding(plan: Plan, rule: str) -> str:

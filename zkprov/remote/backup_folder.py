@@ -8,6 +8,7 @@ import fcntl
 import json
 import os
 import re
+import shlex
 import stat
 import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
@@ -56,7 +57,9 @@ def check_private(folder: str) -> None:
     found = status_of(folder, follow=False)
     if not stat.S_ISDIR(found.st_mode) or found.st_uid not in (0, os.geteuid()) or found.st_mode & 0o022:
         text = f"other users can write to {folder}"
-        raise Problem("unhealthy", text, f"chmod go-w {folder}, or set zkprov_backup_dir to another folder")
+        raise Problem(
+            "unhealthy", text, f"chmod go-w {shlex.quote(folder)}, or set zkprov_backup_dir to another folder"
+        )
 
 
 def folder_of_backup(p: Dict[str, Any]) -> str:

@@ -13,6 +13,7 @@ The file `layout` in the control folder records what is needed for both directio
 import json
 import os
 import re
+import shlex
 import stat
 from typing import Any, Callable, Dict, Optional, Tuple
 
@@ -205,7 +206,9 @@ def take_layout(a: Dict[str, Any]) -> None:
     write_start(a, known)
     if not starts_current(a["install_dir"], a["unit"]):
         text = f"{a['unit']}.service still does not start {a['install_dir']}/current"
-        raise Problem("unhealthy", text, f"see which file overrides the drop-in: systemctl cat {a['unit']}")
+        raise Problem(
+            "unhealthy", text, f"see which file overrides the drop-in: systemctl cat {shlex.quote(a['unit'])}"
+        )
 
 
 def write_start(a: Dict[str, Any], record: Dict[str, Any]) -> None:
@@ -235,7 +238,7 @@ def environment_word(value: str) -> str:
 def confirm_layout(a: Dict[str, Any]) -> None:
     """Raises `Problem` unless the server has started as `take_layout` meant it."""
     pid, folder = running_server(a), layout_record(a["control"]).get("folder")
-    remedy = f"see how it starts the server: systemctl cat {a['unit']}"
+    remedy = f"see how it starts the server: systemctl cat {shlex.quote(a['unit'])}"
     if not pid:
         raise Problem("unhealthy", f"{a['unit']}.service has not started a server on {a['zoo_cfg']}", remedy)
     if not runs_current(a, pid):

@@ -10,6 +10,7 @@ import json
 import os
 import pwd
 import re
+import shlex
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -146,7 +147,8 @@ def write_new_files(p: "dict[str, Any]", check: bool) -> "dict[str, Any]":
     for folder in (p["data_dir"], p["data_log_dir"]):
         if holds_data(folder):
             text = f"{folder}/version-2 is not empty: a new server must have no data (R5)"
-            raise Problem("unhealthy", text, f"if it is not needed, move it away: mv {folder} {folder}.set-aside")
+            command = f"mv {shlex.quote(folder)} {shlex.quote(folder)}.set-aside"
+            raise Problem("unhealthy", text, f"if it is not needed, move it away: {command}")
     diff = [
         {"before_header": f, "after_header": f, "before": shown(f, before[f]), "after": shown(f, wanted[f])}
         for f in other

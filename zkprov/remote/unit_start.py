@@ -2,6 +2,7 @@
 
 import errno
 import os
+import shlex
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ def launch(p: "dict[str, Any]", unit: str, state: "dict[str, str]") -> None:
     state = unit_state(p["unit"])
     if state.get("ActiveState") not in ("active", "activating"):
         text = f"{unit} does not start: {state.get('ActiveState')}, {state.get('Result')}"
-        raise Problem("unhealthy", text, f"see: journalctl -u {unit}")
+        raise Problem("unhealthy", text, f"see: journalctl -u {shlex.quote(unit)}")
     start_bound_units(unit)
 
 

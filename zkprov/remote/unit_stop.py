@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shlex
 import signal
 import subprocess
 import time
@@ -64,7 +65,9 @@ def stop_unit(
     ended = end(zoo_cfg, timeout_s) if active or running else True
     state = unit_state(unit)
     if not ended or (active and state.get("ActiveState", "inactive") not in ENDED):
-        raise Problem("unhealthy", "the server does not exit, even after SIGKILL", f"see: systemctl status {name}")
+        raise Problem(
+            "unhealthy", "the server does not exit, even after SIGKILL", f"see: systemctl status {shlex.quote(name)}"
+        )
     if state.get("ActiveState") == "failed":
         systemctl("reset-failed", name)
     return active or bool(running)

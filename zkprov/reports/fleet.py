@@ -12,6 +12,7 @@ from zkprov.checks.quorum_state import QuorumState
 from zkprov.checks.verdict import Verdict
 from zkprov.model.errors import ZkprovError
 from zkprov.model.printable import printable
+from zkprov.model.shell import shell_command
 from zkprov.operations.fleet.plan import worst_exit_code
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.status import answered, missing_quorum
@@ -127,7 +128,7 @@ def show_seen(document: FleetDocument) -> None:
         if row.verdict == ERROR:
             paragraph(out, step or "see the error", f"{first}{printable(row.ensemble)}: ", " " * 8)
             continue
-        command = f"zkprov check -i {document.inventory} -E {row.ensemble}"
+        command = shell_command("zkprov check -i {:text} -E {:text}", document.inventory, row.ensemble)
         print_lines(out, command_lines(command, step, out.width, first))
     if len(ill) > MOST_NEXT:
         out.print(f"      and {len(ill) - MOST_NEXT} more")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import shlex
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
@@ -11,6 +10,7 @@ import msgspec
 
 from zkprov.engine.events import rfc3339
 from zkprov.model.dead_letter import DeadLetter, Fate, Origin, Outcome, Why
+from zkprov.model.shell import shell_command
 from zkprov.reports.text import console, labelled, lines, paragraph, print_lines, table_of_names
 from zkprov.reports.words import counted
 from zkprov.storage.acls import acl_of
@@ -185,8 +185,10 @@ def show_made(document: SalvageDocument, target: str = "") -> None:
         paragraph(console(), note, "note    ")
     _rest(0, o.flaws)
     if o.letters:
-        out.print(f"next    zkprov salvage show {document.file}", soft_wrap=True)
-        out.print(f"        zkprov salvage apply {document.file} --only / --dry-run{target}", soft_wrap=True)
+        show = shell_command("zkprov salvage show {}", document.file)
+        replay = shell_command("zkprov salvage apply {} --only / --dry-run", document.file)
+        out.print(f"next    {show}", soft_wrap=True)
+        out.print(f"        {replay}{target}", soft_wrap=True)
 
 
 def _print_missing(origin: Origin) -> None:
@@ -247,12 +249,12 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
     lines([f"{document.origin.ensemble}: {'; '.join(parts)}"])
     if document.stopped:
         paragraph(console(), document.stopped, "stopped  ")
-    file, following = shlex.quote(document.file), list[str]()
+    file, following = document.file, list[str]()
     if document.dry_run and document.fates.get(Fate.REPLAYED.value):
-        paths = "".join(f" --only {shlex.quote(path)}" for path in only)
-        following.append(f"zkprov salvage apply {file}{paths}{target}  replays them")
+        replay = shell_command("zkprov salvage apply {}" + " --only {}" * len(only), file, *only)
+        following.append(f"{replay}{target}  replays them")
     if aside:
-        command = f"zkprov salvage show {file} --only {shlex.quote(aside[-1].path)} --data --output json"
+        command = shell_command("zkprov salvage show {} --only {} --data --output json", file, aside[-1].path)
         following.append(f"{command}  has the data of a conflict, in base64")
     labelled(out, [("next", text) for text in following])
 

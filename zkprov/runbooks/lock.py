@@ -9,12 +9,12 @@ import contextlib
 import hashlib
 import os
 import re
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
 from zkprov.engine.process_lock import HOLDER, lock
 from zkprov.model.errors import BusyError
+from zkprov.model.shell import shell_command
 
 
 class StillRunning(BusyError):
@@ -37,7 +37,7 @@ def locked(folder: Path, runbook: str, ensemble: str, inventory: str, who: str) 
             os.close(taken)
     elif _is_gone(taken):
         what = f"runbook {runbook} of {taken} was killed on {ensemble}, but a command that it started still runs"
-        remedy = f"wait for that command, or find and end it: fuser -v {shlex.quote(str(path))}"
+        remedy = "wait for that command, or find and end it: " + shell_command("fuser -v {}", str(path))
         raise StillRunning(what, place=str(path), remedy=remedy)
     else:
         what = f"runbook {runbook} already runs on {ensemble}, started by {taken}"

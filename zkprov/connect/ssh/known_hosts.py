@@ -18,6 +18,7 @@ import msgspec
 
 from zkprov.limited_read import read_text
 from zkprov.model.limits import KNOWN_HOSTS
+from zkprov.model.shell import shell_command
 
 _HASHED = "|1|"
 
@@ -48,12 +49,13 @@ class KnownHost(msgspec.Struct, frozen=True):
         if any(k.key == key for k in self.keys):
             return None
         file = next((f for f in self.files if f != "/dev/null"), "~/.ssh/known_hosts")
-        compare = f"compare it with `ssh-keygen -lf /etc/ssh/ssh_host_{short(kind)}_key.pub` on the host"
-        add = f"then add what `ssh-keyscan {_scan(self.names[0])}` prints to {file}"
+        show = shell_command("ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub", short(kind))
+        compare = f"compare it with `{show}` on the host"
+        add = f"then add what `{_scan_command(self.names[0])}` prints to {file}"
         other = next((k for k in self.keys if k.kind == kind), None)
         if other is not None:
             what = f"its host key has changed: it is {shown}, and {other.place} has {fingerprint(other.key)}"
-            remove = f"ssh-keygen -f {other.place.rpartition(':')[0]} -R '{self.names[0]}'"
+            remove = shell_command("ssh-keygen -f {} -R {}", other.place.rpartition(":")[0], self.names[0])
             return what, f"another machine may answer at {at}; {compare}; if it is the same, `{remove}`, {add}"
         if self.keys:
             kinds = ", ".join(dict.fromkeys(k.kind for k in self.keys))
@@ -93,9 +95,11 @@ def short(kind: str) -> str:
     return "ecdsa" if kind.startswith("ecdsa") else "rsa" if "rsa" in kind else kind.removeprefix("ssh-")
 
 
-def _scan(name: str) -> str:
+def _scan_command(name: str) -> str:
     match = re.fullmatch(r"\[(.+)\]:(\d+)", name)
-    return f"-p {match[2]} {match[1]}" if match else name
+    if match:
+        return shell_command("ssh-keyscan -p {} {}", match[2], match[1])
+    return shell_command("ssh-keyscan {}", name)
 
 
 def _lines(file: str) -> Iterator[tuple[str, str, KnownKey]]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ from zkprov.engine.handler import handler_of
 from zkprov.engine.resume.run_origin import as_recorded, same_change, why_unconfirmed
 from zkprov.ensemble.ledger import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
+from zkprov.model.shell import shell_command
 from zkprov.plan.bounds import misplaced_server, out_of_bounds
 
 if TYPE_CHECKING:
@@ -44,8 +44,9 @@ class Acceptance:
 
         The command names `found`, because `abort` alone would end the other one.
         """
-        option = "" if self.is_known(found, ledger) else " --ledger-only"
-        remedy = f"zkprov abort{option} {found.run}    ends that run first"
+        is_known = self.is_known(found, ledger)
+        abort = shell_command("zkprov abort {}" if is_known else "zkprov abort --ledger-only {}", found.run)
+        remedy = f"{abort}    ends that run first"
         return BusyError(already_unfinished(found).problem, place=RUN, remedy=remedy)
 
     def accept(self, found: RunDocument, ledger: Ledger, only: str) -> RunDocument:
@@ -65,11 +66,13 @@ class Acceptance:
         named = only == found.run and (recorded is None or same_change(recorded.plan, found.plan))
         if not named and (self.confirm is None or not self.confirm(found, why)):
             inventory = self._ensemble.inventory
-            command = f"zkprov -i {shlex.quote(inventory.path)} -E {inventory.ensemble}"
+            words = inventory.path, inventory.ensemble, found.run
+            resume = shell_command("zkprov -i {:text} -E {:text} resume {}", *words)
+            abort = shell_command("zkprov -i {:text} -E {:text} abort --ledger-only {}", *words)
             raise BadInput(
                 f"run {found.run} by {found.who} {why}, and any client of the ensemble could have written it",
                 place=RUN,
-                remedy=f"if you know this run: {command} resume {found.run}; if not: {command} abort --ledger-only {found.run}",
+                remedy=f"if you know this run: {resume}; if not: {abort}",
             )
         self._confirmed = found
         return found

@@ -31,6 +31,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.layout import Layout
 from zkprov.model.members import Members
+from zkprov.model.shell import shell_command
 from zkprov.remote import host_state, private_files, repair_files, server_files
 from zkprov.remote.file_changes import make_folders, remove_file, write_file
 from zkprov.remote.safe_files import Refused, is_private, status_of
@@ -110,7 +111,7 @@ class LocalHost:
                 raise NotHealthyError(
                     f"{folder}/version-2 is not empty: a new server must have no data (R5)",
                     place=self.name,
-                    remedy=f"if it is not needed, move it away: mv {folder} {folder}.set-aside",
+                    remedy="if it is not needed, move it away: " + shell_command("mv {} {}.set-aside", folder, folder),
                 )
         with disk_of(self.host):
             for folder in (self.host.config_dir, self.host.data_dir, self.host.data_log_dir, self.host.log_dir):

@@ -31,6 +31,7 @@ from zkprov.model.inventory import STOPPED, Inventory
 from zkprov.model.layout import Layout
 from zkprov.model.members import Members
 from zkprov.model.release import TABLE, Release
+from zkprov.model.shell import shell_command
 from zkprov.model.upgrade_path import may_upgrade
 from zkprov.operations.adopt.findings import AdoptionGaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
@@ -302,7 +303,8 @@ def _obstacles(
     if closed := [h for h in closed if h.name not in change.moves]:
         evidence = tuple(f"{h.name}: the server's user cannot create files in {h.zoo_cfg_dir}" for h in closed)
         own = "let the server use a zoo.cfg in a folder of its own: docs, adopting"
-        give = (f"chown {closed[0].user} {closed[0].zoo_cfg_dir}", f"on {', '.join(h.name for h in closed)}")
+        chown = shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir)
+        give = (chown, f"on {', '.join(h.name for h in closed)}")
         ways = (("", own), ("", "or, only if root runs no program from that folder:"), give, ONCE_FIXED)
         yield Refusal("R12", "ZooKeeper cannot write its configuration next to zoo.cfg.", evidence, ways)
     names = {m.host for m in lacks.members if m.restart or m.host in change.moves}

@@ -12,7 +12,6 @@ The way depends on the leader:
 
 from __future__ import annotations
 
-import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -35,6 +34,7 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.inventory import Inventory
 from zkprov.model.members import Members
 from zkprov.model.quorum import tolerated_failures
+from zkprov.model.shell import shell_command
 from zkprov.operations.adopt.plan import COMMAND, ONCE_FIXED, refuse_other_manager
 from zkprov.operations.adopt.repair_findings import (
     Damage,
@@ -193,11 +193,11 @@ def _refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Refus
     for host in (h for h in inventory.hosts if h.name in stranded):
         folders = dict.fromkeys((host.data_dir, host.data_log_dir or host.data_dir))
         for folder in folders:
-            aside = shlex.quote(f"{folder}/{STRANDED}")
-            ways.append((f"mkdir {aside} && mv {shlex.quote(folder)}/version-2 {aside}", f"on {host.name}"))
-        sources.append(shlex.quote(":".join([host.name, *(f"{folder}/{STRANDED}" for folder in folders)])))
+            aside = f"{folder}/{STRANDED}"
+            ways.append((shell_command("mkdir {} && mv {}/version-2 {}", aside, folder, aside), f"on {host.name}"))
+        sources.append(":".join([host.name, *(f"{folder}/{STRANDED}" for folder in folders)]))
     ways.append((COMMAND, "then gives them the data of the others"))
-    ways.append((f"zkprov salvage from {' '.join(sources)} --out {STRANDED}", "afterwards finds these writes"))
+    ways.append((shell_command("zkprov salvage from {} --out {}", sources, STRANDED), "afterwards finds these writes"))
     return Refusal("R1", "a member has writes that the others lack.", evidence, tuple(ways))
 
 
@@ -209,7 +209,8 @@ def _wrong_ids(topology: Topology, config: Members) -> Iterator[Refusal]:
         if disk is not None and server is not None and disk.has_data and disk.my_id != server.id:
             found = "no id" if disk.my_id is None else f"the id {disk.my_id}"
             evidence.append(f"{facts.name}: myid has {found}; its id in the configuration is {server.id}")
-            ways.append((f"echo {server.id} > {disk.settings.get('dataDir', 'DATA_DIR')}/myid", f"on {facts.name}"))
+            correct = shell_command("echo {} > {}/myid", server.id, disk.settings.get("dataDir", "DATA_DIR"))
+            ways.append((correct, f"on {facts.name}"))
     if evidence:
         yield Refusal("R5", "a member has a wrong id.", tuple(evidence), (*ways, ONCE_FIXED))
 

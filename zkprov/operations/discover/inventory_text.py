@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from zkprov.model.printable import printable
+from zkprov.model.shell import shell_command
 from zkprov.operations.discover.plan import Draft
 
 WIDTH = 100
@@ -23,7 +24,7 @@ def inventory_text(draft: Draft, path: str) -> str:
 
 def _lines(draft: Draft, path: str) -> Iterator[str]:
     yield "# Written by `zkprov discover` from the running servers."
-    yield f"# To compare it with them again: zkprov discover -i {printable(path)}"
+    yield "# To compare it with them again: " + shell_command("zkprov discover -i {:text}", path)
     yield "all:"
     yield "  children:"
     yield f"    {_scalar(draft.group)}:"

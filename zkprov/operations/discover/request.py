@@ -19,6 +19,7 @@ from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.server import HostPort, Server
 from zkprov.model.server_setup import HostSetup
+from zkprov.model.shell import shell_command
 from zkprov.observe.host.server_setup import Wanted
 from zkprov.operations.discover.host_reader import HostReader, Hosts, Known, only_server, read_hosts, wanted_for
 from zkprov.operations.discover.matching import server_on
@@ -111,7 +112,8 @@ def _check_found(members: Sequence[Member], asked: Sequence[ServerFacts], access
     """Raises `NotHealthyError` if there is nothing to write down, with the most probable mistake."""
     if access and members and all(m.host.problem for m in members):
         first, user = members[0], access["ansible_user"]
-        remedy = f"ssh {user}@{first.reach} true  must work; name another user with --ssh-user, a key with --ssh-key"
+        log_in = shell_command("ssh {}@{} true", user, first.reach)
+        remedy = f"{log_in}  must work; name another user with --ssh-user, a key with --ssh-key"
         raise NotHealthyError(f"no host could be read over SSH: {first.host.problem}", remedy=remedy)
     if any(m.line or m.setup or (m.facts and m.facts.up) for m in members):
         return

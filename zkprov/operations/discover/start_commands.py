@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 from zkprov.model.server_setup import ServerSetup, Supervised
+from zkprov.model.shell import WITHHELD, shell_command
 
 COMMANDS = ("start_command", "stop_command", "is_active_command")
 
@@ -34,10 +35,12 @@ def why_no_commands(setup: ServerSetup) -> str:
 
 
 def _by_unit(unit: str) -> dict[str, str]:
+    if shell_command("{}", unit) == WITHHELD:
+        return {}
     return {
-        "start_command": f"systemctl start {unit}",
-        "stop_command": f"systemctl stop {unit}",
-        "is_active_command": f"systemctl is-active --quiet {unit}",
+        "start_command": shell_command("systemctl start {}", unit),
+        "stop_command": shell_command("systemctl stop {}", unit),
+        "is_active_command": shell_command("systemctl is-active --quiet {}", unit),
     }
 
 

@@ -26,6 +26,7 @@ from zkprov.model.facts import Fact, Outcome, ServerFacts
 from zkprov.model.inventory import Inventory
 from zkprov.model.members import Members
 from zkprov.model.server import Server
+from zkprov.model.shell import shell_command
 from zkprov.model.split_brain import SideSeen, SideServer
 from zkprov.operations.heal.proposal import identity_text, in_words
 from zkprov.plan.names import listed, names_in, quorum_size
@@ -256,8 +257,11 @@ class Fencing:
     def _command(self, *off: str, without: str = "") -> str:
         """The same request. `off`: other servers that the operator may confirm as off; `without`: one not to confirm."""
         fenced = [name for name in dict.fromkeys((*self.request.attested, *off)) if name != without]
-        confirmed = "".join(f" --fenced {name}" for name in fenced) + " --reason …" * bool(fenced)
-        return f"zkprov heal --keep {self.kept.name}{confirmed}"
+        return shell_command(
+            "zkprov heal --keep {}" + " --fenced {}" * len(fenced) + " --reason …" * bool(fenced),
+            self.kept.name,
+            *fenced,
+        )
 
 
 def _same_place(one: Server | None, other: Server) -> bool:

@@ -9,7 +9,6 @@ configuration could take it over.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from itertools import combinations, islice
 from typing import NamedTuple
@@ -30,6 +29,7 @@ from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.server import Role, Server
+from zkprov.model.shell import plain_name, shell_command
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
@@ -203,7 +203,7 @@ def _lost_voters(
     found, missing = [], []
     for server in without:
         host = hosts[server.id]
-        name = host.name if host else str(client_of(server) or server.address.host)
+        name = host.name if host else plain_name(str(client_of(server) or server.address.host))
         facts = survey.by_name(name) or next((f for f in survey.servers if f.id == server.id), None)
         empty = facts is not None and (
             facts.disk.outcome is Outcome.ABSENT or (facts.disk.value is not None and is_blank(facts.disk.value))
@@ -231,9 +231,11 @@ def _lost_voters(
         *(f"{name}: {_what_was_seen(flag, facts)}" for name, flag, facts in missing),
         "with their data, they could elect another leader",
     )
-    known = [f"{DEAD if g.fate == 'destroyed' else WIPED} {g.host}={shlex.quote(g.why)}" for g in found]
-    flags = " ".join((*known, *(f"{flag} {name}=WHY" for name, flag, _ in missing)))
-    again = (f"zkprov recover {flags}", "replace each WHY by how you know that the data will not come back")
+    confirmations = [(DEAD if g.fate == "destroyed" else WIPED, g.host, g.why) for g in found]
+    confirmations += [(flag, name, "WHY") for name, flag, _ in missing]
+    words = [word for confirmation in confirmations for word in confirmation]
+    command = shell_command("zkprov recover" + " {:text} {}={:text}" * len(confirmations), *words)
+    again = (command, "replace each WHY by how you know that the data will not come back")
     return Refusal("R1", "confirm that the missing voters will not come back.", evidence, (again,))
 
 

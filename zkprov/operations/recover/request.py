@@ -8,6 +8,7 @@ from zkprov.hosts import backups
 from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.recovery import FENCE, Recovery
+from zkprov.model.shell import shell_command
 from zkprov.operations.recover.plan import Attested, plan_recovery
 from zkprov.operations.recover.release import with_release
 from zkprov.plan.plan import Refusal
@@ -53,10 +54,11 @@ def _release_on(ensemble: Ensemble, name: str) -> str:
 
 
 def _refuse_fenced(holder: str, name: str, file: str) -> None:
+    remove = shell_command("rm {}", file)
     if holder.startswith(FENCE):
-        over = f"if it is certainly over: on {name}, rm {file}"
+        over = f"if it is certainly over: on {name}, {remove}"
         remedy = f"zkprov recover    on the machine where it began\n{over}"
         raise BusyError("another recovery is changing this host", place=name, remedy=remedy)
     # such a run can never continue, but the operator must say so
-    remedy = f"that run cannot continue without a quorum; end it: on {name}, rm {file}, then: zkprov recover"
+    remedy = f"that run cannot continue without a quorum; end it: on {name}, {remove}, then: zkprov recover"
     raise BusyError(f"run {holder} is unfinished", place=name, remedy=remedy)

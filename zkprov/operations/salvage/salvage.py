@@ -28,6 +28,7 @@ from zkprov.hosts.host import Host
 from zkprov.model.dead_letter import SETTLED, Fate, Origin
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.inventory import Inventory
+from zkprov.model.shell import shell_command
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import cut_by_leaders
 from zkprov.observe.live_tree import read_tree
@@ -176,7 +177,8 @@ def fetch_disks(
         if place.is_dir():
             if any(not (place / f.place).is_file() or (place / f.place).stat().st_size != f.size for f in files):
                 what = f"{place} is a copy of another disk, or of an earlier state"
-                raise BadInput(what, place=str(disk), remedy=f"move it away: mv {place} {place}.old")
+                move = shell_command("mv {} {}.old", str(place), str(place))
+                raise BadInput(what, place=str(disk), remedy=f"move it away: {move}")
             say(f"{disk}: its copy {place} exists already")
         else:
             _fetch(host, disk, files, place, say, meters)

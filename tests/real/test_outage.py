@@ -222,7 +222,9 @@ def lone_server(lab: Lab, server_id: int) -> Iterator[None]:
 def test_another_ensemble_at_a_retired_address_is_a_stranger(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
-    retired = RetiredDocument.of(Retired(9, "gone", lab.host(4).client, 0, "/old", "set aside")).encode()
+    retired = RetiredDocument.of(
+        Retired(9, "gone", lab.host(4).client, 0, "/old.retired-9-ab12cd", "set aside")
+    ).encode()
     with client(*lab.founders, lab=lab) as session:
         session.create("/zkprov", b"")
         session.create("/zkprov/members", b"")

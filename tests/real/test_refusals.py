@@ -148,12 +148,15 @@ def znode(lab: Lab, path: str, data: bytes) -> Iterator[None]:
         try:
             yield
         finally:
-            session.delete(path)
+            if session.exists(path):
+                session.delete(path)
 
 
 def test_ids_used_before(calm: Zkprov) -> None:
     def document(fate: str) -> bytes:
-        return RetiredDocument.of(Retired(4, "zk4", calm.lab.host(4).client, 0, "/old/zk4", fate)).encode()
+        return RetiredDocument.of(
+            Retired(4, "zk4", calm.lab.host(4).client, 0, "/old/zk4.retired-4-ab12cd", fate)
+        ).encode()
 
     seasoned = MemberDocument(confirmed=1 << 32, seasoned=True).encode()
     with contextlib.ExitStack() as ledger:
@@ -174,6 +177,19 @@ def test_ids_used_before(calm: Zkprov) -> None:
         calm("retired", "attest", "4", "--wiped", "--reason", "mkfs").expect(0)
         plan = calm("plan", "add", "zk4", "--output", "json").expect(0).json
         assert plan["plan"]["joiners"][0]["server"]["id"] == 4
+
+
+def test_forged_entry_is_reported_and_can_be_cleared(calm: Zkprov) -> None:
+    forged = RetiredDocument(id=9, host="zk1", where=calm.lab.host(1).data_dir).encode()
+    with (
+        znode(calm.lab, "/zkprov/ensemble", EnsembleDocument(uuid="6a7f").encode()),
+        znode(calm.lab, "/zkprov/retired/9", forged),
+    ):
+        calm("retired", "list").expect(0, "/zkprov/retired/9 is invalid", "zkprov retired clear 9")
+        attested = calm("retired", "attest", "9", "--wiped", "--reason", "mkfs").expect(2, "zkprov retired clear 9")
+        assert "rm -r" not in attested.said
+        calm("retired", "clear", "9").expect(0, "the invalid entry about server 9 is deleted")
+        assert "invalid" not in calm("retired", "list").expect(0, "no removed servers").said
 
 
 @pytest.mark.matrix(keep=1, of="held locks")

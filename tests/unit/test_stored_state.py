@@ -6,6 +6,7 @@ import gzip
 import json
 from pathlib import Path
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 
@@ -56,7 +57,7 @@ def test_the_dead_letters(tmp_path: Path) -> None:
 
 def test_a_plan_file_and_the_run_in_the_ledger() -> None:
     run = json.loads((STORED / "znode-run.json").read_bytes())
-    kept = decode((STORED / "znode-run.json").read_bytes(), RunDocument, "/zkprov/run")
+    kept = msgspec.json.decode((STORED / "znode-run.json").read_bytes(), type=RunDocument)
     assert (kept.run, kept.head, kept.plan.kind) == (run["run"], run["head"], "restart")
     for plan in (load_plan(STORED / "plan.json"), kept.plan):
         assert same_own_files(plan.templates_digest, own_files_digest(None, None))

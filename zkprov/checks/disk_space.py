@@ -18,6 +18,7 @@ from zkprov.checks.topology import Topology
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, gate_result
 from zkprov.model.disk_facts import Disk, DiskSpace
 from zkprov.model.facts import ServerFacts
+from zkprov.model.shell import is_plain_path, shell_command
 from zkprov.model.sizes import short_size
 
 GATE = "room"
@@ -45,6 +46,7 @@ Between two elections it serves for a moment.
 class FullDisk(msgspec.Struct, frozen=True):
     """A member that cannot write, or that has stopped because it could not.
 
+    `where`: a folder on that disk; empty if none is known.
     `ended`: whether it has stopped, and its disk has space again.
     `has_space`: whether its disk has space now. Then a limit or quota may be the cause.
     `doubtful`: whether it may have recovered: it runs, its disk has space, and it failed some time ago. It does not serve, but
@@ -89,7 +91,7 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
             )
     if not evidence:
         return None
-    where = full[0].path if full else disk.rooms[-1].path if disk.rooms else "its dataLogDir"
+    where = full[0].path if full else disk.rooms[-1].path if disk.rooms else ""
     doubtful = not full and runs and said is not None and said.ago_s > RECENT_S
     return FullDisk(facts, where, tuple(evidence), not full and not runs, bool(apart) and not full, doubtful)
 
@@ -102,12 +104,13 @@ def concerns_leader(one: FullDisk, leaders: Sequence[Leader]) -> bool:
 def repair_steps(one: FullDisk) -> tuple[str, ...]:
     """How to repair it: steps in order, as an operator types them."""
     name, disk = one.facts.name, one.facts.disk.value
-    space = f"disk space on {name} (df -h {one.where})"
+    measure = shell_command("df -h {}", one.where) if one.where else "df -h"
+    space = f"disk space on {name} ({measure})"
     free = f"free {space}: move away files of other programs, and files in version-2 older than the 3 newest snapshots"
     start = f"zkprov restart --only {name}    if it has stopped; a server that runs recovers by itself"
     if one.has_space:
         limit = "if it still cannot write, raise ulimit -f or the quota of the server's user"
-        free = f"the disk of {name} has space now (df -h {one.where}); {limit}"
+        free = f"the disk of {name} has space now ({measure}); {limit}"
         start = f"zkprov restart --only {name}    if it has stopped, or after a change of ulimit -f"
     stop = f"{stop_command(disk)}    on {name}, if that cannot be done soon; the others continue"
     if one.ended:
@@ -120,10 +123,12 @@ def stop_command(disk: Disk | None) -> str:
 
     zkprov cannot, because it writes to the ledger first, and nothing is committed without a quorum.
     """
-    if disk is not None and disk.unit:
-        return f"systemctl stop {disk.unit}"
-    if disk is not None and disk.acting is not None and (folder := disk.acting.source.rpartition("/")[0]):
-        return f"pkill -f {folder}/zoo.cfg"
+    if disk is not None and disk.own_unit:
+        return shell_command("systemctl stop {}", disk.own_unit)
+    folder = disk.acting.source.rpartition("/")[0] if disk is not None and disk.acting is not None else ""
+    # zoo.cfg names the folder, and pkill reads it as a regular expression
+    if is_plain_path(folder):
+        return shell_command("pkill -f {}/zoo.cfg", folder.replace("+", "[+]"))
     return "stop the server"
 
 

@@ -12,13 +12,14 @@ from typing import Any
 
 import msgspec
 
+from zkprov.checks.newcomers import invalid_entries
 from zkprov.checks.quorum_state import QuorumState, quorum_state
 from zkprov.checks.server_reports import client_of, is_standalone, list_in_force, reported_release, reports_mode
 from zkprov.checks.standalone import how_to_convert, lone_standalone
 from zkprov.checks.topology import ASK_ALL, ServerStanding, Topology, how_to_bring_back
 from zkprov.checks.verdict import OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
 from zkprov.model.facts import NO_RIGHT, Fact, Mode, Outcome, ServerFacts
-from zkprov.model.ledger_entries import LedgerEntries
+from zkprov.model.ledger_entries import LedgerEntries, how_to_delete
 from zkprov.model.quorum import tolerated_failures, tolerated_text
 from zkprov.model.release import TABLE, Release
 from zkprov.model.server import Server
@@ -293,15 +294,19 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
         unknown += [Evidence(f.name, str(f.ledger)) for f in asked if f not in none]
         unknown += [] if none or unknown else [Evidence("", "the ledger (/zkprov) could not be read on any member")]
     denied = any(f.ledger.outcome is Outcome.DENIED or NO_RIGHT in f.ledger.detail for f in topology.members)
+    invalid = invalid_entries(topology)
+    to_know = "zkprov check    repeat it; if a newer zkprov has written the ledger, use that one"
+    if denied:
+        to_know = SHUT_OUT
+    elif invalid:
+        to_know = how_to_delete(invalid[0])
     return gate_result(
         "ledger",
         [],
         unknown,
         "read" if held else "no ledger yet, so no voter is a newcomer",
         ("/zkprov",),
-        to_know=SHUT_OUT
-        if denied
-        else "zkprov check    repeat it; if a newer zkprov has written the ledger, use that one",
+        to_know=to_know,
     )
 
 

@@ -120,6 +120,11 @@ def ledger_in(topology: Topology) -> LedgerEntries | None:
     return max(seen, key=lambda x: (x.now_ms, len(x.members)), default=None)
 
 
+def invalid_entries(topology: Topology) -> list[str]:
+    """The znodes of the members' ledger that no zkprov can have written."""
+    return sorted({path for f in topology.members if f.ledger.value for path in f.ledger.value.invalid})
+
+
 def is_ledger_known(topology: Topology) -> bool:
     """Whether a quorum of the members has reported the ledger, or that there is none.
 

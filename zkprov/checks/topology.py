@@ -28,7 +28,9 @@ from zkprov.checks.server_reports import (
     two_histories,
 )
 from zkprov.model.facts import CONNECTED, Outcome, ServerFacts, Survey
+from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
+from zkprov.model.server import Server
 from zkprov.model.server_settings import may_lead_unseen
 
 MOMENTARY = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.REFUSED, Outcome.NOT_SERVING})
@@ -95,6 +97,18 @@ class Topology(msgspec.Struct, frozen=True):
 
     def member(self, server_id: int) -> ServerFacts | None:
         return next((s for s in self.members if self.member_id(s) == server_id), None)
+
+    def member_on(self, host: InventoryHost) -> Server | None:
+        """The member on the host: by its server line, otherwise by the server that answers there.
+
+        The line may have a name where the inventory has an address.
+        """
+        if self.live is None:
+            return None
+        facts = self.survey.by_name(host.name)
+        serves = facts is not None and facts.serving and self.standing[facts.name] is ServerStanding.MEMBER
+        by_line = next((s for s in self.live.servers if host.is_server(s)), None)
+        return by_line or (self.live.get(self.member_id(facts)) if facts is not None and serves else None)
 
     def name_of(self, server_id: int) -> str:
         """How messages name a member: `server 4` if the survey has no name for it."""

@@ -32,6 +32,7 @@ from zkprov.checks.topology import Topology
 from zkprov.checks.verdict import Evidence
 from zkprov.model.facts import ServerFacts
 from zkprov.model.members import Members
+from zkprov.model.shell import shell_command
 
 
 class PendingReconfig(msgspec.Struct, frozen=True):
@@ -144,6 +145,7 @@ def repair_steps(topology: Topology, pending: PendingReconfig) -> tuple[str, ...
 def restart_manually(name: str, facts: ServerFacts | None) -> str:
     """How an operator restarts a server without zkprov."""
     disk = facts.disk.value if facts is not None else None
-    if disk is not None and disk.unit:
-        return f"systemctl restart {disk.unit}    on {name}, if there is no such run; all servers then elect a leader"
+    if disk is not None and disk.own_unit:
+        restart = shell_command("systemctl restart {}", disk.own_unit)
+        return f"{restart}    on {name}, if there is no such run; all servers then elect a leader"
     return f"{stop_command(disk)}    on {name}, if there is no such run; then start it again (in a lab: zkprov lab up)"

@@ -8,7 +8,7 @@ import click
 
 from zkprov.cli.options import output_option, real_reason
 from zkprov.cli.output import print_json
-from zkprov.cli.suggested import typed_target
+from zkprov.cli.suggested import completed, typed_target
 from zkprov.cli.target_options import ensemble_of, inventory_of, target_options
 
 
@@ -25,13 +25,20 @@ def retired() -> None:
 @output_option
 def list_retired(output: str, **given: Any) -> None:
     """List removed servers, and where their data is."""
+    from zkprov.checks.newcomers import invalid_entries
+    from zkprov.checks.topology import topology_of
     from zkprov.engine.events import rfc3339
-    from zkprov.model.ledger_entries import GONE
+    from zkprov.model.ledger_entries import GONE, how_to_delete
+    from zkprov.model.printable import printable
     from zkprov.reports.text import console, labelled, lines, table
+    from zkprov.reports.words import commented
 
     with ensemble_of(given) as ensemble:
-        ensemble.survey()
+        invalid = invalid_entries(topology_of(ensemble.survey()))
         found = ensemble.retired
+    for path in (path for path in invalid if path.startswith("/zkprov/retired/")):
+        click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
+        click.echo(f"next   {commented(completed(how_to_delete(path)))}", err=True)
     if output == "json":
         print_json(found)
         return
@@ -62,8 +69,10 @@ def clear(server_id: int, timeout_s: float, **given: Any) -> None:
     from zkprov.operations.remove_node.attest import clear_retired
 
     read = inventory_of(given)
-    clear_retired(read, timeout_s, server_id)
-    click.echo(f"{read.ensemble}: server {server_id} is no longer listed; its id can be used again")
+    if clear_retired(read, timeout_s, server_id):
+        click.echo(f"{read.ensemble}: server {server_id} is no longer listed; its id can be used again")
+    else:
+        click.echo(f"{read.ensemble}: the invalid entry about server {server_id} is deleted")
 
 
 @retired.command()

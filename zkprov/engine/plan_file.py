@@ -11,6 +11,8 @@ import msgspec
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import PLAN_FILE
+from zkprov.model.shell import plain_name
+from zkprov.plan.bounds import unsafe_name_in
 from zkprov.plan.plan import FORMAT, Plan
 
 
@@ -47,7 +49,7 @@ def load_plan(path: Path) -> Plan:
         head = msgspec.json.decode(data)
         if isinstance(head, dict) and isinstance(head.get("format"), int) and head["format"] > FORMAT:
             plan = head.get("plan")
-            writer = plan.get("zkprov", "a newer one") if isinstance(plan, dict) else "a newer one"
+            writer = plain_name(str(plan["zkprov"])) if isinstance(plan, dict) and "zkprov" in plan else "a newer one"
             what = f"the plan has format {head['format']}; this zkprov reads formats up to {FORMAT}"
             raise BadInput(what, place=str(path), remedy=f"use zkprov {writer}")
         if isinstance(head, dict) and "drift" in head:
@@ -60,6 +62,9 @@ def load_plan(path: Path) -> Plan:
     written = msgspec.json.format(bytes(msgspec.json.decode(data, type=_RawPlanFile).plan), indent=-1)
     if document.sha256 != hashlib.sha256(written).hexdigest():
         raise BadInput("the plan was edited after it was made", place=str(path), remedy=again)
+    # the digest shows accidents only: an editor can compute a new one
+    if unsafe := unsafe_name_in(document.plan):
+        raise BadInput(f"zkprov did not write this plan: {unsafe}", place=str(path), remedy=again)
     return document.plan
 
 

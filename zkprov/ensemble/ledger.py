@@ -23,9 +23,10 @@ from zkprov.ensemble.ledger_requests import LedgerRequests
 from zkprov.model.acls import Identity
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.kafka import RegisteredBroker
-from zkprov.model.ledger_entries import LedgerMember, Retired
+from zkprov.model.ledger_entries import LedgerMember, Retired, how_to_delete
 from zkprov.model.members import Members
 from zkprov.model.printable import printable
+from zkprov.model.shell import plain_name
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.znodes import (
     CONFIG,
@@ -238,7 +239,7 @@ class Ledger(LedgerRequests):
         try:
             head = msgspec.json.decode(found[0], type=_Head)
             if head.format > FORMAT:
-                writer = printable(head.zkprov)[:20]
+                writer = plain_name(head.zkprov[:20])
                 raise ZkprovError(
                     f"written by zkprov {writer} in format {head.format}; this zkprov reads formats up to {FORMAT}",
                     place=RUN,
@@ -249,7 +250,7 @@ class Ledger(LedgerRequests):
                 raise ValueError("no run has so many attempts")
             return msgspec.structs.replace(run, run=printable(run.run)[:40], who=printable(run.who)[:LONGEST_TEXT])
         except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-            remedy = f"it blocks all changes; if zkprov did not write it, delete it with zkCli.sh: delete {RUN}"
+            remedy = f"it blocks all changes; {how_to_delete(RUN)}"
             raise ZkprovError(f"cannot be read: {wrong}", place=RUN, remedy=remedy) from None
 
     def claim(self, document: RunDocument) -> None:

@@ -12,6 +12,7 @@ from zkprov.model.boot import Boot
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.layout import Layout
+from zkprov.model.ledger_entries import ASIDE
 from zkprov.model.members import Members
 
 # Files outside the folder of zoo.cfg. `initialize` is in dataLogDir, next to version-2, whatever the documentation of ZooKeeper says.
@@ -276,10 +277,6 @@ def paths_to_move_aside(host: InventoryHost) -> tuple[str, ...]:
     folders = folders_of(host)
     within = any(PurePosixPath(host.zoo_cfg).is_relative_to(folder) for folder in folders)
     return folders if within else (host.zoo_cfg, f"{host.zoo_cfg}.dynamic.next", *folders)
-
-
-ASIDE = "zkprov-aside."
-"""Prefix of a folder within a mount point, for its former content. A mount point itself cannot be moved."""
 
 
 def place_aside(host: InventoryHost, label: str, within: Container[str] = (), folder: str = "") -> str:

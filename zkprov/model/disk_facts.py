@@ -134,6 +134,7 @@ class Disk(msgspec.Struct, frozen=True):
     `wiped`: whether data that zkprov recorded here is gone, whatever has come since
     `stores`: the key and trust stores that zoo.cfg names
     `unit`: the systemd service of the running server, if there is one
+    `unit_differs`: whether the inventory names another unit
     `server_elsewhere`: set if there is no zoo.cfg and a server runs on another file, which is
         `server_file`
     `data_elsewhere`: set if zoo.cfg has the data in other folders than the inventory. Both are
@@ -173,6 +174,15 @@ class Disk(msgspec.Struct, frozen=True):
     config_writable: bool | None = None
     written_by_server: bool = False
     process: ProcessFacts | None = None
+    unit_differs: bool = False
+
+    @property
+    def own_unit(self) -> str:
+        """The unit that zkprov may advise to stop; empty if the inventory names another one.
+
+        The name comes from the server's control group, which its user may have named after any service.
+        """
+        return "" if self.unit_differs else self.unit
 
     @property
     def effective(self) -> dict[str, str]:

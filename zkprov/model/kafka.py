@@ -7,6 +7,7 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.model.printable import printable
 from zkprov.model.tls_mode import ClientFiles
 
 
@@ -150,4 +151,4 @@ class RegisteredBroker(msgspec.Struct, frozen=True):
         return self.path.partition("/brokers/ids/")[0]
 
     def __str__(self) -> str:
-        return f"{self.address} ({self.path})" if self.address else self.path
+        return printable(f"{self.address} ({self.path})" if self.address else self.path)

@@ -9,6 +9,8 @@ import msgspec
 from zkprov.model.kafka import RegisteredBroker
 from zkprov.model.members import Members
 from zkprov.model.server import HostPort
+from zkprov.model.server_ids import HIGHEST_ID, id_in
+from zkprov.model.shell import is_plain_path, shell_command
 
 
 class LedgerMember(msgspec.Struct, frozen=True):
@@ -39,6 +41,10 @@ A disk with any other fate may still vote.
 """
 
 
+ASIDE = "zkprov-aside."
+"""Prefix of a folder within a mount point, for its former content. A mount point itself cannot be moved."""
+
+
 class Retired(msgspec.Struct, frozen=True):
     """The entry `/zkprov/retired/<id>` of a removed server.
 
@@ -53,6 +59,41 @@ class Retired(msgspec.Struct, frozen=True):
     fate: str = SET_ASIDE
     last_list: Members | None = None
     reason: str = ""
+
+    @property
+    def label(self) -> str:
+        """The end of the name that `remove-node` or `recover` gave the folder in `where`; empty if it has no such end."""
+        labels = re.findall(rf"\.((?:retired-{self.id}|recovered)-[\w-]{{1,40}})(?=/|\Z)", self.where, re.ASCII)
+        return labels[-1] if labels else ""
+
+    @property
+    def flaw(self) -> str:
+        """Why no zkprov can have written this entry; empty if one can."""
+        if not 0 <= self.id <= HIGHEST_ID:
+            return "its id is not a server id"
+        if not _WRITTEN_HOST.fullmatch(self.host):
+            return "its host is not a host name"
+        if self.fate not in (SET_ASIDE, LEFT_BEHIND, *GONE):
+            return "its fate is unknown"
+        if self.where and not (is_plain_path(self.where) and self.label):
+            return "it names a folder to which zkprov moves no data"
+        return ""
+
+
+_WRITTEN_HOST = re.compile(r"[^\s,;{}|]{1,300}")
+"""A host of the inventory, or an address of a server line, perhaps with its port."""
+
+
+def how_to_delete(path: str) -> str:
+    """What to do about a znode of the ledger that cannot be used."""
+    parent, _, name = path.rpartition("/")
+    if parent == "/zkprov/retired" and name == str(id_in(name)):
+        return shell_command("zkprov retired clear {}", name) + "    deletes the invalid entry"
+    return f"if zkprov did not write it, {how_to_delete_manually(path)}"
+
+
+def how_to_delete_manually(path: str) -> str:
+    return "delete it with zkCli.sh: " + shell_command("delete {}", path)
 
 
 class Absent(msgspec.Struct, frozen=True):
@@ -109,6 +150,7 @@ class LedgerEntries(msgspec.Struct, frozen=True):
     `now_ms`: the ensemble's clock at that time, or the best estimate
     `founding`: whether `bootstrap` has not ended, and no client has data in the ensemble
     `open`: the znodes that any client can change; None if their ACLs could not be read
+    `invalid`: the znodes with entries that no zkprov can have written; nothing of their content is used
     """
 
     uuid: str = ""
@@ -122,6 +164,7 @@ class LedgerEntries(msgspec.Struct, frozen=True):
     open: tuple[str, ...] | None = None
     absent: Absent = Absent()
     moved: MovedBrokers = MovedBrokers()
+    invalid: tuple[str, ...] = ()
 
     @property
     def open_run(self) -> OpenRun | None:

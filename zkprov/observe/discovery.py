@@ -14,6 +14,7 @@ from zkprov.model.facts import Outcome
 from zkprov.model.members import Members
 from zkprov.model.own_line import means_itself
 from zkprov.model.server import HostPort, Server, loopback
+from zkprov.model.shell import plain_name
 from zkprov.observe import four_letter_words
 from zkprov.observe.answers import Answers
 from zkprov.observe.sessions import Sessions
@@ -148,7 +149,7 @@ class Discovery:
         if endpoint and endpoint not in [await self._dialer.endpoint(t.client) for t in self._targets if t.client]:
             srvr = await four_letter_words.ask(self._dialer, at, "srvr", four_letter_words.parse_srvr)
             if srvr.outcome in (Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED):
-                target = msgspec.structs.replace(target, name=str(at), client=at, unasked="")
+                target = msgspec.structs.replace(target, name=plain_name(str(at)), client=at, unasked="")
         self._ask(target)
 
     def _ports(self) -> list[int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 import socket
 from collections.abc import Callable, Sequence
 
@@ -12,9 +13,12 @@ from zkprov.model.admin_access import AdminAccess
 from zkprov.model.disk_facts import Disk
 from zkprov.model.facts import Fact
 from zkprov.model.server import WILDCARDS, HostPort, Server, ServerAddress, loopback
+from zkprov.model.shell import plain_name
 from zkprov.model.start_facts import StartFacts
 
 DiskReader = Callable[[], Fact[Disk]]
+
+_RETIRED = re.compile(r" \(retired [0-9]+\)\Z")
 
 
 class Target(msgspec.Struct, frozen=True):
@@ -42,6 +46,12 @@ class Target(msgspec.Struct, frozen=True):
     """Reads what would start on the host of this disk now, if that is wanted."""
     admin_access: AdminAccess = AdminAccess()
     """How its AdminServer wants to be asked, by the inventory."""
+
+    def __post_init__(self) -> None:
+        # Names come from configurations and the ledger, and become parts of suggested commands.
+        note = _RETIRED.search(self.name)
+        end = note.start() if note else len(self.name)
+        msgspec.structs.force_setattr(self, "name", plain_name(self.name[:end]) + self.name[end:])
 
     def merged(self, other: Target) -> Target:
         """Combine two targets with the same endpoint. The name of this one stays."""

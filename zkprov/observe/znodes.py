@@ -20,8 +20,10 @@ from zkprov.model.facts import LASTING, Fact, Identity, Outcome
 from zkprov.model.kafka import RegisteredBroker
 from zkprov.model.ledger_entries import Absent, LedgerEntries, LedgerMember, MovedBrokers, Retired
 from zkprov.model.members import Members
+from zkprov.model.printable import printable
 from zkprov.model.server import HostPort
 from zkprov.model.server_ids import id_in
+from zkprov.model.shell import is_plain_name, plain_name
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.session import Session
 from zkprov.observe.sessions import Sessions
@@ -41,6 +43,14 @@ class NewerFormat(ValueError):
     """An entry that was written by a newer zkprov."""
 
 
+class InvalidEntry(ValueError):
+    """An entry that no zkprov can have written. `path`: its znode."""
+
+    def __init__(self, path: str, why: str) -> None:
+        super().__init__(printable(f"{path}: {why}"))
+        self.path = path
+
+
 class Document(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The fields of every ledger znode. `zkprov`: the version that wrote it."""
 
@@ -50,6 +60,11 @@ class Document(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def encode(self) -> bytes:
         # omit_defaults leaves out the format, but a reader needs it
         return msgspec.json.encode({"format": self.format, **msgspec.to_builtins(self)})
+
+    @property
+    def flaw(self) -> str:
+        """Why no zkprov can have written these values; empty if one can."""
+        return ""
 
     @classmethod
     def of(cls, entry: LedgerMember | Retired) -> Self:
@@ -64,6 +79,10 @@ class EnsembleDocument(Document, frozen=True, kw_only=True):
     founding: bool = False
     down: tuple[int, ...] = ()
 
+    @property
+    def flaw(self) -> str:
+        return "" if is_plain_name(self.uuid) else "its uuid is invalid"
+
 
 class MemberDocument(Document, frozen=True, kw_only=True):
     """`/zkprov/members/<id>`. The member has been a voter since the znode's ctime."""
@@ -72,6 +91,10 @@ class MemberDocument(Document, frozen=True, kw_only=True):
     confirmed: int = 0
     seasoned: bool = False
     season_s: float = 900.0
+
+    @property
+    def flaw(self) -> str:
+        return "" if self.disk.isprintable() else "the mark of its disk has control characters"
 
     def member(self, since_ms: int) -> LedgerMember:
         return LedgerMember(since_ms, self.disk, self.confirmed, self.seasoned, self.season_s)
@@ -88,8 +111,13 @@ class RetiredDocument(Document, frozen=True, kw_only=True):
     last_list: Members | None = None
     reason: str = ""
 
+    @property
+    def flaw(self) -> str:
+        return Retired(self.id, self.host, self.client, 0, self.where, self.fate).flaw
+
     def retired(self, since_ms: int) -> Retired:
-        return Retired(self.id, self.host, self.client, since_ms, self.where, self.fate, self.last_list, self.reason)
+        host, reason = plain_name(self.host), printable(self.reason)
+        return Retired(self.id, host, self.client, since_ms, self.where, self.fate, self.last_list, reason)
 
 
 class BrokersDocument(Document, frozen=True, kw_only=True):
@@ -97,24 +125,34 @@ class BrokersDocument(Document, frozen=True, kw_only=True):
 
     brokers: tuple[RegisteredBroker, ...] = ()
 
+    @property
+    def flaw(self) -> str:
+        # every survey reads the clusters that the entry names
+        wrong = [broker.path for broker in self.brokers if not _BROKER.fullmatch(broker.path)]
+        return f"not the znode of a broker: {wrong[0]!r:.60}" if wrong else ""
+
 
 def decode(data: bytes, kind: type[D], path: str) -> D:
-    """Decode a ledger document. Raises ValueError, which names `path`. `NewerFormat` names the
-    version of zkprov that can read it.
+    """Decode a ledger document, and check its values, because any client may have written it.
+
+    Raises `InvalidEntry`, or `NewerFormat`, which names the version of zkprov that can read it.
     """
     try:
         head = msgspec.json.decode(data, type=Document)
     except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-        raise ValueError(f"{path}: not a ledger entry: {wrong}") from None
+        raise InvalidEntry(path, f"not a ledger entry: {wrong}") from None
     if head.format > FORMAT:
-        writer = f"zkprov {head.zkprov[:20]}" if head.zkprov else "a newer zkprov"
+        writer = f"zkprov {plain_name(head.zkprov[:20])}" if head.zkprov else "a newer zkprov"
         raise NewerFormat(
             f"{path}: format {head.format}, needs {writer} or later; this one reads up to format {FORMAT}"
         )
     try:
-        return msgspec.json.decode(data, type=kind)
+        document = msgspec.json.decode(data, type=kind)
     except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-        raise ValueError(f"{path}: {wrong}") from None
+        raise InvalidEntry(path, str(wrong)) from None
+    if document.flaw:
+        raise InvalidEntry(path, f"invalid entry: {document.flaw}")
+    return document
 
 
 async def read_facts(
@@ -230,7 +268,7 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
 
     async def text(path: str) -> str:
         found = clock.saw(await session.data(path))
-        return found[0].decode("utf-8", "replace")[:200] if found else ""
+        return _line_of(found[0]) if found else ""
 
     async def paused() -> str:
         reason = await text(f"{LEDGER}/paused")
@@ -259,7 +297,7 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
         last = path.rsplit("/", 1)[1]
         server_id = id_in(last)
         if server_id is None:
-            raise ValueError(f"{path}: {last!r} is not a server id")
+            raise InvalidEntry(path, f"{last!r} is not a server id")
         return server_id, decode(found[0], MemberDocument, path).member(found[1].ctime)
 
     async def retired(path: str) -> Retired | None:
@@ -268,7 +306,7 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
             return None
         document = decode(found[0], RetiredDocument, path)
         if path != f"{LEDGER}/retired/{document.id}":
-            raise ValueError(f"{path}: it is about server {document.id}")
+            raise InvalidEntry(path, f"it is about server {document.id}")
         return document.retired(found[1].ctime)
 
     async def members() -> dict[int, LedgerMember]:
@@ -284,7 +322,7 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
         for path in sorted(await entries("lock"), key=lambda p: p[-10:]):
             found = clock.saw(await session.data(path))
             if found and found[1].ephemeralOwner:
-                return found[0].decode("utf-8", "replace")[:200] or "unnamed"
+                return _line_of(found[0]) or "unnamed"
         return ""
 
     async def last_write_time(name: str) -> None:
@@ -310,18 +348,24 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
     if root is None:
         raise Unanswered(Outcome.ABSENT, "no ledger: zkprov never changed this ensemble")
     (uuid, founding, absent), known, left, reason, locked, run = values
-    return LedgerEntries(uuid, known, left, reason, locked, run, clock.now_ms, founding, opened, absent, brokers)
+    invalid = tuple(sorted(p.path for p in problems if isinstance(p, InvalidEntry)))
+    return LedgerEntries(
+        uuid, known, left, reason, locked, run, clock.now_ms, founding, opened, absent, brokers, invalid
+    )
+
+
+def _line_of(data: bytes) -> str:
+    """The beginning of a znode's text, on one line. After a line break, a client could add a `next` line of its own."""
+    return printable(data.decode("utf-8", "replace")[:200])
 
 
 async def read_moved_brokers(session: Session) -> MovedBrokers:
-    """Raises ValueError for an entry with other znodes, which any client may have written if there are no credentials."""
+    """Raises `InvalidEntry` for an entry with other znodes than those of brokers."""
     path = f"{LEDGER}/brokers"
     found = await session.data(path)
     if not found:
         return MovedBrokers()
     brokers = decode(found[0], BrokersDocument, path).brokers[:MAX_ENTRIES]
-    if wrong := next((b.path for b in brokers if not _BROKER.fullmatch(b.path)), ""):
-        raise ValueError(f"{path}: not the znode of a broker: {wrong!r:.60}")
     return MovedBrokers(brokers, found[1].mzxid, found[1].mtime)
 
 

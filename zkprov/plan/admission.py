@@ -23,6 +23,7 @@ from zkprov.model.ledger_entries import GONE, LedgerEntries, Retired
 from zkprov.model.members import Members
 from zkprov.model.server import Role, Server
 from zkprov.model.server_ids import USUAL_IDS, session_byte
+from zkprov.model.used_folders import is_used
 from zkprov.plan.plan import Joiner, Refusal
 from zkprov.plan.refusals import start_members
 from zkprov.plan.server_lines import refuse_line
@@ -36,7 +37,7 @@ def joiner_of(
     `before`: the joiners that the same plan adds earlier.
     """
     live, ledger = health.topology.live or Members(()), ledger_in(health.topology)
-    member = _member_on(host, health.topology, live)
+    member = health.topology.member_on(host)
     if member is not None:
         headline = f"{host.name} is already a member (server {member.id})."
         ways = [("zkprov status", "shows the members"), *start_members(health, {member.id})]
@@ -51,7 +52,7 @@ def joiner_of(
         why = f"ids in {none_free.place}, of members and removed servers, and on disks are taken"
         return Refusal("R5", f"{none_free.problem}.", (why,), (("", none_free.remedy),))
     refusal = (
-        _why_id_taken(host, server_id, live, ledger, taken)
+        _why_id_taken(host, server_id, live, ledger, taken, inventory)
         or why_not_empty(host, health.topology.survey.by_name(host.name), health)
         or why_other_release(host, health)
     )
@@ -59,17 +60,6 @@ def joiner_of(
         return refusal
     server = Server(server_id, host.server_addresses, role, host.client_part)
     return refuse_line(host, server, health.topology) or Joiner(host.name, server)
-
-
-def _member_on(host: InventoryHost, topology: Topology, live: Members) -> Server | None:
-    """The member on the host: by its server line, otherwise by the server that answers there.
-
-    The line may have a name where the inventory has an address.
-    """
-    facts = topology.survey.by_name(host.name)
-    serves = facts is not None and facts.serving and topology.standing[facts.name] is ServerStanding.MEMBER
-    by_line = next((s for s in live.servers if host.is_server(s)), None)
-    return by_line or (live.get(topology.member_id(facts)) if facts is not None and serves else None)
 
 
 def free_id(
@@ -121,7 +111,12 @@ def why_other_release(host: InventoryHost, health: Health) -> Refusal | None:
 
 
 def _why_id_taken(
-    host: InventoryHost, server_id: int, live: Members, ledger: LedgerEntries | None, taken: set[int]
+    host: InventoryHost,
+    server_id: int,
+    live: Members,
+    ledger: LedgerEntries | None,
+    taken: set[int],
+    inventory: Inventory,
 ) -> Refusal | None:
     another = ("", f"give {host.name} a zkprov_id that was never used, or remove the variable")
     if server_id in live.ids or server_id in taken:
@@ -133,9 +128,9 @@ def _why_id_taken(
     if attested or not ledger or (retired is None and server_id not in ledger.members):
         return None
     why = _retired(retired) if retired else f"/zkprov/members/{server_id} has it as a voter, but it is no member now"
-    left = (
-        f"after {retired.where} on {retired.host} is deleted" if retired and retired.where else "when its disk is wiped"
-    )
+    left = "when its disk is wiped"
+    if retired and retired.where and not is_used(retired.where, inventory.host(retired.host), inventory.hosts):
+        left = f"after {retired.where} on {retired.host} is deleted"
     attest = (f"zkprov retired attest {server_id} --wiped --reason …", left)
     headline = f"a removed server had id {server_id}, and its disk could still vote."
     return Refusal("R5", headline, (why,), (attest, another) if retired else (another,))

@@ -17,14 +17,28 @@ from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.model.inventory import Inventory
 from zkprov.model.release import Release
 from zkprov.model.server import Server
+from zkprov.model.shell import is_plain_name
+from zkprov.model.split_brain import SideServer
 from zkprov.model.tls_mode import CHANGING
-from zkprov.plan.plan import ADOPTION, CONVERSION, HEAL, REVERT, ROLLING, SWITCHING, Plan
+from zkprov.plan.plan import (
+    ADOPTION,
+    CONVERSION,
+    HEAL,
+    REVERT,
+    ROLLING,
+    SWITCHING,
+    Joiner,
+    Leaver,
+    Moved,
+    Plan,
+    Restarted,
+)
 from zkprov.plan.step import CORRECTED, CURRENT, FORMER, Step, StepKind
 
 ADOPTING = frozenset({ADOPTION, CONVERSION})
 MOST_ATTEMPTS = 100_000
 LONGEST_S = 10 * 365 * 24 * 3600.0
-RUN_ID = re.compile(r"[\w-]{1,40}", re.ASCII)
+RUN_ID = re.compile(r"\w[\w-]{0,39}", re.ASCII)
 """The id becomes part of file names on hosts."""
 
 
@@ -37,9 +51,30 @@ def out_of_bounds(plan: Plan, head: int, attempt: int, inventory: Inventory, ste
     return next(_flaws(plan, head, attempt, inventory, steps), "")
 
 
-def _flaws(plan: Plan, head: int, attempt: int, inventory: Inventory, steps: Collection[StepKind]) -> Iterator[str]:
+def unsafe_name_in(plan: Plan) -> str:
+    """Which name of a plan must not become part of a path or a command, in words; empty if all may."""
     if not RUN_ID.fullmatch(plan.id):
-        yield "its id does not have zkprov's format"
+        return "its id does not have zkprov's format"
+    servers: list[Joiner | Leaver | Restarted | Moved | SideServer] = [*plan.joiners, *plan.leavers]
+    servers += [*plan.restarted, *plan.moved]
+    sides = plan.split.sides if plan.split is not None else ()
+    servers += [server for side in sides for server in side.servers]
+
+    hosts = [server.host for server in servers]
+    hosts += [host for step in plan.steps for host in (step.host, *step.hosts)]
+    if not all(is_plain_name(host) for host in hosts if host):
+        return "it has an invalid host name"
+    words = [plan.kind, *plan.options.overrides, *plan.options.accepted, *(side.name for side in sides)]
+    words += [step.release for step in plan.steps if step.release]
+    if not all(map(is_plain_name, words)):
+        return "it has an invalid kind, option, side or release"
+    shown = [plan.ensemble, *plan.names.values(), *(server.name for side in sides for server in side.servers)]
+    return "" if all(name.isprintable() for name in shown) else "it has a name with control characters"
+
+
+def _flaws(plan: Plan, head: int, attempt: int, inventory: Inventory, steps: Collection[StepKind]) -> Iterator[str]:
+    if unsafe := unsafe_name_in(plan):
+        yield unsafe
     if not steps:
         yield "its kind is unknown"
         return

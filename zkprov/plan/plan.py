@@ -8,6 +8,7 @@ from zkprov.checks.data_size import DataSize
 from zkprov.checks.newcomers import SEASON_S
 from zkprov.model.members import Members, Seat
 from zkprov.model.server import Role, Server
+from zkprov.model.shell import plain_name
 from zkprov.model.split_brain import Split
 from zkprov.model.waits import Wait
 from zkprov.plan.step import LEAVING, RECONFIGURING, Step, StepKind
@@ -222,7 +223,7 @@ class Plan(msgspec.Struct, frozen=True):
         for side in self.split.sides if self.split is not None else ():
             hosts |= {s.id: s.host or s.name for s in side.servers if s.id is not None}
         line = self.base.get(server_id)
-        address = line.address.host if line is not None else ""
+        address = plain_name(line.address.host) if line is not None else ""
         named = address[:1].isalpha() and address != "localhost"
         return hosts.get(server_id) or (address if named else f"server {server_id}")
 

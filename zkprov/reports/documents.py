@@ -16,14 +16,16 @@ from zkprov.checks.next_start import GATE as NEXT_START
 from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.overwritten import REPAIR
 from zkprov.checks.quorum_state import QuorumState
+from zkprov.checks.removed_servers import can_finish_removal
 from zkprov.checks.sides import Side
 from zkprov.checks.standalone import how_to_convert, lone_standalone
-from zkprov.checks.topology import ServerStanding
+from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.events import rfc3339
 from zkprov.engine.result import Result
 from zkprov.model.facts import Outcome, ServerFacts
 from zkprov.model.ledger_entries import LEFT_BEHIND, LedgerEntries, Retired
+from zkprov.model.shell import shell_command
 from zkprov.model.znode_stats import Compared
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import start_members
@@ -290,9 +292,9 @@ def _unfinished(known: LedgerEntries | None) -> list[str]:
     ]
 
 
-def _open_work(left: Retired, facts: ServerFacts | None) -> list[str]:
+def _open_work(left: Retired, topology: Topology) -> list[str]:
     """What is left to do about a server that was removed, but neither stopped nor moved aside."""
-    retire = f": zkprov remove-node {left.host}" if facts is not None and facts.disk.value is not None else ""
+    retire = ": " + shell_command("zkprov remove-node {}", left.host) if can_finish_removal(topology, left) else ""
     return [
         f"{left.host} was removed, but its disk can still vote{retire}",
         f"if that disk was destroyed: zkprov retired attest {left.id} --destroyed --reason …",
@@ -325,7 +327,7 @@ def _next(health: Health) -> list[str]:
     seen = health.topology.survey.servers
     following += [str(f.disk) for f in seen if f.disk.outcome is Outcome.ANOTHERS and not f.up][:3]
     owed = [r for r in (known.retired if known else ()) if r.fate == LEFT_BEHIND]
-    following += [step for r in owed[:3] for step in _open_work(r, health.topology.survey.by_name(r.host))]
+    following += [step for r in owed[:3] for step in _open_work(r, health.topology)]
     if seen and all(not f.up and f.disk.outcome is Outcome.ABSENT for f in seen):
         return ["these hosts are empty, and no server answers; to create an ensemble on them: zkprov bootstrap"]
     return following

@@ -78,6 +78,14 @@ class TestLedger:
         made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
         assert "zkprov unpause" in of(gates.ledger_read, made).remedy
 
+    def test_invalid_entry_stops_changes_and_names_the_way_out(self) -> None:
+        entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/retired/6",))
+        made = healthy(3).having(
+            1, ledger=Fact("/zkprov", Outcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
+        )
+        gate = of(gates.ledger_read, made)
+        assert gate.stops and gate.remedy.startswith("zkprov retired clear 6  ")
+
     def test_an_entry_that_cannot_be_read(self) -> None:
         made = healthy(3).having(
             1,

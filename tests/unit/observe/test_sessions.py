@@ -94,7 +94,7 @@ def test_the_ledger_is_read_and_a_broken_entry_is_named(stubs: Stubs) -> None:
         "/zkprov/members/six": member.encode(),
         "/zkprov/retired/9": retired.encode(),
         "/zkprov/lock/a__lock__0000000009": b"late",
-        "/zkprov/lock/b__lock__0000000002": b"ann@host",
+        "/zkprov/lock/b__lock__0000000002": b"ann\n@host",
         "/zkprov/paused": b"",
     }
     ledger = one(client=stubs.listen(tree(nodes, frozenset(p for p in nodes if "/lock/" in p)))).ledger
@@ -102,11 +102,12 @@ def test_the_ledger_is_read_and_a_broken_entry_is_named(stubs: Stubs) -> None:
     assert ledger.value.uuid == "u-1"
     assert ledger.value.members == {4: member.member(3)}
     assert ledger.value.retired == (retired.retired(6),)
-    assert ledger.value.lock_holder == "ann@host"
+    assert ledger.value.lock_holder == "ann @host", "on one line"
     assert ledger.value.paused
     assert ledger.value.now_ms == 9
     assert "/zkprov/members/5" in ledger.detail
     assert "/zkprov/members/six" in ledger.detail
+    assert ledger.value.invalid == ("/zkprov/members/5", "/zkprov/members/six")
 
 
 def test_the_znodes_that_any_client_can_write_are_named(stubs: Stubs) -> None:

@@ -233,6 +233,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         active=active,
         # the unit of a server that a command starts may be that of cron or supervisord, which no advice may stop
         unit=runs.unit if runs and not host.start_command else "",
+        unit_differs=runs is not None and runs.unit != f"{host.unit}.service",
         written_since=since,
         process=ProcessFacts(f"{runs.pid}@{runs.started}", runs.bytes_read) if runs else None,
         written_by_server=bool(since) and 0 < together < written + TOGETHER_S and written < together + TOGETHER_S,

@@ -27,9 +27,10 @@ from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import checked_label, folders_of, place_aside
 from zkprov.model.backup import name_of
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.shell import shell_command
 from zkprov.operations.heal.plan import split_of
 from zkprov.operations.heal.proposal import histories_differ
-from zkprov.plan.bounds import RUN_ID
+from zkprov.plan.bounds import unsafe_name_in
 from zkprov.plan.brokers import CLIENT_NOTE
 from zkprov.plan.plan import HEAL, Plan
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -89,7 +90,9 @@ class LostSide(msgspec.Struct, frozen=True):
 
     @property
     def salvage(self) -> str:
-        return f"zkprov salvage from {self.run}{'' if self.alone else f' --side {self.side}'}"
+        if self.alone:
+            return shell_command("zkprov salvage from {}", self.run)
+        return shell_command("zkprov salvage from {} --side {}", self.run, self.side)
 
 
 # -- the disks of one repair
@@ -376,7 +379,7 @@ def _in_ledger(ensemble: Ensemble) -> tuple[Run, ...]:
     if found is None or found.plan.kind != HEAL or found.plan.split is None:
         return ()
     plan = found.plan
-    if not RUN_ID.fullmatch(plan.id):  # any client may have written it, and it becomes part of paths
+    if unsafe_name_in(plan):  # any client may have written it, and its names become parts of paths
         return ()
     checked_label(split_of(plan).label)
     name, path = ensemble.inventory.ensemble, ensemble.inventory.path

@@ -5,25 +5,23 @@ zkprov looks for the data first. It believes the operator only if it cannot look
 
 from __future__ import annotations
 
-import re
-import shlex
-
 import msgspec
 
-from zkprov.checks.newcomers import is_ledger_known
-from zkprov.checks.topology import topology_of
+from zkprov.checks.newcomers import invalid_entries, is_ledger_known
+from zkprov.checks.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger
 from zkprov.ensemble.operator import operator_name
 from zkprov.ensemble.write_session import ledger_writer
 from zkprov.hosts import data_copy
-from zkprov.hosts.host import folders_of, place_aside
+from zkprov.hosts.removed_data import moved_folders, own_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, Retired
+from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_delete, how_to_delete_manually
+from zkprov.model.printable import printable
+from zkprov.model.shell import shell_command
+from zkprov.model.used_folders import is_used
 from zkprov.remote.disk_files import REMEDY as NO_DATA
-
-_LABEL = re.compile(r"retired-\d+-[\w-]+", re.ASCII)
 
 
 def attest_retired(inventory: Inventory, timeout_s: float, server_id: int, fate: str, reason: str) -> str:
@@ -33,9 +31,11 @@ def attest_retired(inventory: Inventory, timeout_s: float, server_id: int, fate:
     """
     with Ensemble(inventory, timeout_s=timeout_s) as ensemble:
         known = _retired_server(ensemble, server_id)
-        seen = _look_for_data(
-            ensemble, known, f"zkprov retired attest {server_id} --{fate} --reason {shlex.quote(reason)}"
-        )
+        if known is None:
+            what = "zkprov did not write this entry, and does not use it"
+            raise BadInput(what, place=_znode(server_id), remedy=how_to_delete(_znode(server_id)))
+        again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
+        seen = _look_for_data(ensemble, known, again)
     with ledger_writer(inventory, timeout_s) as ledger:
         # the former reason names the run that removed the server: if that run is resumed, it finds its entry by it
         reasons = "; ".join(filter(None, (known.reason, f"{fate}: {reason} ({operator_name()})")))
@@ -44,19 +44,24 @@ def attest_retired(inventory: Inventory, timeout_s: float, server_id: int, fate:
     return seen
 
 
-def clear_retired(inventory: Inventory, timeout_s: float, server_id: int) -> None:
-    """Remove the entry. Raises `BadInput` until the disk is confirmed as gone, because it could still vote."""
+def clear_retired(inventory: Inventory, timeout_s: float, server_id: int) -> bool:
+    """Remove the entry. Returns False if it was invalid: then nothing else about that id is forgotten.
+
+    Raises `BadInput` until the disk is confirmed as gone, because it could still vote.
+    """
     with Ensemble(inventory, timeout_s=timeout_s) as ensemble:
         known = _retired_server(ensemble, server_id)
-    if known.fate not in GONE:
+    if known is not None and known.fate not in GONE:
         raise BadInput(
             f"the disk of server {server_id} is {known.fate}, so its server may still vote",
-            place=f"/zkprov/retired/{server_id}",
+            place=_znode(server_id),
             remedy=f"zkprov retired attest {server_id} --wiped --reason …  when it is wiped; --destroyed if it no longer exists",
         )
     with ledger_writer(inventory, timeout_s) as ledger:
         ledger.clear_retired(server_id)
-        _forget_voter(ledger, server_id)
+        if known is not None:
+            _forget_voter(ledger, server_id)
+    return known is not None
 
 
 def _forget_voter(ledger: Ledger, server_id: int) -> None:
@@ -65,10 +70,12 @@ def _forget_voter(ledger: Ledger, server_id: int) -> None:
         ledger.remove_member(server_id)
 
 
-def _retired_server(ensemble: Ensemble, server_id: int) -> Retired:
-    """The ledger's entry. Raises `BadInput` if there is none, `NotHealthyError` if that is unknown (R9)."""
+def _retired_server(ensemble: Ensemble, server_id: int) -> Retired | None:
+    """The ledger's entry; None if it is invalid. Raises `BadInput` if there is none, `NotHealthyError` if that is unknown (R9)."""
     topology = topology_of(ensemble.whole_survey())
     found = next((r for r in ensemble.retired if r.id == server_id), None)
+    if found is None and _znode(server_id) in invalid_entries(topology):
+        return None
     if found is None and not is_ledger_known(topology):
         raise NotHealthyError(
             f"cannot determine whether server {server_id} was removed: no quorum reported the removed servers",
@@ -91,22 +98,36 @@ def _look_for_data(ensemble: Ensemble, known: Retired, again: str) -> str:
     if host is None:
         return f"not checked: {known.host} is not in the inventory, so zkprov believes you"
     disk = ensemble.last.disk(host.name) if ensemble.last else None
-    live = topology_of(ensemble.last).live if ensemble.last else None
-    is_member = live is not None and known.id in live.ids
-    in_place = disk is not None and disk.my_id == known.id and disk.has_data and not is_member
+    in_place = ensemble.last is not None and _is_in_place(topology_of(ensemble.last), host, known)
     if in_place and known.fate == LEFT_BEHIND:
         raise BadInput(
             f"the data of server {known.id} is still in {host.data_dir}, where a server can start with it",
             place=host.name,
             remedy=f"zkprov remove-node {host.name}  stops the server and moves its data aside",
         )
+    hosts = ensemble.inventory.hosts
+    moved = moved_folders(host, known, hosts)
+    # the folders of the host may have changed in the inventory since
+    elsewhere = bool(known.where) and not moved and not is_used(known.where, host, hosts)
     try:
         if disk is None and not known.where:
             raise NotHealthyError("its disk was not read")
-        places = (*((host.data_dir, host.data_log_dir) if in_place else ()), *_places(host, known.where))
+        places = (*(own_folders(host, hosts) if in_place else ()), *moved)
         left = [place for place in dict.fromkeys(places) if _has_data(ensemble, host, place)]
+        is_elsewhere = elsewhere and not left and _has_data(ensemble, host, known.where)
     except ZkprovError as error:
         return f"not checked, so zkprov believes you: {host.name}: {error.problem}"
+    if is_elsewhere:
+        raise BadInput(
+            f"the ledger names {known.where}, which has data, but is not where zkprov moves the data of this host",
+            place=host.name,
+            remedy=f"find out which server wrote that data; if it was server {known.id}, delete it manually\n"
+            f"otherwise the entry is wrong: {how_to_delete_manually(_znode(known.id))}",
+        )
+    if not left and known.where and not moved and not elsewhere:
+        return (
+            f"not checked, so zkprov believes you: the ledger names {known.where}, which a server of the inventory uses"
+        )
     if not left:
         return f"zkprov found no data of server {known.id} on {host.name}"
     where = "" if host.connection == "local" else f"on {host.name}: "
@@ -114,16 +135,20 @@ def _look_for_data(ensemble: Ensemble, known: Retired, again: str) -> str:
     raise BadInput(
         f"the data of server {known.id} is still at {' and '.join(left)}",
         place=host.name,
-        remedy=f"{shlex.join(['rm', '-r', *left])}  {where}deletes it for good\n{again}",
+        remedy=shell_command("rm -r {}", left) + f"  {where}deletes it for good\n{again}",
     )
 
 
-def _places(host: InventoryHost, where: str) -> list[str]:
-    """The folders that may have the moved data and its logs. `where`: the one in the ledger."""
-    found, label = [where] if where else [], _LABEL.search(where)
-    if label is not None and host.data_log_dir != host.data_dir:
-        found += [place_aside(host, label[0], within, host.data_log_dir) for within in ((), folders_of(host))]
-    return list(dict.fromkeys(found))
+def _is_in_place(topology: Topology, host: InventoryHost, known: Retired) -> bool:
+    """Whether the data folder of `host` has the data of the removed server, and it is certain that no member uses it."""
+    disk, live = topology.survey.disk(host.name), topology.live
+    if live is None or known.id in live.ids or topology.member_on(host) is not None:
+        return False
+    return disk is not None and disk.my_id == known.id and disk.has_data
+
+
+def _znode(server_id: int) -> str:
+    return f"/zkprov/retired/{server_id}"
 
 
 def _has_data(ensemble: Ensemble, host: InventoryHost, place: str) -> bool:

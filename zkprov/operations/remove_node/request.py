@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.health import check_health
+from zkprov.checks.removed_servers import can_finish_removal
 from zkprov.checks.stop_or_remove import NO_MEMBER, member_named, names_in_survey
 from zkprov.checks.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.steady_health import steady_health
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.ledger_entries import Retired
 from zkprov.model.members import Members
+from zkprov.model.shell import shell_command
 from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
 
@@ -44,7 +46,7 @@ def present_members(ensemble: Ensemble, servers: Sequence[str]) -> tuple[str, ..
     """Like `members_leaving`, but a server that was removed already raises `BadInput` too."""
     members, left = members_leaving(ensemble, servers)
     for retired in left:
-        what, remedy = f"{retired.host} is no longer a member", f"zkprov add-node {retired.host}"
+        what, remedy = f"{retired.host} is no longer a member", shell_command("zkprov add-node {}", retired.host)
         raise BadInput(what, place=ensemble.inventory.ensemble, remedy=remedy)
     return members
 
@@ -59,9 +61,9 @@ def live_members(topology: Topology) -> Members:
 
 def still_there(ensemble: Ensemble, retired: Retired) -> bool:
     """Whether a removed server was never stopped, and its host is in the inventory and can be read."""
-    facts = ensemble.last.by_name(retired.host) if ensemble.last else None
-    known = ensemble.inventory.host(retired.host) is not None
-    return retired.fate == LEFT_BEHIND and known and facts is not None and facts.disk.value is not None
+    if ensemble.last is None or ensemble.inventory.host(retired.host) is None:
+        return False
+    return can_finish_removal(topology_of(ensemble.last), retired)
 
 
 def request_remove(

@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.health import Health
 from zkprov.checks.newcomers import ledger_in
 from zkprov.checks.own_disk import why_not_its_disk
+from zkprov.checks.removed_servers import was_checked_before
 from zkprov.checks.server_reports import client_of
 from zkprov.checks.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
 from zkprov.checks.verdict import GateResult, Verdict
@@ -35,7 +36,9 @@ from zkprov.model.durations import short_duration
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
 from zkprov.model.members import Members
+from zkprov.model.printable import printable
 from zkprov.model.server import Role, Server
+from zkprov.model.shell import plain_name
 from zkprov.operations.add_node.steps import AddHandler
 from zkprov.operations.remove_node.undo import undo_leaver
 from zkprov.plan.plan import Leaver, Plan
@@ -150,8 +153,7 @@ def retire(run: ActiveRun, step: Step) -> str:
     record = before or _new_entry(run, leaver, last)
     run.ledger.retire(record)
     host = _host_of(run, leaver)
-    # an earlier attempt checked the disk before it began to move the data aside
-    begun = before is not None and bool(before.where)
+    begun = host is not None and was_checked_before(health.topology, before, host.host)
     why_not = "" if begun else why_not_its_disk(disk, leaver.server, left=True)
     if host is None or why_not:
         if host is not None and facts is not None and facts.up:
@@ -207,14 +209,15 @@ def _own_entry(run: ActiveRun, server_id: int, ledger: LedgerEntries | None) -> 
 
 def _new_entry(run: ActiveRun, leaver: Leaver, last: Members | None) -> Retired:
     host = run.ensemble.inventory.host(leaver.host)
-    name = leaver.host or leaver.server.address.host
+    name = leaver.host or plain_name(leaver.server.address.host)
     client = host.client if host else client_of(leaver.server)
     return Retired(leaver.server.id, name, client, run.ledger.now_ms(), "", LEFT_BEHIND, last, _reason(run))
 
 
 def _reason(run: ActiveRun) -> str:
     origin = f"run {run.plan.id} by {run.plan.made_by}"
-    return f"{origin}: {run.plan.options.reason}" if run.plan.options.reason else origin
+    # on one line, as the ledger is read
+    return printable(f"{origin}: {run.plan.options.reason}" if run.plan.options.reason else origin)
 
 
 def _config_on(disk: Disk | None) -> Members | None:

@@ -25,8 +25,8 @@ AGAIN = "zkprov retired attest 1 --wiped --reason 'it is'"
 LABEL = "retired-1-ab12cd"
 
 
-def world(host: Host, survey: Survey | None = None) -> Ensemble:
-    inventory = SimpleNamespace(host={"zk1": host.host}.get)
+def world(host: Host, survey: Survey | None = None, *others: InventoryHost) -> Ensemble:
+    inventory = SimpleNamespace(host={"zk1": host.host}.get, hosts=(host.host, *others))
     return cast(Ensemble, SimpleNamespace(inventory=inventory, last=survey, host=lambda _: host))
 
 
@@ -76,3 +76,30 @@ def test_data_where_a_server_would_start_with_it(either: Host) -> None:
     assert refused.value.remedy.startswith(f"rm -r {either.host.data_dir}  ")
     again = ensemble(members([1, 2, 3]), 2).having(1, disk=files)
     assert "found no data" in _look_for_data(world(either, again.survey), removed(either.host), AGAIN)
+
+
+def test_no_folder_of_a_server_is_taken_for_moved_data(either: Host) -> None:
+    """Any client may have written the entry. The second folder has a name as zkprov gives it, but another server uses it."""
+    moved = f"{either.host.data_dir}.{LABEL}"
+    neighbour = msgspec.structs.replace(either.host, name="zk2", data_dir=moved)
+    for where in (either.host.data_dir, f"{either.host.data_dir}/a.{LABEL}", moved):
+        put(where, {"version-2/snapshot.0": ""})
+        seen = _look_for_data(world(either, None, neighbour), removed(either.host, where=where), AGAIN)
+        assert seen.startswith("not checked") and seen.endswith("which a server of the inventory uses")
+
+
+def test_no_command_deletes_a_folder_that_zkprov_did_not_make(either: Host) -> None:
+    where = f"{either.host.data_dir}-of-others.{LABEL}"
+    put(where, {"version-2/snapshot.0": ""})
+    with pytest.raises(BadInput, match="is not where zkprov moves the data") as refused:
+        _look_for_data(world(either), removed(either.host, where=where), AGAIN)
+    assert "rm " not in refused.value.remedy
+
+
+def test_data_of_a_member_is_not_deleted_for_its_myid(either: Host) -> None:
+    """ZooKeeper's user can write any id into `myid` while the member runs."""
+    put(either.host.data_dir, {"version-2/snapshot.0": ""})
+    files = found("disk", disk_of(9, members([1, 2, 3]), has_data=True))
+    serving = ensemble(members([1, 2, 3]), 2).having(1, disk=files)
+    entry = Retired(9, "zk1", None, 0, f"{either.host.data_dir}.retired-9-ab12cd", SET_ASIDE)
+    assert "found no data" in _look_for_data(world(either, serving.survey), entry, AGAIN)

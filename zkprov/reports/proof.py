@@ -76,9 +76,11 @@ def _lines(document: ProofDocument) -> Iterator[str]:
         if document.verdict is Verdict.UNKNOWN:
             yield "  in that case, two sets of servers can each elect a leader:"
         yield from _sides(document.witness)
-    for label, entries in (("fetch  ", document.fetch), ("note   ", document.notes), ("next   ", document.next)):
+    # only a suggestion has a purpose after two blanks; the others may quote a line with blanks
+    suggestions = tuple(commented(suggestion) for suggestion in document.next)
+    for label, entries in (("fetch  ", document.fetch), ("note   ", document.notes), ("next   ", suggestions)):
         for n, entry in enumerate(entries):
-            yield from wrapped(commented(entry), WIDTH, label if n == 0 else " " * len(label))
+            yield from wrapped(entry, WIDTH, label if n == 0 else " " * len(label))
 
 
 def _sides(witness: Witness) -> Iterator[str]:

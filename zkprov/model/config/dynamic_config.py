@@ -21,7 +21,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, PropertyLine, given_twice, last_wins, scan
+from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, PropertyLine, given_twice, last_wins, scan, trimmed
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import SERVER_LINES
 from zkprov.model.members import Members
@@ -114,6 +114,7 @@ def read_list(
     SERVER_LINES.check(sum(map(is_list_key, by_key)), place)
     for key, line in by_key.items():
         at = f"{place}:{line.number}"
+        _check_line_end(key, line, at)
         if key.startswith("server."):
             server = parse_server_line(key.removeprefix("server."), line.value, at)
             _once(servers, server.id, line, at)
@@ -158,6 +159,24 @@ def read_list(
     if not groups and not weights:
         return plain
     return _hierarchical(plain, servers, groups, weights, place)
+
+
+def _check_line_end(key: str, line: PropertyLine, at: str) -> None:
+    """Refuse blanks after the last number of a `server`, `group` or `weight` line.
+
+    ZooKeeper trims the values of settings, and a role, but not these numbers. Release 3.4 trims them too.
+    """
+    value = trimmed(line.value)
+    has_comment = re.search(r"\s(#|//)", value) is not None
+    is_numbered = re.fullmatch(r"(server|group|weight)\.[0-9]+", key) is not None
+    if not is_numbered or line.value.endswith(value) or has_comment or not value[-1].isdigit():
+        return
+    written = line.source.rstrip("\r\n")
+    raise BadInput(
+        f"{written!r:.300} ends with blanks, so ZooKeeper 3.5 and later do not start",
+        place=at,
+        remedy="Remove the blanks at the end of each server, group and weight line.",
+    )
 
 
 def _once(lines: _Lines, number: int, line: PropertyLine, at: str) -> None:
@@ -273,7 +292,7 @@ def _address(text: str) -> tuple[ServerAddress, Role | None]:
         raise _Wrong(f"quorum port and election port must differ ({address.quorum_port})")
     if len(parts) == 3:
         return address, None
-    role = parts[3].strip().lower()
+    role = trimmed(parts[3]).lower()
     if role not in tuple(Role):
         raise _Wrong(f"unknown role {parts[3]!r}; a role is participant or observer")
     return address, Role(role)

@@ -120,7 +120,7 @@ def test_values_become_words_of_the_command_line_whatever_is_in_them() -> None:
         ("runbook: r\n---\nrunbook: s\n", "more than one document"),
         ("runbook: &a [*a]\n", "r.yml:1: anchors and aliases"),
         ("runbook: !!python/object/apply:os.system [true]\n", "tags are not allowed: tag:yaml.org,2002:python"),
-        ("runbook: " + "[" * 100 + "]" * 100, "levels deep"),
+        ("runbook: " + "[" * 100 + "]" * 100, "more than 20 levels"),
         ("runbook: r\n", "r.yml:1: steps: the list of steps is missing"),
         ("runbook: R r\nsteps: [{check: {}}]", "r.yml:1: runbook: not the name of a runbook"),
         ("runbook: r\nformat: 9\nsteps: [{check: {}}]", "r.yml:2: format: format 9 is too new: this zkprov reads up to 1"),
@@ -240,7 +240,7 @@ def test_parameters_that_are_given_and_those_that_are_not_there() -> None:
 def test_the_command_line_tells_every_file(tmp_path: Path) -> None:
     bad, binary, huge = tmp_path / "bad.yml", tmp_path / "binary.yml", tmp_path / "huge.yml"
     bad.write_text("runbook: r\nsteps: {}\n")
-    binary.write_bytes(b"\xff\xfe\x00" * 100)
+    binary.write_bytes(b"\xfd\xfe\x00" * 100)
     huge.write_text("a: " + "x" * 300_000)
     done = CliRunner().invoke(
         command, ["validate", str(EXAMPLES[0]), str(bad), str(binary), str(huge), str(tmp_path / "none")]
@@ -248,7 +248,8 @@ def test_the_command_line_tells_every_file(tmp_path: Path) -> None:
     assert done.exit_code == 2 and f"{EXAMPLES[0]}: {EXAMPLES[0].stem}: " in done.stdout
     said = done.stderr.replace("\n", " ")
     assert all(
-        word in said for word in ("the list of steps is missing", "not UTF-8", "more than 256 kB", "No such file")
+        word in said
+        for word in ("the list of steps is missing", "not UTF-8", "too large for a runbook", "No such file")
     )
 
 

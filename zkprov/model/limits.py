@@ -56,12 +56,25 @@ class TooLarge(BadInput):
 
 
 INVENTORY_FILE = Limit("an inventory file", 16 * MB)
+INVENTORY_TOTAL = Limit("all files of an inventory", 64 * MB, remedy="check that this is the right folder")
+INVENTORY_FILES = Limit("the files of an inventory", 100_000, "files", remedy="check that this is the right folder")
+INVENTORY_ANSWER = Limit("the variables of all hosts", 16 * MB, remedy="name an inventory with fewer hosts")
+INVENTORY_MEMORY = Limit(
+    "the memory in which Ansible reads an inventory",
+    1 * GB,
+    remedy="check what the inventory's program prints, and the aliases in its vaulted files",
+)
+HOSTS_IN_RANGES = Limit("the host ranges of a file", 20_000, "hosts", remedy="correct the range")
+YAML_DEPTH = Limit(
+    "the nesting of YAML in an inventory", 100, "levels", remedy="correct the brackets or the indentation"
+)
 YAML_VALUES = Limit(
     "a YAML document with its aliases expanded",
     1_000_000,
     "values",
     remedy="remove the aliases that refer to other aliases",
 )
+RUNBOOK_DEPTH = Limit("the nesting of a runbook", 20, "levels", remedy="a runbook has at most five")
 RUNBOOK = Limit("a runbook", 256 * 1024, remedy="split it into several runbooks")
 
 # Files that the operator names.

@@ -3,11 +3,12 @@
 The functions for a single value raise `ValueError` or `TypeError` if it is invalid.
 
 Anchors, tags and repeated keys are not allowed. Plain values are read as in YAML 1.2, so
-`no`, `1:30` and dates are text.
+`no`, `1:30` and dates are text. A no-break space, as in text that is copied from a web page, is a blank.
 """
 
 from __future__ import annotations
 
+import codecs
 import hashlib
 import re
 from collections.abc import Mapping
@@ -18,11 +19,12 @@ from zoneinfo import ZoneInfo
 
 import yaml
 
+from zkprov import limited_read
 from zkprov.model.durations import duration_s
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import RUNBOOK, RUNBOOK_DEPTH, TooLarge
+from zkprov.model.saved_text import decoded, odd_character, with_plain_blanks
 
-LARGEST = 256 * 1024
-DEEPEST = 20
 _INT = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
 _FLOAT = re.compile(r"[-+]?([0-9]+\.[0-9]*|\.[0-9]+)([eE][-+]?[0-9]{1,3})?")
 _PLAIN = {"": None, "~": None, "null": None, "true": True, "false": False}
@@ -64,33 +66,26 @@ class Text:
 def read(path: Path) -> Text:
     """Raises `BadInput`, with file, line and remedy, for a file that is not valid."""
     try:
-        with path.open("rb") as file:
-            data = file.read(LARGEST + 1)
+        data = limited_read.read_bytes(path, RUNBOOK, pipe=True)
     except OSError as wrong:
         raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy="name a readable file") from None
-    if len(data) > LARGEST:
-        raise BadInput(
-            f"too large for a runbook: more than {LARGEST // 1024} kB", place=str(path), remedy="split it into several"
-        )
-    try:
-        text = data.decode()
-    except UnicodeDecodeError as wrong:
-        raise BadInput(f"not UTF-8 (byte {wrong.start})", place=str(path), remedy="save it as UTF-8") from None
-    return parse(text, str(path))
+    # The digest in the record of a run covers the byte order mark of UTF-8.
+    mark = "\ufeff" if data.startswith(codecs.BOM_UTF8) else ""
+    return parse(mark + decoded(data, str(path)), str(path))
 
 
 def parse(text: str, name: str) -> Text:
     """Like `read`, for text in memory."""
     lines: dict[Path_, int] = {}
     try:
-        documents = list(_documents(text, name))
+        documents = list(_documents(with_plain_blanks(text), name))
     except yaml.YAMLError as wrong:
         mark = getattr(wrong, "problem_mark", None) or getattr(wrong, "context_mark", None)
         line = f":{mark.line + 1}" if mark else ""
         what = str(getattr(wrong, "problem", None) or wrong).splitlines()[0]
         raise BadInput(f"not YAML: {what}", place=f"{name}{line}", remedy="correct that line") from None
     except RecursionError:
-        raise BadInput(f"more than {DEEPEST} levels deep", place=name, remedy="a runbook has at most five") from None
+        raise TooLarge(RUNBOOK_DEPTH, name) from None
     if len(documents) != 1 or documents[0] is None:
         raise BadInput(
             "the file is empty" if not documents or documents[0] is None else "it has more than one document",
@@ -113,8 +108,8 @@ def _documents(text: str, name: str) -> Any:
             if tag := getattr(event, "tag", None):
                 raise BadInput(f"tags are not allowed: {tag}", place=place, remedy="write the value without it")
             depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if depth > DEEPEST:
-                raise BadInput(f"more than {DEEPEST} levels deep", place=place, remedy="a runbook has at most five")
+            if depth > RUNBOOK_DEPTH.most:
+                raise TooLarge(RUNBOOK_DEPTH, place)
         while loader.check_node():
             yield loader.get_node()
     finally:
@@ -131,6 +126,8 @@ def _value(node: Any, name: str, path: Path_, lines: dict[Path_, int]) -> Any:
             place = f"{name}:{key.start_mark.line + 1}"
             if not isinstance(key, yaml.ScalarNode):
                 raise BadInput("the key is not a text", place=place, remedy="write `key: value`")
+            if odd := odd_character(key.value):
+                raise BadInput(f"the key has {odd}", place=place, remedy="type the line again")
             if key.value in found:
                 raise BadInput(f"`{key.value}` is there twice", place=place, remedy="remove one of them")
             lines[(*path, key.value)] = key.start_mark.line + 1

@@ -27,6 +27,7 @@ from zkprov.inventory.sasl_users import sasl_of
 from zkprov.inventory.super_user import acting_credential, credential_of
 from zkprov.model.acls import Identity
 from zkprov.model.admin_access import AdminAccess
+from zkprov.model.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.dependents import unsigned
 from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput, ZkprovError
@@ -53,7 +54,6 @@ SESSION_S = 6.0
 
 SURVEYS = 4
 """How many surveys a plan may take."""
-SSH = ("ssh", "smart", "paramiko", "paramiko_ssh", "ansible.builtin.ssh", "ansible.builtin.paramiko_ssh")
 """Ansible's connection types that end at an sshd."""
 
 
@@ -464,7 +464,7 @@ class Ensemble:
 
 
 def over_ssh(host: InventoryHost) -> bool:
-    return host.access is not None and host.connection in SSH
+    return host.access is not None and connection_kind(host.connection) is ConnectionKind.SSH
 
 
 def _retired_in(survey: Survey) -> set[Retired]:

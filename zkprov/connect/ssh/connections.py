@@ -28,6 +28,7 @@ from zkprov.connect.ssh.run_program import (
     sudo_refused,
 )
 from zkprov.connect.ssh.sudo import FindPassword, SudoLogins
+from zkprov.model.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Outcome
 from zkprov.model.inventory import Access, InventoryHost
@@ -35,9 +36,6 @@ from zkprov.model.server import HostPort
 
 if TYPE_CHECKING:
     import paramiko
-
-SSH = frozenset({"ssh", "smart", "paramiko", "paramiko_ssh"})
-"""Ansible's connection types that use SSH, without their collection's name (`ansible.builtin.ssh`)."""
 
 
 class Connections:
@@ -176,8 +174,7 @@ class Connections:
         return as_socket(channel, lambda: self._release(connection))
 
     def _target(self, host: InventoryHost) -> SshTarget:
-        kind = host.connection.rpartition(".")[2]
-        if host.access is None or kind not in SSH:
+        if host.access is None or connection_kind(host.connection) is not ConnectionKind.SSH:
             raise unreachable(
                 host.name, Outcome.NOT_ASKED, f"ansible_connection {host.connection} is not ssh", "use ssh or local"
             )

@@ -29,7 +29,7 @@ def own_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.chdir(tmp_path)
-    return tmp_path / "cache" / "zkprov" / "inventories"
+    return tmp_path / "cache" / "zkprov" / "sealed-inventories"
 
 
 @pytest.fixture
@@ -49,9 +49,9 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
     asked: list[Path] = []
     ask = ansible_inventory._ask
 
-    def counted(source: Path, path: str) -> bytes:
-        asked.append(source)
-        return ask(source, path)
+    def counted(path: str) -> bytes:
+        asked.append(Path(path))
+        return ask(path)
 
     monkeypatch.setattr(ansible_inventory, "_ask", counted)
     return asked

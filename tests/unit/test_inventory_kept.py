@@ -9,6 +9,7 @@ import pytest
 
 from tests.unit.inventories import THREE, calls, own_cache, write
 from zkprov.inventory import ansible as ansible_inventory
+from zkprov.inventory import cache
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.read import read_inventory
 
@@ -50,13 +51,13 @@ class TestTheKeptAnswer:
 
     def test_the_newest_are_kept(self, write, calls, own_cache: Path) -> None:
         own_cache.mkdir(parents=True, exist_ok=True)
-        for number in range(ansible_inventory._KEPT + 3):
+        for number in range(cache.KEPT + 3):
             (own_cache / f"{number}.json").write_bytes(b"{}")
             os.utime(own_cache / f"{number}.json", (number, number))
         path = write(THREE)
         read_inventory(path)
         left = {f.stem for f in own_cache.iterdir()}
-        assert len(left) == ansible_inventory._KEPT and not left & {"0", "1", "2", "3"}
+        assert len(left) == cache.KEPT and not left & {"0", "1", "2", "3"}
         assert read_inventory(path) and len(calls) == 1
 
     def test_no_password_is_kept(self, write, own_cache: Path) -> None:

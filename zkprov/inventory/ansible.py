@@ -1,45 +1,46 @@
-"""Runs `ansible-inventory --list` and caches the answer, because the command takes 0.4 s.
-
-The cache has only variables that zkprov reads, and never passwords.
-"""
+"""Runs `ansible-inventory --list`, within limits of time and memory. `cache.py` keeps its answers."""
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
+import dataclasses
 import os
-import re
 import resource
+import signal
 import subprocess
 import sys
 import tempfile
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from importlib.metadata import version
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
+from zkprov import limited_read
+from zkprov.inventory.cache import CacheEntry, remove_clear_cache
+from zkprov.inventory.source_files import absolute_sources, source_files
 from zkprov.inventory.ssh_access import OPTIONS
 from zkprov.inventory.ssh_access import VARIABLES as ACCESS
 from zkprov.model.durations import duration_s
 from zkprov.model.environment import for_others
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import ANSIBLE_CFG, INVENTORY_ANSWER, INVENTORY_MEMORY, TooLarge
 from zkprov.resources import resource_folder
 
 TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
-_MAX_BYTES = 16_000_000
-_KEPT = 64
-"""How many answers the cache keeps, the newest ones. Each edit of an inventory adds another."""
-_MEMORY = 2 * 1024**3
+_MEMORY = 2 * INVENTORY_MEMORY.most
+"""The address space of Ansible's process, which is larger than the memory that it uses."""
 PASSWORD = "zkprov_super_password"  # noqa: S105 — the variable's name
 QUORUM_SASL, SASL, SASL_USERS = "zkprov_quorum_sasl_password", "zkprov_sasl_password", "zkprov_sasl_users"
 BECOME_PASSWORDS = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
 """The variables with the password for sudo. The last one that is set counts, as in Ansible."""
 SECRETS = (PASSWORD, QUORUM_SASL, SASL, SASL_USERS, *BECOME_PASSWORDS)
+VAULTED = "__ansible_vault"
+"""The only key of the dictionary that stands for a `!vault` value in Ansible's answer."""
+_UNSAFE = "__ansible_unsafe"
 OPENINGS = ("{{", "{%", "{#")
 """How a template begins, anywhere in a text."""
 
@@ -62,26 +63,40 @@ class Listing(msgspec.Struct, frozen=True):
 
 
 def listing(path: str) -> Listing:
-    """What Ansible reads at `path`. Raises `BadInput` if there is no inventory, or none that Ansible can read."""
-    source = Path(path).absolute()
-    if not path or not source.exists():
-        raise BadInput("there is no such inventory", place=path or "-i", remedy="name an Ansible inventory with -i")
-    if "," in str(source):
-        raise BadInput("Ansible reads a path with a comma as a list of hosts", place=path, remedy="rename it")
-    try:
-        key = _key(source)
-    except OSError as error:
-        raise BadInput(f"cannot read the inventory: {error.strerror}", place=str(error.filename or path)) from None
-    kept = _cache_file(key) if key else None
-    if kept and (found := _recall(kept)):
-        return found
+    """What Ansible reads from the sources in `path`; see `model/inventory_sources.py`.
+
+    Raises `BadInput` if a source is missing, or if Ansible cannot read one.
+    """
+    remove_clear_cache()
+    files = source_files(path)
+    settings_text = _settings_text()
+    entry = CacheEntry(absolute_sources(path), files, settings_text)
+    with contextlib.suppress(msgspec.MsgspecError):
+        if kept := entry.recall():
+            return msgspec.json.decode(kept, type=Listing)
+
+    from zkprov.inventory.file_faults import check_suffixes
+
     with ThreadPoolExecutor(1) as pool:
         settings = pool.submit(_settings, path)
-        found = _parse(_ask(source, path), path)
+        found = _parse(_ask(path), path)
+    check_suffixes(files, {*found.groups, *found.groups.get("all", ())}, settings_text)
     found = msgspec.structs.replace(found, settings=settings.result())
-    if kept:
-        _keep(kept, found)
+    entry.keep(msgspec.json.encode(found), [_written(values) for values in found.variables.values()])
     return found
+
+
+def _written(value: Any, variable: str = "") -> Any:
+    """The parts of a host's variables that are in clear: without `!vault` values and what replaces passwords."""
+    if variable == SASL_USERS and isinstance(value, list):
+        return [pair[0] if isinstance(pair, tuple) else pair for pair in value]
+    if variable in SECRETS and isinstance(value, int):
+        return None
+    if isinstance(value, list):
+        return [_written(part) for part in value]
+    if isinstance(value, dict):
+        return None if VAULTED in value else {key: _written(part, key) for key, part in value.items()}
+    return value
 
 
 def password(path: str, host: str) -> str | None:
@@ -106,20 +121,21 @@ class _HostVars:
 
     def __init__(self, path: str, host: str) -> None:
         self._path, self._host = path, host
-        self._answer = _ask(Path(path).absolute(), path)
+        self._answer = _ask(path)
         self.values: dict[str, Any] = _document(self._answer, path).get("_meta", {}).get("hostvars", {}).get(host, {})
 
     def rendered(self, variable: str, value: Any) -> Any:
-        from zkprov.inventory.templated_values import holds_template, rendered_secret
+        from zkprov.inventory.templated_values import holds_template, rendered_secret, without_final_breaks
 
         if not holds_template(value):
             return value
-        return rendered_secret(_parse(self._answer, self._path), self._host, variable, self._path)
+        rendered = rendered_secret(_parse(self._answer, self._path), self._host, variable, self._path)
+        return without_final_breaks(rendered, value)
 
     def secret(self, name: str, value: Any) -> str | None:
         """One line of text. Raises `BadInput`, whose text does not contain it."""
-        if isinstance(value, dict) and isinstance(value.get("__ansible_vault"), str):
-            arguments, vaulted = ["decrypt", "--output=-"], value["__ansible_vault"].encode()
+        if isinstance(value, dict) and isinstance(value.get(VAULTED), str):
+            arguments, vaulted = ["decrypt", "--output=-"], value[VAULTED].encode()
             value = _run("ansible-vault", arguments, self._path, vaulted).decode(errors="replace").rstrip("\n")
         if name in SECRETS:
             value = self.rendered(name, value)
@@ -133,8 +149,22 @@ class _HostVars:
         return value
 
 
-def _ask(source: Path, path: str) -> bytes:
-    return _run("ansible-inventory", [f"--inventory={source}", "--list"], path)
+def _ask(path: str) -> bytes:
+    """Ansible's answer, if it could read every file. Raises `BadInput`."""
+    from zkprov.inventory.ansible_messages import failure, skipped_file
+    from zkprov.inventory.file_faults import check_files
+
+    files = source_files(path)
+    check_files(files)
+    ended = _attempt("ansible-inventory", [*inventory_arguments(path), "--list"], path)
+    if ended.code != 0 or skipped_file(ended.said, files):
+        raise failure(ended.said, files, path)
+    return ended.answer
+
+
+def inventory_arguments(path: str) -> list[str]:
+    """The arguments that give all sources to one of Ansible's commands."""
+    return [f"--inventory={source}" for source in absolute_sources(path)]
 
 
 def _settings(path: str) -> dict[str, Any]:
@@ -172,6 +202,18 @@ def _settings_files() -> list[Path]:
     return [named, Path("ansible.cfg").absolute(), Path.home() / ".ansible.cfg", Path("/etc/ansible/ansible.cfg")]
 
 
+def _settings_text() -> str:
+    """All that may configure Ansible: its variables in the environment, and its files. Raises `BadInput`."""
+    texts = [f"{name}={value}" for name, value in sorted(os.environ.items()) if name.startswith("ANSIBLE_")]
+    try:
+        for file in _settings_files():
+            if file.exists():
+                texts += [str(file), limited_read.read_text(file, ANSIBLE_CFG, errors="surrogateescape")]
+    except OSError as error:
+        raise BadInput(f"cannot read Ansible's settings: {error.strerror}", place=str(error.filename)) from None
+    return "\0".join(texts)
+
+
 def _time_s() -> float:
     """The time limit for Ansible: `$ZKPROV_INVENTORY_TIMEOUT`, otherwise 60 s. Raises `BadInput`."""
     given = os.environ.get(TIMEOUT)
@@ -204,8 +246,36 @@ def environment_with(**more: str) -> dict[str, str]:
     }
 
 
+def limit_memory(pid: int) -> int:
+    """Limit the address space of one of Ansible's processes, and return the limit. A lower one of the operator stays."""
+    inherited, _ = resource.getrlimit(resource.RLIMIT_AS)
+    most = _MEMORY if inherited == resource.RLIM_INFINITY else min(_MEMORY, inherited)
+    resource.prlimit(pid, resource.RLIMIT_AS, (most, most))
+    return most
+
+
+class _Ended(NamedTuple):
+    """A command of Ansible that has ended by itself. `said`: its stderr."""
+
+    code: int
+    answer: bytes
+    said: str
+
+
 def _run(name: str, arguments: list[str], path: str, given: bytes = b"") -> bytes:
-    """The output of one of Ansible's commands, with limits on its time, its size and its memory."""
+    """The output of one of Ansible's commands. Raises `BadInput` if it fails."""
+    ended = _attempt(name, arguments, path, given)
+    if ended.code != 0:
+        from zkprov.inventory.ansible_messages import failure
+
+        raise failure(ended.said, (), path)
+    return ended.answer
+
+
+def _attempt(name: str, arguments: list[str], path: str, given: bytes = b"") -> _Ended:
+    """Run one of Ansible's commands. Raises `BadInput` if it exceeds a limit on its time, its output or its memory."""
+    from zkprov.inventory.ansible_messages import see_message
+
     limit_s = _time_s()
     environment = environment_with(ANSIBLE_LOCALHOST_WARNING="0", ANSIBLE_DEPRECATION_WARNINGS="0")
     command = [command_path(name), *arguments]
@@ -216,45 +286,53 @@ def _run(name: str, arguments: list[str], path: str, given: bytes = b"") -> byte
             with subprocess.Popen(
                 command, stdin=questions, stdout=subprocess.PIPE, stderr=errors, env=environment
             ) as asked:
-                # nested aliases in YAML can expand to more than the memory
-                resource.prlimit(asked.pid, resource.RLIMIT_AS, (_MEMORY, _MEMORY))
-                timer = threading.Timer(limit_s, asked.kill)
-                timer.start()
-                try:
-                    answer = asked.stdout.read(_MAX_BYTES + 1) if asked.stdout else b""
-                    if len(answer) > _MAX_BYTES:
-                        asked.kill()
-                    code = asked.wait()
-                finally:
-                    late = not timer.is_alive()
-                    timer.cancel()
+                answer, is_late = _wait_for(asked, limit_s, path)
             errors.seek(0)
-            said = errors.read(100_000)
+            said = errors.read(1_000_000).decode(errors="replace")
     except OSError as error:
         raise BadInput(
             f"{name} cannot be run: {error.strerror}", place=path, remedy="pip install ansible-core"
         ) from None
-    see = f"for the whole message, run: ansible-inventory -i {path} --list"
-    if len(answer) > _MAX_BYTES:
-        raise BadInput(
-            f"the inventory is larger than {_MAX_BYTES // 1_000_000} MB", place=path, remedy="name a smaller one"
-        )
-    if late:
-        more = f"set a longer time limit: {TIMEOUT}={max(1, round(limit_s)) * 5}\n{see}"
+    if is_late:
+        more = f"set a longer time limit: {TIMEOUT}={max(1, round(limit_s)) * 5}\n{see_message(path)}"
         raise BadInput(f"{name} did not finish within {limit_s:g} s", place=path, remedy=more)
-    if code != 0:
-        what = _condensed(said) if code > 0 else f"{name} was ended by signal {-code}"
-        raise BadInput(f"Ansible cannot read the inventory: {what}", place=path, remedy=see)
-    return answer
+    if asked.returncode < 0:
+        what = f"Ansible cannot read the inventory: {name} was ended by signal {-asked.returncode}"
+        raise BadInput(what, place=path, remedy=see_message(path))
+    return _Ended(asked.returncode, answer, said)
 
 
-def _condensed(stderr: bytes) -> str:
-    """The first line of Ansible's messages that mentions an error, without its label."""
-    lines = [re.sub(r"\s+", " ", line).strip() for line in stderr.decode(errors="replace").splitlines()]
-    lines = ["".join(c for c in line if c.isprintable()) for line in lines if line]
-    telling = [line for line in lines if re.search(r"(?i)\b(error|failed|unable|invalid|expected|could not)\b", line)]
-    text = (telling or lines or ["there is no error message"])[0]
-    return re.sub(r"^\[?(ERROR|WARNING)\]?:?\s*", "", text)[:240]
+def _wait_for(asked: subprocess.Popen[bytes], limit_s: float, path: str) -> tuple[bytes, bool]:
+    """The output of the process, and whether it was killed for being late. Raises `TooLarge`."""
+
+    def kill() -> None:
+        # `Popen.kill` may reap the process, and its use of memory would be lost
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(asked.pid, signal.SIGKILL)
+
+    address_space = limit_memory(asked.pid)
+    timer = threading.Timer(limit_s, kill)
+    timer.start()
+    try:
+        answer = asked.stdout.read(INVENTORY_ANSWER.most + 1) if asked.stdout else b""
+        if len(answer) > INVENTORY_ANSWER.most:
+            kill()
+            raise TooLarge(INVENTORY_ANSWER, path)
+        _, status, usage = os.wait4(asked.pid, 0)
+        asked.returncode = os.waitstatus_to_exitcode(status)
+    finally:
+        is_late = not timer.is_alive()
+        timer.cancel()
+    # Ansible does not report a lack of memory: it reads a program that has printed too much as INI instead.
+    # The peak of a child starts at that of its parent. Both are in KiB.
+    has_grown = usage.ru_maxrss > _own_peak_kib()
+    if has_grown and usage.ru_maxrss * 1024 > address_space // 2:
+        raise TooLarge(dataclasses.replace(INVENTORY_MEMORY, most=address_space // 2), path)
+    return answer, is_late
+
+
+def _own_peak_kib() -> int:
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
 def _document(answer: bytes, path: str) -> dict[str, dict[str, Any]]:
@@ -271,7 +349,7 @@ def _parse(answer: bytes, path: str) -> Listing:
     numbers: dict[tuple[str, bytes], int] = {}
     variables = {
         host: {
-            name: _without_secret(name, v, numbers)
+            name: _without_secret(name, _untagged(v), numbers)
             for name, v in values.items()
             if name.startswith("zkprov_") or name in ACCESS or name in BECOME_PASSWORDS
         }
@@ -279,6 +357,18 @@ def _parse(answer: bytes, path: str) -> Listing:
     }
     children = {group: tuple(c) for group, entry in document.items() if (c := entry.get("children"))}
     return Listing(groups, variables, children)
+
+
+def _untagged(value: Any) -> Any:
+    """The value with plain text for each `!unsafe` text that contains no template."""
+    if isinstance(value, list):
+        return [_untagged(part) for part in value]
+    if not isinstance(value, dict):
+        return value
+    text = value.get(_UNSAFE)
+    if isinstance(text, str) and not any(opening in text for opening in OPENINGS):
+        return text
+    return {key: _untagged(part) for key, part in value.items()}
 
 
 def _without_secret(name: str, value: Any, numbers: dict[tuple[str, bytes], int]) -> Any:
@@ -291,7 +381,7 @@ def _without_secret(name: str, value: Any, numbers: dict[tuple[str, bytes], int]
         return value
     if name == PASSWORD or name in BECOME_PASSWORDS:
         return True
-    if name == SASL_USERS and isinstance(value, dict) and "__ansible_vault" not in value:
+    if name == SASL_USERS and isinstance(value, dict) and VAULTED not in value:
         return [(str(user), number(f"{name} {user}", secret)) for user, secret in sorted(value.items())]
     return number(name, value)
 
@@ -302,66 +392,3 @@ def _hosts(document: dict[str, dict[str, Any]], group: str, above: frozenset[str
     for child in entry.get("children", ()):
         if child not in above:
             yield from _hosts(document, child, above | {group})
-
-
-def _key(source: Path) -> str | None:
-    """A hash of everything that the answer depends on; None if it cannot be cached.
-
-    Only plain static files can be: an inventory that is a program, or names a plugin, is read each time. Raises OSError
-    for a file that cannot be read.
-    """
-    digest = hashlib.sha256(f"6\0{version('ansible-core')}\0{source}\0".encode())
-    for name, value in sorted(os.environ.items()):
-        if name.startswith("ANSIBLE_"):
-            digest.update(f"{name}={value}\0".encode(errors="surrogateescape"))
-    folder = source if source.is_dir() else source.parent
-    beside = [folder / "group_vars", folder / "host_vars"]
-    # Ansible's own settings can add plugins to an inventory.
-    for file in _files([source, *beside, *_settings_files()]):
-        content = file.read_bytes()
-        inventory = file == source or (source.is_dir() and file.is_relative_to(source))
-        if inventory and (os.access(file, os.X_OK) or re.search(rb"(?m)^\s*plugin\s*:", content)):
-            return None
-        digest.update(f"{file}\0{len(content)}\0".encode(errors="surrogateescape"))
-        digest.update(content)
-    return digest.hexdigest()
-
-
-def _files(paths: list[Path]) -> Iterator[Path]:
-    """The files, and those within the folders, always in the same order. Missing paths are left out."""
-    for path in paths:
-        if path.is_dir():
-            for folder, folders, names in os.walk(path, followlinks=False):
-                folders.sort()
-                yield from (Path(folder) / name for name in sorted(names))
-        elif path.exists():
-            yield path
-
-
-def _cache_file(key: str) -> Path:
-    # The XDG base directory specification says that a relative path in the variable is to be ignored.
-    given = os.environ.get("XDG_CACHE_HOME", "")
-    home = Path(given) if Path(given).is_absolute() else Path.home() / ".cache"
-    return home / "zkprov" / "inventories" / f"{key}.json"
-
-
-def _recall(file: Path) -> Listing | None:
-    with contextlib.suppress(OSError, msgspec.MsgspecError):
-        return msgspec.json.decode(file.read_bytes(), type=Listing)
-    return None
-
-
-def _keep(file: Path, found: Listing) -> None:
-    """Write the cache if possible. Without it, each command takes 0.4 s longer."""
-    with contextlib.suppress(OSError):
-        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        descriptor, unfinished = tempfile.mkstemp(dir=file.parent)
-        try:
-            with os.fdopen(descriptor, "wb") as out:
-                out.write(msgspec.json.encode(found))
-            Path(unfinished).replace(file)
-            for old in sorted(file.parent.glob("*.json"), key=lambda f: f.stat().st_mtime, reverse=True)[_KEPT:]:
-                old.unlink(missing_ok=True)
-        except OSError:
-            Path(unfinished).unlink(missing_ok=True)
-            raise

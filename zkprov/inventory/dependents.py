@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.inventory.host_variables import problem_with
 from zkprov.inventory.kafka import ACCESS_KEYS, broker_access
 from zkprov.inventory.text_values import structured, unquoted
 from zkprov.inventory.validators import checked_name
@@ -41,7 +42,8 @@ def dependents_of(path: str, variables: Mapping[str, Mapping[str, Any]]) -> tupl
         if twice := next((str(d) for n, d in enumerate(found) if str(d) in map(str, found[:n])), ""):
             raise ValueError(f"{twice} is in it twice")
     except ValueError as wrong:
-        raise BadInput(f"{VARIABLE}: {wrong}", place=f"{path}: {name}", remedy=EXAMPLE) from None
+        what = f"{VARIABLE}: {problem_with(VARIABLE, variables[name], wrong)}"
+        raise BadInput(what, place=f"{path}: {name}", remedy=EXAMPLE) from None
     return found
 
 

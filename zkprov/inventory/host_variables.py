@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -10,12 +11,16 @@ from zkprov.inventory.ssh_access import access_of
 from zkprov.inventory.text_values import structured, truth_of, unquoted
 from zkprov.inventory.validators import READERS, REMEDIES, address_of, checked_name, is_host_name
 from zkprov.model.config.jaas import LOGIN_CONFIG
+from zkprov.model.connection_kinds import KNOWN_NAMES, ConnectionKind, connection_kind
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.saved_text import odd_character
 from zkprov.model.tls_mode import TlsMode
 
 MAX_TOLD = 50
 PREFIX = "zkprov_"
+DECRYPTED = "decrypted by Ansible"
+"""Key among a host's variables: the names of those that have a `!vault` value."""
 
 FIELDS = {f"{PREFIX}{field}": field for field in READERS}
 """Every variable of a host, and the field of `InventoryHost` that it sets."""
@@ -55,6 +60,13 @@ def _read(field: str, value: object) -> Any:
     return READERS[field](value)
 
 
+def problem_with(variable: str, variables: Mapping[str, Any], error: ValueError) -> str:
+    """The text of the error, without the value that it quotes if the variable has a vaulted part."""
+    if variable not in variables.get(DECRYPTED, ()):
+        return str(error)
+    return re.sub(r"""['"].*""", "(a vaulted value)", str(error), count=1)
+
+
 def flag_of(variables: Mapping[str, Any], variable: str, place: str) -> bool:
     """Whether a variable without a field is true. If it is not set, it is false. Raises `BadInput`."""
     value = variables.get(variable)
@@ -66,9 +78,10 @@ def flag_of(variables: Mapping[str, Any], variable: str, place: str) -> bool:
 
 def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost:
     """The host, with defaults for variables that are not set. Raises `BadInput`."""
-    place = f"{path}: {checked_name(name) or repr(name)[:80]}"
+    place = f"{path}: {checked_name(name) or repr(name.partition('=')[0])[:80]}"
     if not is_host_name(name):
-        raise BadInput("not a host name", place=place, remedy="use letters, digits, hyphens and dots, or an IP address")
+        what = f"not a host name: it has {odd}" if (odd := odd_character(name)) else "not a host name"
+        raise BadInput(what, place=place, remedy="use letters, digits, hyphens and dots, or an IP address")
     fields: dict[str, Any] = {}
     wrong: list[BadInput] = []
     for variable, field in FIELDS.items():
@@ -78,7 +91,8 @@ def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost
         try:
             fields[field] = _read(field, value)
         except ValueError as error:
-            wrong.append(BadInput(f"{variable}: {error}", place=place, remedy=REMEDIES.get(field, "")))
+            what = f"{variable}: {problem_with(variable, variables, error)}"
+            wrong.append(BadInput(what, place=place, remedy=REMEDIES.get(field, "")))
     if "address" not in fields and "zkprov_address" not in variables:
         try:
             fields["address"] = address_of(variables.get("ansible_host", name))
@@ -91,10 +105,12 @@ def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost
         what = f"zkprov_{commands[0]} is set, but not all three commands"
         remedy = "set all of zkprov_start_command, zkprov_stop_command and zkprov_is_active_command, or none"
         wrong.append(BadInput(what, place=place, remedy=remedy))
-    connection = variables.get("ansible_connection", "ssh")
-    if not isinstance(connection, str) or not re.fullmatch(r"[A-Za-z0-9_.]{1,100}", connection):
-        what = "ansible_connection is not the name of a connection"
-        wrong.append(BadInput(what, place=place, remedy="write local or ssh"))
+    try:
+        connection = _connection(variables.get("ansible_connection", "ssh"), place)
+    except BadInput as unknown:
+        # what else is right depends on the connection
+        raise_all([*wrong, unknown])
+        raise
     if connection != "local" and not any("ansible_host" in one.problem for one in wrong):
         try:
             fields["access"] = access_of(name, variables)
@@ -112,6 +128,19 @@ def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost
         what = f"zkprov_config_file is inside zkprov_config_dir, so a removal would move all of {host.config_dir} aside"
         raise BadInput(what, place=place, remedy=f"set zkprov_config_dir: {host.own_config_dir}")
     return host
+
+
+def _connection(value: object, place: str) -> str:
+    """The name of the connection; `local` for each name of that one. Raises `BadInput`."""
+    if not isinstance(value, str) or not re.fullmatch(r"[A-Za-z0-9_.]{1,100}", value):
+        raise BadInput("ansible_connection is not the name of a connection", place=place, remedy="write local or ssh")
+    kind = connection_kind(value)
+    if kind is ConnectionKind.UNKNOWN:
+        near = difflib.get_close_matches(value.lower(), sorted(KNOWN_NAMES), n=1)
+        own = f"write local or ssh; for a plugin of your own, write ansible.legacy.{value.rpartition('.')[2]}"
+        remedy = f"did you mean {near[0]}?" if near else own
+        raise BadInput(f"ansible_connection: there is no connection {value!r}", place=place, remedy=remedy)
+    return "local" if kind is ConnectionKind.LOCAL else value
 
 
 def _within(path: str, folder: str) -> bool:

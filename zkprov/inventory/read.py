@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov import limited_read
 from zkprov.inventory.ansible import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, Listing, listing
 from zkprov.inventory.dependents import dependents_of
 from zkprov.inventory.host_variables import PREFIX, VARIABLES, flag_of, host_of, raise_all
@@ -21,6 +22,8 @@ from zkprov.model.config.jaas import unfit
 from zkprov.model.dependents import Watch
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.limits import PASSWORD_FILE
+from zkprov.model.saved_text import decoded, odd_character
 from zkprov.model.shell import shell_command
 from zkprov.model.tls_mode import ClientFiles
 
@@ -108,7 +111,9 @@ def read_auth(path: str) -> tuple[str, str]:
 
 def read_password(path: str, variable: str) -> str:
     """The single line of a file that only its owner can read. Raises `BadInput` without its content."""
-    text = _read_private(path, variable, f"{variable} cannot be read", variable).removesuffix("\n")
+    text = _read_private(path, variable, f"{variable} cannot be read", variable).strip("\n")
+    if odd := odd_character(text):
+        raise BadInput(f"{variable}: not a password: it has {odd}", place=path, remedy="type it again")
     if why := unfit(text):
         raise BadInput(f"{variable}: not a password: {why}", place=path, remedy="write one line of text in it")
     return text
@@ -116,17 +121,15 @@ def read_password(path: str, variable: str) -> str:
 
 def _read_private(path: str, name: str, unreadable: str, variable: str) -> str:
     """The text of a file. Raises `BadInput` if others can read it. `name`, `unreadable`: for the errors."""
-    file = Path(path)
     try:
-        mode = file.stat().st_mode
-        text = file.read_text() if file.is_file() else ""
-    except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or "not text"
-        raise BadInput(f"{unreadable}: {reason}", place=path, remedy=f"correct {variable}") from None
+        mode = Path(path).stat().st_mode
+        content = limited_read.read_bytes(path, PASSWORD_FILE)
+    except OSError as error:
+        raise BadInput(f"{unreadable}: {error.strerror}", place=path, remedy=f"correct {variable}") from None
     if mode & 0o077:
         what = f"others can read {name} (mode {mode & 0o777:04o})"
         raise BadInput(what, place=path, remedy=shell_command("chmod 600 {}", str(path)))
-    return text
+    return decoded(content, path).replace("\r\n", "\n").replace("\r", "\n")
 
 
 def _group(found: Listing, path: str, ensemble: str | None) -> str:
@@ -174,10 +177,11 @@ def _config_files(found: Listing) -> dict[str, list[tuple[str, str]]]:
     files: dict[str, list[tuple[str, str]]] = {}
     for name, variables in found.variables.items():
         of_machine = files.setdefault(str(variables.get("ansible_host", name)), [])
-        if folder := variables.get("zkprov_config_dir"):
-            of_machine.append((name, f"{str(folder).rstrip('/')}/zoo.cfg"))
-        if file := variables.get("zkprov_config_file"):
-            of_machine.append((name, str(file)))
+        # the values of other groups are neither checked nor decrypted
+        if (folder := variables.get("zkprov_config_dir")) and isinstance(folder, str):
+            of_machine.append((name, f"{folder.rstrip('/')}/zoo.cfg"))
+        if (file := variables.get("zkprov_config_file")) and isinstance(file, str):
+            of_machine.append((name, file))
     return files
 
 

@@ -1,4 +1,4 @@
-"""Renders the templates in an inventory's values with Ansible itself.
+"""Renders the templates in an inventory's values, and decrypts its `!vault` values, with Ansible itself.
 
 One playbook run on this machine renders them for a whole group, and contacts none of its hosts.
 """
@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import resource
 import selectors
 import signal
 import subprocess
@@ -19,16 +18,27 @@ from typing import Any
 
 import msgspec
 
-from zkprov.inventory.ansible import OPENINGS, SECRETS, Listing, command_path, environment_with
-from zkprov.inventory.host_variables import raise_all
+from zkprov.inventory.ansible import (
+    OPENINGS,
+    SECRETS,
+    VAULTED,
+    Listing,
+    command_path,
+    environment_with,
+    inventory_arguments,
+    limit_memory,
+)
+from zkprov.inventory.host_variables import DECRYPTED, raise_all
 from zkprov.inventory.ssh_access import effective
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory_sources import inventory_options
+from zkprov.model.limits import INVENTORY_ANSWER
+from zkprov.model.saved_text import odd_character
 from zkprov.resources import resource_folder
 
 LIMIT_S = 30.0
 """Time limit for all templates together; a playbook run takes one to two seconds."""
-_MAX_BYTES = 16_000_000
-_MEMORY = 2 * 1024**3
+_UNLOCK_VAULT = "name the file with its password: export ANSIBLE_VAULT_PASSWORD_FILE=FILE"
 
 
 def holds_template(value: object) -> bool:
@@ -38,6 +48,24 @@ def holds_template(value: object) -> bool:
     if isinstance(value, Mapping):
         return any(holds_template(part) for item in value.items() for part in item)
     return isinstance(value, list) and any(holds_template(part) for part in value)
+
+
+def holds_vault(value: object) -> bool:
+    """Whether the value is written with `!vault`, or has such a part."""
+    if isinstance(value, Mapping):
+        return VAULTED in value or any(holds_vault(part) for part in value.values())
+    return isinstance(value, list) and any(holds_vault(part) for part in value)
+
+
+def without_final_breaks(rendered: Any, written: Any) -> Any:
+    """`rendered` without the line break that `echo … | ansible-vault encrypt_string` adds to each vaulted part."""
+    if isinstance(written, Mapping) and VAULTED in written:
+        return rendered.rstrip("\r\n") if isinstance(rendered, str) else rendered
+    if isinstance(written, Mapping) and isinstance(rendered, Mapping):
+        return {key: without_final_breaks(part, written.get(key)) for key, part in rendered.items()}
+    if isinstance(written, list) and isinstance(rendered, list) and len(written) == len(rendered):
+        return [without_final_breaks(*parts) for parts in zip(rendered, written, strict=True)]
+    return rendered
 
 
 def with_values(found: Listing, hosts: Sequence[str], path: str) -> Listing:
@@ -50,14 +78,25 @@ def with_values(found: Listing, hosts: Sequence[str], path: str) -> Listing:
     as a cloud.
     """
     variables = {**{host: dict[str, Any]() for host in hosts}, **found.variables}
-    asked = {h: [n for n, v in variables[h].items() if n not in SECRETS and holds_template(v)] for h in hosts}
-    asked = {host: names for host, names in asked.items() if names}
+    asked = {host: names for host in hosts if (names := _to_render(variables[host]))}
     values: dict[str, dict[str, Any]] = {}
     if asked:
         _names_are_plain(found, path)
-        values = _render(asked, path)
+        values = {host: _decrypted(of, variables[host]) for host, of in _render(asked, path).items()}
     made = {h: effective({**of, **values.get(h, {})}, found.settings) for h, of in variables.items()}
     return msgspec.structs.replace(found, variables=made)
+
+
+def _to_render(variables: Mapping[str, Any]) -> list[str]:
+    """The variables whose values only Ansible knows. Passwords are left out: they are read when they are needed."""
+    unknown = (name for name, value in variables.items() if holds_template(value) or holds_vault(value))
+    return [name for name in unknown if name not in SECRETS]
+
+
+def _decrypted(rendered: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
+    """A host's rendered variables, and below `DECRYPTED` the names of those with a vaulted part."""
+    values = {name: without_final_breaks(value, written[name]) for name, value in rendered.items()}
+    return {**values, DECRYPTED: [name for name in rendered if holds_vault(written[name])]}
 
 
 def rendered_secret(found: Listing, host: str, variable: str, path: str) -> Any:
@@ -75,7 +114,7 @@ def _names_are_plain(found: Listing, path: str) -> None:
     names = {*found.groups, *found.variables, *(host for hosts in found.groups.values() for host in hosts)}
     bad = sorted(name for name in names if not name.isprintable() or holds_template(name))
     if bad:
-        what = f"the name of a host or group contains a template: {bad[0]!r:.80}"
+        what = f"the name of a host or group contains {odd_character(bad[0]) or 'a template'}: {bad[0]!r:.80}"
         raise BadInput(what, place=path, remedy="rename it; until then, zkprov renders no template of the inventory")
 
 
@@ -89,9 +128,13 @@ def _render(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, An
             if "value" in said:
                 values.setdefault(host, {})[name] = said["value"]
                 continue
+            if said.get("locked"):
+                what = f"{name} is vaulted, and Ansible has no password that decrypts it"
+                wrong.append(BadInput(what, place=f"{path}: {host}", remedy=_UNLOCK_VAULT))
+                continue
             problem = str(said.get("problem", "no answer"))
             repair = "define" if "is undefined" in problem else "correct"
-            remedy = f"{repair} it; to see it, run: ansible -i {path} {host} -m debug -a var={name}"
+            remedy = f"{repair} it; to see it, run: ansible {inventory_options(path)} {host} -m debug -a var={name}"
             # a password with braces in it counts as a template too, so not even the name of a missing variable is shown
             message = (
                 f"{name} is not a password: it is a template that cannot be rendered"
@@ -109,7 +152,7 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
         folder = Path(private)
         (folder / "asked").write_bytes(msgspec.json.encode(asked))
         os.mkfifo(folder / "answer", mode=0o600)
-        command = [command_path(program), f"--inventory={Path(path).absolute()}"]
+        command = [command_path(program), *inventory_arguments(path)]
         command.append(str(resource_folder("inventory/render_values") / "values.yml"))
         environment = environment_with(
             ZKPROV_VALUES=private,
@@ -126,7 +169,7 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
         return msgspec.json.decode(said, type=dict[str, dict[str, dict[str, Any]]])
     except (msgspec.MsgspecError, RecursionError):
         host, names = next(iter(asked.items()))
-        see = f"for Ansible's message, run: ansible -i {path} {host} -m debug -a var={names[0]}"
+        see = f"for Ansible's message, run: ansible {inventory_options(path)} {host} -m debug -a var={names[0]}"
         why = f"Ansible did not finish within {LIMIT_S:.0f} s" if code is None else "Ansible failed"
         what = ", ".join(dict.fromkeys(name for names in asked.values() for name in names))
         raise BadInput(f"the templates in {what:.200} cannot be rendered: {why}", place=path, remedy=see) from None
@@ -150,10 +193,10 @@ def _piped(command: list[str], environment: dict[str, str], pipe: Path) -> tuple
             selectors.DefaultSelector() as waiting,
         ):
             # a template can produce more text than the memory holds
-            resource.prlimit(play.pid, resource.RLIMIT_AS, (_MEMORY, _MEMORY))
+            limit_memory(play.pid)
             waiting.register(reader, selectors.EVENT_READ)
             try:
-                while time.monotonic() < deadline and len(said) <= _MAX_BYTES:
+                while time.monotonic() < deadline and len(said) <= INVENTORY_ANSWER.most:
                     ended = play.poll() is not None
                     piece = os.read(reader, 65536) if waiting.select(0.02) else b""
                     said += piece

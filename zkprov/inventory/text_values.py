@@ -26,13 +26,18 @@ def truth_of(value: object) -> bool:
 
 
 def structured(value: object) -> object:
-    """The list or dictionary that a text with brackets stands for in YAML or JSON. Other values stay as they are."""
+    """The list or dictionary that a text with brackets stands for in YAML or JSON. Other values stay as they are.
+
+    Raises `TooLarge`.
+    """
     text = unquoted(value)
     if not isinstance(text, str) or not text.startswith(("[", "{")) or text.startswith(("{{", "{%", "{#")):
         return value
     import yaml
 
+    from zkprov.inventory.yaml_limits import load_yaml
+
     try:
-        return yaml.safe_load(text)
+        return load_yaml(text, "a value in the inventory")
     except yaml.YAMLError:
         return value

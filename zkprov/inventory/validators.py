@@ -11,6 +11,7 @@ from typing import Any
 
 from zkprov.inventory.text_values import truth_of, unquoted
 from zkprov.model.inventory import STOPPED, ReleaseSource, further_address
+from zkprov.model.saved_text import odd_character
 from zkprov.model.server import Role, ServerAddress
 from zkprov.model.server_ids import HIGHEST_ID
 from zkprov.model.tls_mode import TlsMode
@@ -41,13 +42,13 @@ def checked_name(text: str) -> str:
 
 
 def _plain(value: object) -> str:
-    """One line of text without templates. ansible-inventory returns vaulted text as a dict."""
+    """One line of text without templates."""
     if not isinstance(value, str):
-        raise ValueError("vaulted or not text" if isinstance(value, dict) else f"not text: {value!r:.60}")
+        raise ValueError("not text" if isinstance(value, dict) else f"not text: {value!r:.60}")
     if "{{" in value or "{%" in value:
         raise ValueError("its rendered value is another template, which zkprov does not render")
     if not checked_name(value) and value:
-        raise ValueError("contains a line break or unprintable characters")
+        raise ValueError(f"contains {odd_character(value) or 'a line break or unprintable characters'}")
     return value
 
 

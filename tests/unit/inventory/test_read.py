@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -155,19 +156,15 @@ class TestFilesThatAreNone:
     @pytest.mark.parametrize("text", ["[zk\nh1", "all: {hosts: [}", "all:\n\t- x", "[zk]\nh1 zkprov_id='1\n"])
     def test_malformed(self, write, text: str) -> None:
         problem = refused(write(text, "i.yml"))
-        assert "Ansible cannot read the inventory: " in str(problem)
-        assert "ansible-inventory -i" in problem.remedy and "Traceback" not in str(problem)
+        assert re.search(r"i\.yml:[12]: not YAML: ", str(problem)) and problem.remedy
 
     def test_unreadable(self, write, monkeypatch: pytest.MonkeyPatch) -> None:
         path = write(THREE)
-        original = Path.read_bytes
 
-        def denied(self: Path) -> bytes:  # root reads whatever its mode is
-            if self.name == "inventory.ini":
-                raise PermissionError(13, "Permission denied", str(self))
-            return original(self)
+        def denied(file: Path, **_: object) -> None:  # root reads whatever its mode is
+            raise PermissionError(13, "Permission denied", str(file))
 
-        monkeypatch.setattr(Path, "read_bytes", denied)
+        monkeypatch.setattr("zkprov.limited_read.open_file", denied)
         assert "Permission denied" in str(refused(path))
 
     def test_a_name_with_signs_that_a_shell_would_take(self, write, tmp_path: Path) -> None:

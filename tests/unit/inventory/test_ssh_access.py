@@ -225,19 +225,6 @@ class TestThePassword:
         assert "c4n" not in str(refused.value)
 
 
-def test_a_yaml_bomb_ends_with_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.chdir(tmp_path)
-    bomb = tmp_path / "i" / "hosts.yml"
-    bomb.parent.mkdir()
-    lines = ["zk:", "  hosts: {zk1: }", "  vars:", "    a0: &a0 [x, x, x, x, x, x, x, x, x, x]"]
-    lines += [f"    a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]" for n in range(1, 10)]
-    bomb.write_text("\n".join(lines) + "\n")
-    monkeypatch.setattr(ansible_inventory, "_TIMEOUT_S", 3.0)
-    with pytest.raises(BadInput, match=r"hosts.yml: .*(larger than|cannot read|did not finish)"):
-        read_inventory(str(bomb))
-
-
 def test_a_python_object_in_yaml_is_not_made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.chdir(tmp_path)

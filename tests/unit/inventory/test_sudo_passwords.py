@@ -56,8 +56,8 @@ vaulted:
         "without": "c4nary typed",
         "vaulted": "c4nary vaulted",
     }
-    (cached,) = (tmp_path / "cache").rglob("*.json")
-    assert "c4nary" not in cached.read_text()
+    (cached,) = (tmp_path / "cache").glob("zkprov/*/*")
+    assert b"c4nary" not in cached.read_bytes()
 
 
 def test_ansibles_settings_come_last(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -66,7 +66,7 @@ def test_ansibles_settings_come_last(tmp_path: Path, monkeypatch: pytest.MonkeyP
     (tmp_path / "password").write_text("c4nary of a file\n")
     monkeypatch.setenv("ANSIBLE_BECOME_PASSWORD_FILE", str(tmp_path / "password"))
     assert passwords_of(tmp_path, "zk1: {}") == {"zk1": "c4nary of a file"}
-    assert not any("c4nary" in cached.read_text() for cached in (tmp_path / "cache").rglob("*.json"))
+    assert not any("c4nary" in cached.read_text() for cached in (tmp_path / "cache").glob("zkprov/*/*"))
 
 
 def test_an_error_does_not_show_the_password(tmp_path: Path) -> None:

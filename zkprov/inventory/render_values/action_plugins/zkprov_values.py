@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from ansible.parsing.vault import AnsibleVaultError
 from ansible.plugins.action import ActionBase
 
 MOST = 100_000
@@ -18,6 +19,7 @@ MOST = 100_000
 UNDEFINED = re.compile(
     r"'\w[\w. ]{0,100}' is undefined|(object of type )?'[\w .]{1,60}' (object )?has no attribute '\w{1,100}'"
 )
+LOCKED = re.compile("undecryptable variable|no vault secrets|Decryption failed")
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
@@ -36,17 +38,27 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
 
 def _value(hosts: Mapping[str, Mapping[str, Any]], host: str, name: str) -> dict[str, Any]:
-    """{`value`}, or {`problem`} with a few words that contain no value."""
+    """{`value`}, or {`problem`} with a few words that contain no value, or {`locked`} for a vault without its password."""
     try:
         value = _plain(hosts[host][name])
     except RecursionError:
         return {"problem": "refers to itself"}
     except Exception as error:  # a template can raise anything
+        if _is_of_vault(error):
+            return {"locked": True}
         found = UNDEFINED.search(str(error))
         return {"problem": found[0] if found else f"cannot be rendered ({type(error).__name__})"}
     if len(json.dumps(value)) > MOST:
         return {"problem": f"renders to more than {MOST} characters"}
     return {"value": value}
+
+
+def _is_of_vault(error: BaseException | None) -> bool:
+    while error is not None:
+        if isinstance(error, AnsibleVaultError) or LOCKED.search(str(error)):
+            return True
+        error = error.__cause__
+    return False
 
 
 def _plain(value: Any) -> Any:

@@ -1,0 +1,225 @@
+"""A file as an editor saves it works, or the error names the file, the line and the cause."""
+
+from __future__ import annotations
+
+import codecs
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.unit.inventories import calls, own_cache, refused, write
+from zkprov.inventory.ansible import Listing
+from zkprov.inventory.file_faults import check_files, fault_of
+from zkprov.inventory.read import inventory_of, read_auth, read_inventory, read_password
+from zkprov.inventory.source_files import source_files
+from zkprov.inventory.text_values import structured
+from zkprov.model.connection_kinds import ConnectionKind, connection_kind
+from zkprov.model.errors import BadInput
+from zkprov.model.limits import (
+    HOSTS_IN_RANGES,
+    INVENTORY_FILE,
+    INVENTORY_FILES,
+    INVENTORY_TOTAL,
+    YAML_DEPTH,
+    YAML_VALUES,
+    Limit,
+    TooLarge,
+)
+from zkprov.runbooks import yaml_reader
+
+__all__ = ["calls", "own_cache", "write"]
+
+INI = "[zk]\nzk1 zkprov_id=1\n"
+YAML = "zk:\n  hosts:\n    zk1:\n      zkprov_id: 1\n"
+BOMB = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n" + "".join(
+    f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]\n" for n in range(1, 10)
+)
+
+
+def saved(name: str, content: str | bytes) -> str:
+    """Write the file and return the source that Ansible reads it with."""
+    file = Path(name)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_bytes(content if isinstance(content, bytes) else content.encode())
+    if "_vars/" in name:
+        return saved("hosts.ini", INI)
+    return file.parts[0]
+
+
+class TestWithAnsible:
+    def test_the_command_for_a_byte_order_mark_repairs_a_file_of_windows(self) -> None:
+        content = codecs.BOM_UTF8 + b"[zk]\r\n# f\xfcr Kafka\r\nzk1 zkprov_id=7\r\n"
+        problem = refused(saved("hosts.ini", content))
+        assert str(problem).startswith("hosts.ini:1: the file starts with a byte order mark")
+        subprocess.run(problem.remedy, shell=True, check=True)
+        assert read_inventory("hosts.ini").hosts[0].id == 7
+
+    @pytest.mark.matrix(keep=3)
+    @pytest.mark.parametrize(
+        ("name", "content", "message"),
+        [
+            ("hosts.YML", YAML, "hosts.YML: the file is YAML, but Ansible reads a file with the extension .YML as INI"),
+            ("hosts.yml", YAML + "     pw: c4nary\n", "hosts.yml:5: not YAML"),
+            ("hosts", "[zk]\nzk1 pw=a c4nary\n", "hosts: Ansible cannot read the inventory: Failed to parse"),
+            ("hosts.ini", "[zk]\nzk1 pw='c4nary\n", "hosts.ini: Ansible cannot read the inventory: Failed to parse"),
+            ("group_vars/zk.yml", "a: 1\npw: *c4nary\n", "group_vars/zk.yml:2: not YAML"),
+            ("group_vars/zk.yml", "a: 1\npw: !c4nary\n", "group_vars/zk.yml:2: not YAML"),
+            ("group_vars/zk.yml", "zkprov_heap: 1g\n".encode("utf-16"), "group_vars/zk.yml: the file is UTF-16"),
+            ("group_vars/zk.yml", b"a: 1\n# f\xfcr c4nary\n", "group_vars/zk.yml:2: not UTF-8"),
+            ("group_vars/zk.YML", "zkprov_heap: 1g\n", "group_vars/zk.YML: Ansible ignores this file"),
+            ("host_vars/zk1/a.yml", "a: 1\npw: c4nary: x\n", "host_vars/zk1/a.yml:2: not YAML"),
+        ],
+    )
+    def test_the_error_names_the_file_and_quotes_no_value(self, name: str, content: str | bytes, message: str) -> None:
+        problem = refused(saved(name, content))
+        assert str(problem).startswith(message)
+        assert "c4nary" not in f"{problem} {problem.remedy}"
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "message"),
+    [
+        ("hosts.ini", INI.encode("utf-16"), "hosts.ini: the file is UTF-16"),
+        ("hosts.ini", "[zk]\nzk1 rack=a\u00a0zkprov_id=1\n", "hosts.ini:2: the line has a no-break space (U+00A0)"),
+        ("hosts.yml", YAML + "  \u00a0\u00a0zk2:\n", "hosts.yml:5: the line has a no-break space"),
+        ("hosts.yml", YAML.replace(": 1", ":\u00a01"), "hosts.yml:4: the line has a no-break space"),
+        ("group_vars/zk", "\u200bzkprov_heap: 1g\n", "group_vars/zk:1: the line has a zero width space"),
+    ],
+)
+def test_refuses_what_ansible_would_misread(calls, name: str, content: str | bytes, message: str) -> None:
+    assert str(refused(saved(name, content))).startswith(message)
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("hosts.ini", "# a\u00a0comment\n[zk]\nzk[1:3] room='Room\u00a05'\n[zk:vars]\nall={{ x[0:99999999] }}\n"),
+        ("hosts.ini", "[a]\nzk[1:15000]\n[b]\nzk[1:15000]\n"),
+        ("hosts.yml", YAML + "      room: Room\u00a05  # a\u00a0comment\n      part: x[0:99999999]\n"),
+        ("hosts.yml", "zk:\n  hosts:\n    zk1: &usual {zkprov_heap: 1g}\n    zk2: {<<: *usual}\n"),
+        ("group_vars/web.yml", "\u00a0title: not ours\n"),
+    ],
+)
+def test_no_false_alarm(name: str, content: str) -> None:
+    files = source_files(saved(name, content))
+    assert Path(name) in [file.path for file in files]
+    check_files(files)
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (YAML + "\tx: 1\n", "hosts.yml:5: not YAML: the line is indented with a tab"),
+        (YAML + "      pw: 'c4nary\n\n", "that starts in line 5"),
+        (YAML + "      a:\u00a0c4nary\n      b: 1\n", "hosts.yml:5: the line has a no-break space"),
+        (YAML + "      pw: c4nary\x1b\n", "hosts.yml:5: not YAML: the line has a control character"),
+    ],
+)
+def test_names_the_line_of_a_yaml_error(content: str, message: str) -> None:
+    (file,) = source_files(saved("hosts.yml", content))
+    assert message in str(fault_of(file)) and "c4nary" not in str(fault_of(file))
+
+
+class TestLimits:
+    @pytest.fixture(autouse=True)
+    def without_ansible(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr("zkprov.inventory.ansible._attempt", lambda *_: pytest.fail("Ansible was started"))
+        monkeypatch.setattr("zkprov.inventory.ansible._settings", lambda _: {})
+
+    def exceeded(self, path: str) -> Limit:
+        with pytest.raises(TooLarge) as caught:
+            read_inventory(path)
+        return caught.value.limit
+
+    @pytest.mark.parametrize("name", ["hosts.ini", "folder/a.yml", "group_vars/all.yml", "host_vars/zk1/a.yml"])
+    def test_a_file_of_3_gb(self, name: str) -> None:
+        source = saved(name, "")
+        with Path(name).open("wb") as sparse:
+            sparse.truncate(3 * 10**9)
+        assert self.exceeded(source) is INVENTORY_FILE
+
+    @pytest.mark.parametrize(
+        ("name", "limit"), [("INVENTORY_FILES", INVENTORY_FILES), ("INVENTORY_TOTAL", INVENTORY_TOTAL)]
+    )
+    def test_a_folder(self, name: str, limit: Limit, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr(f"zkprov.inventory.source_files.{name}", Limit(limit.what, 2, limit.unit))
+        for number in range(3):
+            saved(f"folder/{number}.ini", INI)
+        assert self.exceeded("folder").what == limit.what
+
+    @pytest.mark.parametrize(
+        ("name", "content", "limit"),
+        [
+            ("hosts.yml", BOMB, YAML_VALUES),
+            ("hosts", BOMB, YAML_VALUES),
+            ("group_vars/all.yml", BOMB, YAML_VALUES),
+            ("hosts.yml", "zk: &zk {children: {a: *zk}}", YAML_VALUES),
+            ("hosts.yml", "zk: " + "[" * 500, YAML_DEPTH),
+            ("hosts.yml", "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(200)), YAML_DEPTH),
+            ("hosts.ini", "[zk]\nzk[1:99999999] a=1\n", HOSTS_IN_RANGES),
+            ("hosts.yml", "zk:\n  hosts:\n    zk[a:z][1:999]:\n", HOSTS_IN_RANGES),
+        ],
+        ids=range(8),
+    )
+    def test_a_small_file_that_expands(self, name: str, content: str, limit: Limit) -> None:
+        assert self.exceeded(saved(name, content)) is limit
+
+    def test_aliases_in_a_value_of_an_ini_file(self) -> None:
+        with pytest.raises(TooLarge):
+            structured("{" + BOMB.replace("\n", ", ") + "}")
+
+
+def test_a_program_that_prints_without_end(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zkprov.inventory.ansible._MEMORY", 400_000_000)
+    monkeypatch.setattr("zkprov.inventory.ansible._own_peak_kib", lambda: 0)
+    Path(saved("hosts.sh", "#!/bin/sh\nyes\n")).chmod(0o755)
+    assert "too large for the memory in which Ansible reads an inventory" in str(refused("hosts.sh"))
+
+
+class TestConnections:
+    @pytest.mark.parametrize(
+        ("kind", "names"),
+        [
+            (ConnectionKind.LOCAL, "local ansible.builtin.local ansible.legacy.local"),
+            (ConnectionKind.SSH, "ssh smart paramiko ansible.builtin.paramiko_ssh ansible.legacy.ssh mitogen_ssh"),
+            (ConnectionKind.OTHER, "docker winrm community.docker.docker_api ansible.legacy.mine mitogen_docker"),
+            (ConnectionKind.UNKNOWN, "locall Local SSH localhost builtin.ssh ansible.builtin.shh"),
+        ],
+    )
+    def test_kinds(self, kind: ConnectionKind, names: str) -> None:
+        assert {connection_kind(name) for name in names.split()} == {kind}
+
+    def test_an_unknown_one_is_refused(self) -> None:
+        problem = refused(Listing({"zk": ("zk1",)}, {"zk1": {"ansible_connection": "locall"}}))
+        assert "there is no connection 'locall'" in str(problem) and problem.remedy == "did you mean local?"
+
+    def test_the_full_name_of_local(self) -> None:
+        found = Listing({"zk": ("zk1",)}, {"zk1": {"ansible_connection": "ansible.builtin.local"}})
+        (host,) = inventory_of(found, "hosts.ini", None).hosts
+        assert (host.connection, host.access) == ("local", None)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+class TestFilesThatOnlyZkprovReads:
+    def test_password_files(self, encoding: str) -> None:
+        Path(saved("password", "digest:me:pw\r\n\r\n".encode(encoding))).chmod(0o600)
+        assert read_password("password", "--sasl-password-file") == "digest:me:pw"
+        assert read_auth("password") == ("digest", "me:pw")
+
+    def test_a_no_break_space_in_a_runbook_is_a_blank(self, encoding: str) -> None:
+        text = "steps:\r\n\u00a0\u00a0-\u00a0name:\u00a0healthy\u00a0after\r\n"
+        read = yaml_reader.read(Path(saved("book.yml", text.encode(encoding))))
+        assert read.value == {"steps": [{"name": "healthy after"}]}
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (b"a: 1\n# f\xfcr\n", "book.yml:2: not UTF-8"),
+        ("a: 1\n\u200bsteps: []\n", "book.yml:2: the key has a zero width"),
+    ],
+)
+def test_a_runbook_names_the_cause(content: str | bytes, message: str) -> None:
+    with pytest.raises(BadInput, match=message):
+        yaml_reader.read(Path(saved("book.yml", content)))

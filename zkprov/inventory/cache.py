@@ -1,0 +1,123 @@
+"""Keeps Ansible's answer about a static inventory, because Ansible needs 0.4 s for it.
+
+Any value may be a secret, so no rule here depends on the name of a variable:
+
+- An answer is kept only if each word of its values stands in clear in the inventory's files. That excludes all that
+  Ansible has decrypted, or has got from a plugin or a program. Templates and `!vault` values are kept as they are
+  written, never as they are rendered.
+- An entry is encrypted, and its key is made from the content of these files and is stored nowhere. Only a reader of
+  the unchanged inventory can open it.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import os
+import re
+import shutil
+import tempfile
+from collections.abc import Iterator, Sequence
+from importlib.metadata import version
+from pathlib import Path
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from zkprov import limited_read
+from zkprov.inventory.source_files import Kind, SourceFile
+from zkprov.model.limits import INVENTORY_TOTAL, TooLarge
+
+KEPT = 64
+"""How many answers the cache keeps, the newest ones. Each edit of an inventory adds another."""
+_FORMAT = 7
+_NONCE_BYTES = 12
+_WORD = re.compile(r"[^\W_]+")
+_PLUGIN = re.compile(rb"(?m)^[ \t]*[\"']?plugin[\"']?[ \t]*:")
+
+
+class CacheEntry:
+    """The place for the answer about these files, as they are now. `settings`: the text of Ansible's settings."""
+
+    def __init__(self, sources: Sequence[str], files: Sequence[SourceFile], settings: str) -> None:
+        self._files = files
+        self._is_static = all(_is_static(file) for file in files)
+        key = _key(sources, files, settings)
+        self._cipher = AESGCM(key)
+        self._file = _cache_home() / "sealed-inventories" / hashlib.sha256(key).hexdigest()
+
+    def recall(self) -> bytes | None:
+        """The kept answer; None if there is none, or if it is damaged."""
+        with contextlib.suppress(OSError, TooLarge, InvalidTag, ValueError):
+            sealed = base64.b64decode(limited_read.read_bytes(self._file, INVENTORY_TOTAL))
+            return self._cipher.decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
+        return None
+
+    def keep(self, answer: bytes, values: object) -> None:
+        """Keep the answer if that is allowed and possible. `values`: the values of all variables in it."""
+        if not self._is_static:
+            return
+        written = {word for file in self._files for word in _WORD.findall(file.text)}
+        if not written.issuperset(_words_of(values)):
+            return
+        nonce = os.urandom(_NONCE_BYTES)
+        sealed = nonce + self._cipher.encrypt(nonce, answer, None)
+        with contextlib.suppress(OSError):
+            _write(self._file, base64.b64encode(sealed))
+
+
+def remove_clear_cache() -> None:
+    """Remove the cache of earlier versions of zkprov, which has values in clear, also those of vaulted files."""
+    shutil.rmtree(_cache_home() / "inventories", ignore_errors=True)
+
+
+def _is_static(file: SourceFile) -> bool:
+    if file.kind is Kind.PROGRAM or file.is_vaulted:
+        return False
+    return file.kind is not Kind.HOSTS or not _PLUGIN.search(file.content)
+
+
+def _key(sources: Sequence[str], files: Sequence[SourceFile], settings: str) -> bytes:
+    """A hash of everything that the answer depends on.
+
+    The inode and the time of the last change cover the files that zkprov does not read. They also keep a reader of
+    the cache from testing guesses of a password against a copy of the inventory.
+    """
+    digest = hashlib.sha256(ascii((_FORMAT, version("ansible-core"), sources, settings)).encode())
+    for file in files:
+        identity = (str(file.path.absolute()), file.status.st_ino, file.status.st_ctime_ns, len(file.content))
+        digest.update(ascii(identity).encode())
+        digest.update(file.content)
+    return digest.digest()
+
+
+def _words_of(value: object) -> Iterator[str]:
+    if isinstance(value, dict):
+        yield from _words_of(list(value.items()))
+    elif isinstance(value, list | tuple):
+        for part in value:
+            yield from _words_of(part)
+    elif value is not None and not isinstance(value, bool):
+        yield from _WORD.findall(str(value))
+
+
+def _cache_home() -> Path:
+    # The XDG base directory specification says that a relative path in the variable is to be ignored.
+    given = os.environ.get("XDG_CACHE_HOME", "")
+    home = Path(given) if Path(given).is_absolute() else Path.home() / ".cache"
+    return home / "zkprov"
+
+
+def _write(file: Path, content: bytes) -> None:
+    file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    descriptor, unfinished = tempfile.mkstemp(dir=file.parent)
+    try:
+        with os.fdopen(descriptor, "wb") as out:
+            out.write(content)
+        Path(unfinished).replace(file)
+    finally:
+        Path(unfinished).unlink(missing_ok=True)
+    newest_first = sorted(file.parent.iterdir(), key=lambda kept: kept.stat().st_mtime, reverse=True)
+    for old in newest_first[KEPT:]:
+        old.unlink(missing_ok=True)

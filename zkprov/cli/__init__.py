@@ -16,8 +16,9 @@ import click
 from zkprov import __version__
 from zkprov.cli.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
 from zkprov.cli.json_error import error_document
+from zkprov.cli.repeated_options import refuse_repeated
 from zkprov.cli.sudo_option import sudo_option
-from zkprov.cli.suggested import completed, target_option
+from zkprov.cli.suggested import completed, sources_option, target_option
 from zkprov.reports.terminal import guarded
 
 SECTIONS = {
@@ -118,14 +119,21 @@ act on something else.
 
 class LazyGroup(click.Group):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Raises `UsageError` for an empty argument or option."""
+        """Raises `UsageError` for an empty argument or option, and for a repeated option that takes one value."""
         for before, word in () if ctx.resilient_parsing else pairwise(["zkprov", *args]):
             option, assigned, value = word.partition("=")
             if word == "" and before not in MAY_BE_EMPTY:
                 raise click.UsageError(f"The value after {before!r} is empty. Is a variable unset?", ctx)
             if option.startswith("--") and assigned and not value and option not in MAY_BE_EMPTY:
                 raise click.UsageError(f"The value of {option!r} is empty. Is a variable unset?", ctx)
-        return super().parse_args(ctx, args)
+        words = list(args)
+        rest = super().parse_args(ctx, args)
+        if not ctx.resilient_parsing:
+            # an option after the command overrides one before it
+            own = len(words) - len(rest)
+            refuse_repeated(ctx, words[:own])
+            refuse_repeated(ctx, words[own:])
+        return rest
 
     def invoke(self, ctx: click.Context) -> object:
         """Like any group. The commands in an error's remedy get the options that select the ensemble."""
@@ -175,7 +183,7 @@ class LazyGroup(click.Group):
     epilog=EXIT_CODES,
 )
 @click.version_option(__version__, prog_name="zkprov")
-@target_option("-i", "--inventory", metavar="FILE", help="Ansible inventory. [env: ZKPROV_INVENTORY]")
+@sources_option("Ansible inventory; repeatable. [env: ZKPROV_INVENTORY]")
 @target_option("-E", "--ensemble", metavar="GROUP", help="Group of the ensemble in it. [env: ZKPROV_ENSEMBLE]")
 @sudo_option
 @click.option("--journal", metavar="FILE", help="File that records all runs. [env: ZKPROV_JOURNAL]")

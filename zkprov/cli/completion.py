@@ -9,6 +9,8 @@ from pathlib import Path
 
 import click
 
+from zkprov.model.inventory_sources import joined_sources, sources_of
+
 _MAX_BYTES = 1_000_000
 _INI_HOST = re.compile(r"([A-Za-z0-9_][A-Za-z0-9_.-]*)(\s+[^\s=]+=|\s*(#|$))")
 
@@ -38,15 +40,16 @@ def completion(shell: str) -> None:
 def hosts(ctx: click.Context, _param: click.Parameter, incomplete: str) -> list[str]:
     """The names and ids of the inventory's hosts, read directly from its files, because Ansible takes half a second."""
     given = ctx.find_root().params
-    path = ctx.params.get("inventory") or given.get("inventory") or os.environ.get("ZKPROV_INVENTORY")
+    typed_paths = [path for path in (given.get("inventory"), ctx.params.get("inventory")) if path]
+    path = joined_sources(typed_paths) or os.environ.get("ZKPROV_INVENTORY")
     group = ctx.params.get("ensemble") or given.get("ensemble") or os.environ.get("ZKPROV_ENSEMBLE") or ""
     try:
         if not path:
             from zkprov.lab import default_lab
 
             lab = default_lab()
-            path = lab.inventory_path if lab else None
-        found = _hosts_of(Path(path), group) if path else {}
+            path = str(lab.inventory_path) if lab else None
+        found = _hosts_of(path, group) if path else {}
     except Exception:
         # the command itself reports what is wrong with an inventory; completion must print nothing
         return []
@@ -55,10 +58,11 @@ def hosts(ctx: click.Context, _param: click.Parameter, incomplete: str) -> list[
     return [word for word in words if word.startswith(incomplete) and word not in typed]
 
 
-def _hosts_of(path: Path, group: str) -> dict[str, str]:
+def _hosts_of(path: str, group: str) -> dict[str, str]:
     """Host → its id, or an empty text if none is written. Only the hosts of `group`, if it has any."""
     found: dict[str, dict[str, str]] = {}
-    files = sorted(path.iterdir()) if path.is_dir() else [path]
+    sources = [Path(source) for source in sources_of(path)]
+    files = [file for source in sources for file in (sorted(source.iterdir()) if source.is_dir() else [source])]
     for file in files:
         if not file.is_file() or os.access(file, os.X_OK) or file.stat().st_size > _MAX_BYTES:
             continue
@@ -69,7 +73,7 @@ def _hosts_of(path: Path, group: str) -> dict[str, str]:
 
 
 def _of_yaml(file: Path) -> Iterator[tuple[str, str, str]]:
-    import yaml
+    from zkprov.inventory.yaml_limits import load_yaml
 
     def walk(name: str, group: object) -> Iterator[tuple[str, str, str]]:
         if not isinstance(group, dict):
@@ -80,7 +84,7 @@ def _of_yaml(file: Path) -> Iterator[tuple[str, str, str]]:
         for child, of in (group.get("children") or {}).items():
             yield from walk(str(child), of)
 
-    for name, group in (yaml.safe_load(file.read_text()) or {}).items():
+    for name, group in (load_yaml(file.read_text(), str(file)) or {}).items():
         yield from walk(str(name), group)
 
 

@@ -10,6 +10,7 @@ import click
 
 from zkprov.cli.ci_reports import account
 from zkprov.cli.output import print_document
+from zkprov.cli.repeated_options import only_value
 from zkprov.cli.suggested import F
 from zkprov.cli.target_options import inventory_path
 
@@ -22,6 +23,8 @@ def which_options(command: F) -> F:
         "--limit",
         "fleet_limit",
         metavar="PATTERN",
+        multiple=True,
+        callback=only_value,
         help="Only ensembles that match this Ansible pattern, such as kafka_*:!kafka_test.",
     )(command)
     return click.option("--all", "fleet_all", is_flag=True, help="Every ensemble of the inventory.")(command)

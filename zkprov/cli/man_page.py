@@ -94,7 +94,7 @@ def _line(text: str) -> str:
 
 
 ENVIRONMENT = {
-    "ZKPROV_INVENTORY": "Ansible inventory, if -i is not given. An empty value is an error.",
+    "ZKPROV_INVENTORY": "Ansible inventory, or several with commas, if -i is not given. An empty value is an error.",
     "ZKPROV_ENSEMBLE": "Group of the ensemble in the inventory, if -E is not given.",
     "ZKPROV_INVENTORY_TIMEOUT": "Time for Ansible to read an inventory, such as 5m. [default: 60s]",
     "ZKPROV_JOURNAL": "File that records all runs, if --journal is not given. An empty value is an error.",
@@ -107,7 +107,7 @@ ENVIRONMENT = {
     "ZKPROV_RUNBOOK": "Name of the runbook. zkprov sets it for probes, with ZKPROV_INVENTORY and ZKPROV_ENSEMBLE.",
     "ZKPROV_TRACEBACK": "Any value: print a traceback if zkprov itself fails.",
     "XDG_STATE_HOME": "Folder for zkprov/, with the journal and labs. [default: ~/.local/state]",
-    "XDG_CACHE_HOME": "Folder for zkprov/, with the downloads of labs. [default: ~/.cache]",
+    "XDG_CACHE_HOME": "Folder for zkprov/, with the downloads of labs and the inventory cache. [default: ~/.cache]",
 }
 """Environment variables of zkprov. Programs that zkprov starts do not get the passwords."""
 

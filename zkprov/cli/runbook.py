@@ -18,6 +18,7 @@ from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import target_option
 from zkprov.cli.target_options import inventory_of, inventory_option
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory_sources import joined_sources, sources_of
 from zkprov.model.shell import shell_command
 
 if TYPE_CHECKING:
@@ -225,7 +226,7 @@ def schedule(
         "run",
         str(file.absolute()),
         "-i",
-        str(Path(read.path).absolute()),
+        read.path,
         "-E",
         read.ensemble,
     ]
@@ -290,7 +291,8 @@ def inventory_for(book: Runbook, given: dict[str, Any]) -> Inventory:
             place=book.place,
             remedy=f"use -E {book.ensemble}, or remove `ensemble` from the runbook",
         )
-    return msgspec.structs.replace(read, path=os.path.abspath(read.path))  # noqa: PTH100 — Path does not take `..` out
+    sources = [os.path.abspath(source) for source in sources_of(read.path)]  # noqa: PTH100 — Path does not take `..` out
+    return msgspec.structs.replace(read, path=joined_sources(sources))
 
 
 def _timeline(ctx: click.Context, book: Runbook, given: dict[str, Any], output: str) -> None:

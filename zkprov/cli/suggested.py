@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from zkprov.model.inventory_sources import inventory_options, joined_sources
+
 if TYPE_CHECKING:
     from zkprov.engine.result import Result
     from zkprov.plan.plan import Refusal
@@ -36,6 +38,25 @@ def remember(ctx: click.Context, param: click.Parameter, value: T) -> T:
 def target_option(*names: str, help: str, **more: Any) -> Callable[[F], F]:
     """An option that selects the ensemble."""
     return click.option(*names, callback=remember, help=help, **more)
+
+
+def sources_option(help: str) -> Callable[[F], F]:
+    """`-i`, which may be repeated, also before and after the command. Its value is one text for all sources, or None."""
+
+    def remember_all(ctx: click.Context, param: click.Parameter, paths: tuple[str, ...]) -> str | None:
+        if not paths:
+            return None
+        path = joined_sources(paths)
+        typed = ctx.meta.setdefault(_TYPED, {})
+        typed[param.name] = f"{typed.get(param.name, '')} {inventory_options(path)}"
+        return path
+
+    return click.option("-i", "--inventory", metavar="FILE", multiple=True, callback=remember_all, help=help)
+
+
+def remember_joined(ctx: click.Context, param: click.Parameter, values: tuple[str, ...]) -> str | None:
+    """Like `remember`, for a repeatable option whose value is a list with commas."""
+    return remember(ctx, param, ",".join(values) or None)
 
 
 def _typed() -> dict[str, str]:

@@ -14,8 +14,9 @@ import click
 from zkprov.cli.ci_reports import account
 from zkprov.cli.seconds import Seconds
 from zkprov.cli.sudo_option import sudo_option
-from zkprov.cli.suggested import F, target_option
+from zkprov.cli.suggested import F, remember_joined, sources_option, target_option
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory_sources import joined_sources
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -27,9 +28,7 @@ FILE = click.Path(dir_okay=False)
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 OVERRIDING = "that override the shipped ones"
 
-inventory_option = target_option(
-    "-i", "--inventory", metavar="FILE", help="Ansible inventory. [env: ZKPROV_INVENTORY] [default: the running lab]"
-)
+inventory_option = sources_option("Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] [default: the running lab]")
 ensemble_option = target_option(
     "-E", "--ensemble", metavar="GROUP", help="Group of the ensemble in the inventory. [env: ZKPROV_ENSEMBLE]"
 )
@@ -74,8 +73,10 @@ class Connect(NamedTuple):
 def connect_options(command: F) -> F:
     """Add `--connect` with its files and user. The command gets them as `connect`, a `Connect` or None."""
 
-    @target_option(
+    @click.option(
         "--connect",
+        multiple=True,
+        callback=remember_joined,
         metavar="HOST:PORT,…",
         help="Ask these servers and the members they name; needs no inventory.",
     )
@@ -164,12 +165,13 @@ def inventory_of(given: Mapping[str, Any]) -> Inventory:
 
 
 def inventory_path(typed: str | None) -> str:
-    """The path of that inventory. Raises `BadInput`."""
+    """The sources of that inventory, in one text. Raises `BadInput`."""
     from zkprov.model.environment import chosen
 
     ctx = click.get_current_context()
     before = ctx.find_root().obj or {}
-    path = typed or before.get("inventory") or chosen(os.environ, "ZKPROV_INVENTORY")
+    paths = [path for path in (before.get("inventory"), typed) if path]
+    path = joined_sources(paths) or chosen(os.environ, "ZKPROV_INVENTORY")
     if path:
         return str(path)
     from zkprov.lab import default_lab

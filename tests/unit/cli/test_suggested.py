@@ -85,14 +85,16 @@ def test_without_typed_options() -> None:
 
 
 def test_the_remedy_of_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The option after the command overrides the one before it."""
+    """`-i` after the command adds to the one before it."""
 
     def fail(*_: object, **__: object) -> None:
         raise BadInput("wrong", remedy="zkprov check\nor ask")
 
     monkeypatch.setattr("zkprov.cli.status._watcher", fail)
     done = CliRunner().invoke(zkprov, ["-i", "a.yml", "-E", "b", "status", "-i", "c.yml"])
-    assert isinstance(done.exception, BadInput) and done.exception.remedy == "zkprov check -i c.yml -E b\nor ask"
+    assert (
+        isinstance(done.exception, BadInput) and done.exception.remedy == "zkprov check -i a.yml -i c.yml -E b\nor ask"
+    )
 
 
 def test_commands_for_an_unfinished_run(tmp_path: Path) -> None:

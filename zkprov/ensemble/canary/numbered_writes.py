@@ -31,8 +31,10 @@ from zkprov.ensemble.canary.dead_letter_file import (
 from zkprov.ensemble.canary.member_session import FAILURES, Member, MemberSession
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.inventory.source_files import absolute_sources
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.facts import Outcome, Survey
+from zkprov.model.inventory_sources import joined_sources
 from zkprov.model.server import HostPort
 from zkprov.model.server_settings import leads_without_clients
 from zkprov.observe.session import NO_NODE, ZooKeeperError
@@ -79,7 +81,7 @@ class NumberedWrites:
         self._loop: Loop | None = None
         inventory = ensemble.inventory
         # several inventories may use the same name for their ensembles
-        known_as = f"{inventory.ensemble}-{zlib.crc32(str(Path(inventory.path).absolute()).encode()):08x}"
+        known_as = f"{inventory.ensemble}-{zlib.crc32(joined_sources(absolute_sources(inventory.path)).encode()):08x}"
         try:
             self._leftovers = take_leftovers(folder, known_as)
             self._file: DeadLetterFile | None = DeadLetterFile(folder, Origin(known_as, self.folder), name)

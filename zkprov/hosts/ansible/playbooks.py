@@ -31,6 +31,7 @@ from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.environment import for_others, without_private
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.inventory import BECOME_PASSWORD
+from zkprov.model.inventory_sources import inventory_options, joined_sources, sources_of
 from zkprov.model.limits import LOG_TAIL, SYSTEM_FILE
 from zkprov.resources import resource_folder
 
@@ -87,7 +88,7 @@ class Plays:
             raise BadInput(
                 "no such folder of playbooks", place=str(playbooks), remedy="give --playbooks an existing folder"
             )
-        self.inventory = str(Path(inventory_path).absolute())
+        self.inventory = joined_sources(str(Path(source).absolute()) for source in sources_of(inventory_path))
         self.playbooks, self.artifacts, self.timeout_s = playbooks, artifacts, timeout_s
         self._on_event, self._stop = on_event, stop or threading.Event()
         self._alone = threading.Lock()
@@ -236,7 +237,7 @@ class Plays:
                 # Ansible starts there, so that relative paths in the operator's settings work
                 project_dir=str(Path.cwd()),
                 playbook=str(playbook),
-                inventory=self.inventory,
+                inventory=list(sources_of(self.inventory)),
                 limit=host,
                 forks=1,
                 cmdline=" ".join(options) or None,
@@ -266,7 +267,7 @@ class Plays:
         own = self.playbooks is not None and (self.playbooks / playbook).is_file()
         path = (self.playbooks if own and self.playbooks else resource_folder("playbooks")).absolute() / playbook
         hook = f" -e zkprov_host={host} -e zkprov_phase={name.partition('-')[2]}" if name.startswith(HOOKS) else ""
-        by_hand = f"to see why, run it manually: ansible-playbook -i {self.inventory} -l {host}{hook} {path} -vv"
+        by_hand = f"to see why, run it manually: ansible-playbook {inventory_options(self.inventory)} -l {host}{hook} {path} -vv"
         if status == "timeout":
             raise NotHealthyError(f"{task}: took more than {self.timeout_s:.0f} s", place=host, remedy=by_hand)
         if status == "successful":
@@ -275,7 +276,7 @@ class Plays:
         if summary.failed is None:
             raise NotHealthyError(f"{task}: {said or 'Ansible failed'}", place=host, remedy=by_hand)
         if summary.unreachable:
-            remedy = f"see: ansible -i {self.inventory} {host} -m ping"
+            remedy = f"see: ansible {inventory_options(self.inventory)} {host} -m ping"
             raise NotHealthyError(f"{task}: host not reached: {message_of(summary.failed)}", place=host, remedy=remedy)
         given = summary.failed.get("zkprov_problem")
         ours: dict[str, Any] = given if isinstance(given, dict) else {}

@@ -10,7 +10,6 @@ import re
 import shlex
 import string
 from collections.abc import Sequence
-from urllib.parse import quote
 
 WITHHELD = "# no command is shown: a name in it is not safe to paste"
 """Stands for a command with a refused value. A shell ignores it, and all that follows on its line."""
@@ -76,7 +75,7 @@ def plain_name(name: str) -> str:
 
 
 def _escaped(char: str) -> str:
-    return f"%{ord(char):02X}" if char.isascii() else quote(char, errors="replace")
+    return "".join(f"%{byte:02X}" for byte in char.encode(errors="replace"))
 
 
 def is_plain_path(path: str) -> bool:

@@ -25,6 +25,7 @@ KINDS = {
     "_classpath": "list of absolute paths",
     "_flags": "list of JVM flags",
     "_settings": "dictionary",
+    "_setting_names": "list of names",
     "_command": "command",
     "_archive": "URL or absolute path",
     "_sha512": "SHA-512, in hex",
@@ -121,6 +122,7 @@ SECTIONS: dict[str, dict[str, str]] = {
     },
     "The server": {
         "zkprov_settings": "more of `zoo.cfg`: whatever no rule and no other variable decides",
+        "zkprov_kept_settings": "names of `zoo.cfg` whose values stay as the members have them, such as a token",
         "zkprov_jvm_flags": "`jvm_flags`; no secret may stand there",
         "zkprov_heap": "as in `-Xmx`",
         "zkprov_unit": "of systemd",

@@ -138,6 +138,7 @@ def main() -> None:
             "least_java": {"type": "int", "default": 11},
         },
         supports_check_mode=True,
+        no_log=True,  # the URL of the archive may have a token, which must not reach the host's syslog
     )
     try:
         seen = look(module.params)

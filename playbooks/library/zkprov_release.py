@@ -5,6 +5,7 @@
 Unpacked under a name that nobody uses, looked through before anything is written, and renamed: a folder that is there is whole.
 """
 
+import base64
 import contextlib
 import hashlib
 import http.client
@@ -14,6 +15,7 @@ import shutil
 import subprocess
 import tarfile
 import urllib.error
+import urllib.parse
 import urllib.request
 from typing import Any
 
@@ -43,11 +45,22 @@ def needs_room(folder: str, needed: int) -> None:
         raise Problem("unhealthy", text, "free disk space there, or set another zkprov_install_dir")
 
 
+def request_for(url: str) -> urllib.request.Request:
+    """A user and password in the URL become a header that no redirect gets. urllib would take them for the host's name."""
+    parts = urllib.parse.urlsplit(url)
+    user, _, host = parts.netloc.rpartition("@")
+    request = urllib.request.Request(parts._replace(netloc=host).geturl() if user else url)  # noqa: S310
+    if user:
+        credentials = urllib.parse.unquote_to_bytes(user if ":" in user else user + ":")
+        request.add_unredirected_header("Authorization", "Basic " + base64.b64encode(credentials).decode())
+    return request
+
+
 def fetched(url: str, folder: str, name: str) -> str:
     """Certificates are checked, and proxies taken from the environment, as Python does."""
     path = os.path.join(folder, name)
     try:
-        with urllib.request.urlopen(url, timeout=60) as response, open(path, "wb") as out:  # noqa: S310
+        with urllib.request.urlopen(request_for(url), timeout=60) as response, open(path, "wb") as out:  # noqa: S310
             size = 0
             for part in iter(lambda: response.read(1 << 20), b""):
                 size += len(part)
@@ -55,6 +68,9 @@ def fetched(url: str, folder: str, name: str) -> str:
                     raise Problem("unhealthy", f"the download of {url} does not end", "correct zkprov_archive")
                 needs_room(folder, len(part))
                 out.write(part)
+    except (ValueError, http.client.InvalidURL):
+        # their messages quote parts of the URL
+        raise Problem("unhealthy", f"not a valid URL: {url}", "write special characters in it as %XX") from None
     except (TimeoutError, urllib.error.URLError, http.client.HTTPException) as error:
         text = f"cannot fetch {url}: {str(getattr(error, 'reason', '') or error)[:200]}"
         raise Problem(
@@ -208,6 +224,7 @@ def main() -> None:
             "sent": {"type": "dict"},
         },
         supports_check_mode=True,
+        no_log=True,  # the URL may have a token, which must not reach the host's syslog
     )
     try:
         try:

@@ -88,6 +88,7 @@ def main() -> None:
             "ports": {"type": "dict"},
         },
         supports_check_mode=True,
+        no_log=True,  # a command may have a secret, which must not reach the host's syslog
     )
     p = module.params
     expect_server(p["user"], ())

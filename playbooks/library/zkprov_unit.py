@@ -2,6 +2,7 @@
 """Writes a systemd unit and lets systemd read it: one task instead of two, each of which costs time."""
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.zkprov.disclosure_files import masked_lines
 from ansible.module_utils.zkprov.file_changes import write_file
 from ansible.module_utils.zkprov.host_state import disk_problem, systemctl, text_in
 from ansible.module_utils.zkprov.problem import Problem
@@ -13,6 +14,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={"name": {"type": "str", "required": True}, "text": {"type": "str", "required": True}},
         supports_check_mode=True,
+        no_log=True,  # the unit may have a secret, which must not reach the host's syslog
     )
     path, text = f"/etc/systemd/system/{module.params['name']}.service", module.params["text"]
     try:
@@ -28,7 +30,8 @@ def main() -> None:
             raise disk_problem(error) from None
     except Problem as problem:
         module.fail_json(**problem.as_failure())
-    diff = {"before_header": path, "after_header": path, "before": f"{before}\n" if before else "", "after": text}
+    shown_before = masked_lines(f"{before}\n") if before else ""
+    diff = {"before_header": path, "after_header": path, "before": shown_before, "after": masked_lines(text)}
     module.exit_json(changed=True, diff=diff)
 
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import importlib.util
 import io
 import tarfile
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any
@@ -183,8 +186,34 @@ def test_what_is_fetched_from_nowhere(module: ModuleType, tmp_path: Path) -> Non
     assert install(module, by_url)["changed"] is True
 
 
+def test_a_url_with_a_password_is_fetched_and_never_quoted(module: ModuleType, tmp_path: Path) -> None:
+    class Archive(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            is_bob = self.headers["Authorization"] == "Basic " + base64.b64encode(b"bob:c4nary/").decode()
+            self.send_response(200 if is_bob else 401)
+            self.end_headers()
+            self.wfile.write(b"jars")
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    with HTTPServer(("127.0.0.1", 0), Archive) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        at = f"127.0.0.1:{server.server_port}"
+        try:
+            assert Path(module.fetched(f"http://bob:c4nary%2F@{at}/a", str(tmp_path), "a")).read_text() == "jars"
+            for url in (f"http://bob:c4nary@{at}/a", f"http://{at}/c4nary/a?key=c4nary", f"http://{at}:c4nary/"):
+                with pytest.raises(module.Problem) as refused:
+                    module.fetched(url, str(tmp_path), "a")
+                assert "c4nary" not in str(refused.value.as_failure())
+        finally:
+            server.shutdown()
+
+
 def test_a_diff_of_a_hosts_files_shows_no_password() -> None:
     """Of the module that lays them."""
     assert new_server.shown("/etc/zk/jaas.conf", b'Server {\n  user_kafka="c4nary";\n};\n') == "(hidden)\n"
-    assert new_server.shown("/etc/zk/zoo.cfg", b"a=b\nx.superDigest=c4nary\n") == "a=b\nx.superDigest=(hidden)\n"
+    assert new_server.shown("/etc/zk/zoo.cfg", b"tickTime=9\nx.y=\\\n c4nary\n") == "tickTime=9\nx.y=(hidden)\n"
+    assert new_server.shown("/etc/zk/jvm_flags", b"-Xss1m\n-Dx=c4nary\n") == "-Xss1m\n-Dx=(hidden)\n"
+    assert new_server.shown("/etc/zk/logback.xml", b"<pin>c4nary</pin>") == "<pin>(hidden)</pin>"
     assert new_server.PRIVATE == {"jaas.conf": 0o600}

@@ -11,7 +11,8 @@ from collections.abc import Mapping, Sequence
 
 from zkprov.checks.server_reports import member_at
 from zkprov.checks.topology import ServerStanding, Topology
-from zkprov.model.config.zoo_cfg import is_secret, why_not_settable
+from zkprov.model.config.zoo_cfg import why_not_settable
+from zkprov.model.disclosure import names_password, public_value
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Seat
 from zkprov.model.server import Server
@@ -83,12 +84,11 @@ def common_settings(members: Sequence[Mapping[str, str]]) -> dict[str, str]:
 def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str, str]) -> str:
     """The settings in zoo.cfg that all members have in common and the joiner `name` would not.
 
-    Empty if there are none. Secrets are left out, because they are hidden in what was read from the
-    members.
+    Empty if there are none. Passwords are left out, and only harmless values are shown.
     """
-    read = [f.disk.value.settings for f in topology.members if f.disk.value is not None and f.disk.value.settings]
+    read = [f.disk.value.real_settings for f in topology.members if f.disk.value is not None and f.disk.value.settings]
     differ = [
-        f"{key} {settings.get(key, 'not set')} (members: {value})"
+        f"{key} {public_value(key, settings[key]) if key in settings else 'not set'} (members: {public_value(key, value)})"
         for key, value in common_settings(read).items()
         if _may_be_copied(key) and _plain(settings.get(key)) != _plain(value)
     ]
@@ -99,7 +99,7 @@ def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str
 
 def _may_be_copied(key: str) -> bool:
     """Whether `zkprov_settings` can give a new server the members' value."""
-    return not (_OWN.fullmatch(key) or is_secret(key) or why_not_settable(key))
+    return not (_OWN.fullmatch(key) or names_password(key) or why_not_settable(key))
 
 
 def _plain(value: str | None) -> str:

@@ -11,7 +11,8 @@ from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.config.jaas import NAME as JAAS
 from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, given_twice
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.config.zoo_cfg import ZooCfg, is_secret, parse_zoo_cfg
+from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg
+from zkprov.model.disclosure import names_password, public_value
 from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import InventoryHost
@@ -171,7 +172,7 @@ def _settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Disk | N
 
 
 def _wrong_value(cfg: ZooCfg, key: str, rule: str, wanted: str, found: str, why: str) -> Violation:
-    text = f"{key} must be {wanted}, not {found or 'unset'}: {why}"
+    text = f"{key} must be {wanted}, not {public_value(key, found) or 'unset'}: {why}"
     return Violation(rule, f"{ZOO_CFG}:{cfg.line_of(key) or 1}", text)
 
 
@@ -238,9 +239,9 @@ def _client(cfg: ZooCfg, host: InventoryHost, own: Server | None, live: Disk | N
 def _flags(text: str) -> Iterator[Violation]:
     for number, flag in enumerate(text.splitlines(), 1):
         key = re.match(r"-D([^=\s]+)=", flag)
-        if key and is_secret(key[1]):
+        if key and names_password(key[1]):
             yield Violation(
                 "files", f"jvm_flags:{number}", f"-D{key[1]}: all users of the host can see this secret with `ps`"
             )
         elif flag and not flag.startswith("-"):
-            yield Violation("files", f"jvm_flags:{number}", f"not a JVM flag: {flag[:40]!r}")
+            yield Violation("files", f"jvm_flags:{number}", "not a JVM flag: it does not begin with -")

@@ -8,7 +8,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.time_limits import patience_s
 from zkprov.checks.topology import release_of, topology_of
 from zkprov.checks.verdict import Purpose
-from zkprov.checks.zoo_cfg_digests import digests
+from zkprov.checks.zoo_cfg_digests import digests, renewed
 from zkprov.engine.result import Result
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import RunDocument
@@ -53,7 +53,8 @@ def check_unchanged(ensemble: Ensemble, plan: Plan, survey: Survey, *, waited: b
     if others := other_releases(plan, topology):
         raise _outdated(plan, "; ".join(others))
     now = digests(topology)
-    if other := [x.host for x in plan.restarted if plan.zoo_cfgs.get(x.server.id) not in (None, now.get(x.server.id))]:
+    planned = renewed(plan.zoo_cfgs, survey)
+    if other := [x.host for x in plan.restarted if planned.get(x.server.id) not in (None, now.get(x.server.id))]:
         what = f"zoo.cfg of {', '.join(other)} has changed since the plan was made"
         raise _outdated(plan, what, first="find out who changed it, then ")
 
@@ -137,7 +138,7 @@ def check_same_place(ensemble: Ensemble, standing: RunDocument) -> None:
             remedy=f"put {gone} back into the inventory as it was, then: zkprov abort",
         )
     # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts
-    if not step.undone_on_host or (plan.rolls and plan.inventory_digest == ensemble.inventory.digest):
+    if not step.undone_on_host or (plan.rolls and ensemble.inventory.has_digest(plan.inventory_digest)):
         return
     host, meant = ensemble.inventory_host(step.host), standing.plan.server(step.server)
     port, ours = (part.port if part else None for part in (meant.client, host.client_part))
@@ -153,7 +154,7 @@ def check_same_place(ensemble: Ensemble, standing: RunDocument) -> None:
 
 def check_same_sources(ensemble: Ensemble, plan: Plan, otherwise: str = "or make a new plan") -> None:
     """Raises `StaleError` if the inventory, the templates or the playbooks have changed since the plan was made."""
-    if plan.inventory_digest != ensemble.inventory.digest:
+    if not ensemble.inventory.has_digest(plan.inventory_digest):
         raise StaleError(
             "the inventory has changed since the plan was made",
             place=ensemble.inventory.path,

@@ -7,10 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import TypeVar
 
+import msgspec
+
 from zkprov.ensemble.ensemble import Ensemble, over_ssh
 from zkprov.model.capacity import HostCapacity
 from zkprov.model.certificates import Stores, client_tls, quorum_tls, tls_settings
 from zkprov.model.config.secrets import Seal
+from zkprov.model.disclosure import Withheld
 from zkprov.model.facts import Fact
 from zkprov.model.installed import Installed
 from zkprov.model.inventory import InventoryHost
@@ -66,7 +69,16 @@ def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailur
     host = ensemble.inventory_host(name)
     if host.connection != "local" and not over_ssh(host):
         return None
-    return first_cause(host, lambda: ensemble.connections, within_s)
+    failure = first_cause(host, lambda: ensemble.connections, within_s)
+    if failure is None:
+        return None
+    # a log may quote a value without its name, as in `For input string: "…"`
+    disks = [facts.disk.value for facts in ensemble.last.servers] if ensemble.last else []
+    known = [Withheld(host.settings), *(disk.withheld for disk in disks if disk is not None)]
+    said = failure.said
+    for withheld in known:
+        said = withheld.hidden_in(said)
+    return msgspec.structs.replace(failure, said=said)
 
 
 def _on_all(hosts: Sequence[InventoryHost], read: Callable[[InventoryHost], T]) -> dict[str, T]:

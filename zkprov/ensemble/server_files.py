@@ -14,6 +14,7 @@ from zkprov.model.config.jaas import NAME
 from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.kept_settings import kept_settings
 from zkprov.model.members import Members
 from zkprov.model.release import Release
 from zkprov.model.server import Server
@@ -71,6 +72,9 @@ def render_checked(
     from zkprov.hosts.templates import render_host
 
     host = with_super_user(ensemble.inventory, host).able_to_read(wish)
+    if host.kept_settings:
+        kept = kept_settings(host, live, ensemble.last or ensemble.survey(clients=False))
+        host = msgspec.structs.replace(host, settings={**kept, **host.settings})
     files = render_host(host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id)
     if passwords := jaas_of(ensemble.inventory, host):
         files[NAME] = passwords  # no template makes this file

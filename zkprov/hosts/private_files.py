@@ -7,7 +7,8 @@ from typing import Any
 
 from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.model.config.secrets import holds_secret
-from zkprov.model.config.zoo_cfg import is_secret, scan_zoo_cfg
+from zkprov.model.config.zoo_cfg import scan_zoo_cfg
+from zkprov.model.disclosure import names_password
 from zkprov.model.inventory import InventoryHost
 
 ZOO_CFG = "zoo.cfg"
@@ -38,7 +39,7 @@ class Privacy:
             run,
             attempt,
             places=list(dict.fromkeys(places)),
-            keys=[key for key in settings if is_secret(key)],
+            keys=[key for key in settings if names_password(key)],
             data=[path for folder in data for path in (f"{folder}/version-2", folder)],
             user="" if self._host.connection == "local" else self._host.user,
         )

@@ -46,12 +46,13 @@ _OF_GROUP = (
 VARIABLES = frozenset({*FIELDS, *_OF_PLAYBOOKS, *_OF_GROUP})
 
 _COMMANDS = ("start_command", "stop_command", "is_active_command")
+_STRUCTURED = ("settings", "kept_settings", "releases", "jvm_flags", "classpath", "other_servers", "further_addresses")
 _MAY_BE_EMPTY = (*_COMMANDS, "jvm_flags", "classpath", "client_host", "admin_address", "admin_port")
 
 
 def _read(field: str, value: object) -> Any:
     """The variable's value for that field, also if Ansible passes it as text. Raises ValueError."""
-    if field in ("settings", "releases", "jvm_flags", "classpath", "other_servers", "further_addresses"):
+    if field in _STRUCTURED:
         value = structured(value)
     if field not in (*_COMMANDS, "jvm_flags"):  # in commands, quotes have a meaning
         value = unquoted(value)

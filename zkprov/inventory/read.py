@@ -74,6 +74,7 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
         path=path,
         hosts=tuple(hosts),
         digest=_digest(group, hosts, variables),
+        public_digest=_digest(group, [host.public for host in hosts], variables),
         auth_file=_group_file(path, variables, "zkprov_auth_file", lambda file, _: read_auth(file)),
         client_files=tls_files if any(host.posture.clients for host in hosts) else None,
         admin_files=tls_files,
@@ -93,7 +94,8 @@ def _digest(group: str, hosts: Sequence[InventoryHost], variables: Mapping[str, 
         for host in hosts
     ]
     # saved plans have digests without these fields
-    said = [{field: value for field, value in one.items() if value or field != "config_file"} for one in said]
+    later = ("config_file", "kept_settings")
+    said = [{field: value for field, value in one.items() if value or field not in later} for one in said]
     for one in said:
         if one["further_addresses"] is None:
             del one["further_addresses"]

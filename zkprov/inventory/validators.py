@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import Any
 
 from zkprov.inventory.text_values import truth_of, unquoted
+from zkprov.model.disclosure import passes_password
 from zkprov.model.inventory import STOPPED, ReleaseSource, further_address
 from zkprov.model.saved_text import odd_character
 from zkprov.model.server import Role, ServerAddress
@@ -148,10 +149,10 @@ def _classpath(value: object) -> str:
 
 def _flags(value: object) -> tuple[str, ...]:
     flags = tuple(_plain(flag) for flag in value) if isinstance(value, list) else tuple(shlex.split(_plain(value)))
-    for flag in flags:
+    for number, flag in enumerate(flags, 1):
         if not flag.startswith("-"):
-            raise ValueError(f"not a JVM flag: {flag!r:.60}")
-        if re.search(r"superDigest|password|secret", flag, re.IGNORECASE):
+            raise ValueError(f"not a JVM flag: word {number} does not begin with -")
+        if passes_password(flag):
             raise ValueError(
                 f"{flag.split('=')[0]!r:.80} puts a secret on the command line, where all users can read it"
             )
@@ -162,6 +163,10 @@ def _settings(value: object) -> dict[str, str]:
     if not isinstance(value, dict):
         raise ValueError("not a dictionary")
     return {_setting(key): _setting_value(key, given) for key, given in value.items()}
+
+
+def _setting_names(value: object) -> tuple[str, ...]:
+    return tuple(map(_setting, value if isinstance(value, list) else _plain(value).replace(",", " ").split()))
 
 
 def _setting(key: object) -> str:
@@ -207,6 +212,9 @@ def _archive(value: object) -> str:
     text = _plain(value)
     if re.fullmatch(r"(https?|file)://[A-Za-z0-9._~:/?#@!$&()*+,;=%\[\]-]+", text):
         return text
+    if "://" in text:
+        # it is not quoted, because it may have a password or a token
+        raise ValueError("not an http, https or file URL; write blanks and other special characters as %XX")
     return _folder(text)
 
 
@@ -336,6 +344,7 @@ READERS: dict[str, Callable[[object], Any]] = {
     "sasl_super": truth_of,
     "sasl_users": _sasl_users,
     "other_servers": _folders,
+    "kept_settings": _setting_names,
     "backup_dir": _folder,
     "backup_keep": _number(1, 1000, "not between 1 and 1000"),
     "releases": _releases,
@@ -360,6 +369,7 @@ REMEDIES = {
         ("client_port", "quorum_port", "election_port", "secure_client_port"), "write a port, such as 2181"
     ),
     "role": "write participant or observer",
+    "kept_settings": "write a list of names of zoo.cfg, such as [metricsProvider.token]",
     "archive": "write a URL, or an absolute path on this machine",
     "archive_sha512": "copy it from the .sha512 file that comes with the archive",
     **dict.fromkeys(("unit", "user"), "write a name like zookeeper"),

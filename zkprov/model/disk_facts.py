@@ -6,6 +6,7 @@ import msgspec
 
 from zkprov.model.certificates import Stores
 from zkprov.model.config.jvm_flags import Flags
+from zkprov.model.disclosure import Withheld
 from zkprov.model.members import Members
 from zkprov.model.starting import StartProblem
 
@@ -121,7 +122,7 @@ class Disk(msgspec.Struct, frozen=True):
     `next`: the one in a `.next` file beside it
     `has_data`: whether `version-2` in dataDir or dataLogDir has any file
     `initialize`: whether the file exists that lets an empty server vote
-    `settings`: zoo.cfg without its secrets
+    `settings`: zoo.cfg with only its harmless values; `withheld` has the others
     `active`: whether a server runs on these files; None if unknown
     `disk_id`: the mark that tells this disk from another (`disk_mark`); empty if there is none, or
         if the data that it stood for was wiped
@@ -175,6 +176,7 @@ class Disk(msgspec.Struct, frozen=True):
     written_by_server: bool = False
     process: ProcessFacts | None = None
     unit_differs: bool = False
+    withheld: Withheld = msgspec.field(default_factory=Withheld)
 
     @property
     def own_unit(self) -> str:
@@ -183,6 +185,11 @@ class Disk(msgspec.Struct, frozen=True):
         The name comes from the server's control group, which its user may have named after any service.
         """
         return "" if self.unit_differs else self.unit
+
+    @property
+    def real_settings(self) -> dict[str, str]:
+        """zoo.cfg with all its values. Print them only through `public_value`."""
+        return {**self.settings, **self.withheld.revealed()}
 
     @property
     def effective(self) -> dict[str, str]:

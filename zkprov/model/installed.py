@@ -15,6 +15,7 @@ class InstalledUnit(msgspec.Struct, frozen=True):
     `text`: None if the file could not be read
     `drop_ins`: files that override parts of it
     `stale`: whether the files have changed since systemd read them
+    `named_files`: the server's files that it names, also in the sealed parts of `text`
     """
 
     path: str = ""
@@ -22,6 +23,10 @@ class InstalledUnit(msgspec.Struct, frozen=True):
     drop_ins: tuple[str, ...] = ()
     stale: bool = False
     problem: str = ""
+    named_files: tuple[str, ...] = ()
+
+    def names(self, file: str) -> bool:
+        return file in self.named_files or file in (self.text or "")
 
 
 class Installed(msgspec.Struct, frozen=True):

@@ -13,6 +13,7 @@ from zkprov.model import sasl
 from zkprov.model.config import jaas
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.dependents import Dependent
+from zkprov.model.disclosure import public_flag, public_text, public_url, public_value, slow_digest
 from zkprov.model.members import Members
 from zkprov.model.server import WILDCARDS, ClientAddress, HostPort, Role, Server, ServerAddress, loopback
 from zkprov.model.tls_mode import NETTY, SUPER_DN, X509, ClientFiles, TlsMode
@@ -125,6 +126,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
         is then 1)
     `foreign_config_manager`: `stopped` once no other program (Puppet, Chef, Ansible) writes
         zoo.cfg; otherwise empty
+    `kept_settings`: the lines of zoo.cfg whose values are not in the inventory, but stay as the servers have them
     """
 
     name: str
@@ -179,6 +181,25 @@ class InventoryHost(msgspec.Struct, frozen=True):
     quorum_weight: int | None = None
     config_file: str = ""
     further_addresses: tuple[str, ...] | None = None
+    kept_settings: tuple[str, ...] = ()
+
+    @property
+    def public(self) -> InventoryHost:
+        """The host with only the harmless values of its settings, flags, URLs and commands."""
+        releases = {
+            name: msgspec.structs.replace(source, archive=public_url(source.archive))
+            for name, source in self.releases.items()
+        }
+        return msgspec.structs.replace(
+            self,
+            settings={key: public_value(key, value) for key, value in self.settings.items()},
+            jvm_flags=tuple(map(public_flag, self.jvm_flags)),
+            archive=public_url(self.archive),
+            releases=releases,
+            start_command=public_text(self.start_command),
+            stop_command=public_text(self.stop_command),
+            is_active_command=public_text(self.is_active_command),
+        )
 
     @property
     def zoo_cfg(self) -> str:
@@ -375,10 +396,11 @@ def further_address(text: str, first: ServerAddress) -> ServerAddress:
 
 
 class Inventory(msgspec.Struct, frozen=True):
-    """One ensemble's hosts. No value contains a password.
+    """One ensemble's hosts. zkprov's own passwords are not in it, but settings, flags and URLs may have secrets.
 
     `ensemble`: name of the group
     `digest`: changes whenever anything that was read changes
+    `public_digest`: the same without the hidden values
     `auth_file`: a file on this machine with `scheme:credential` for `reconfig`
     `super_password`: the host whose variables have the super user's password, if one has it
     `passwords`: variable → the host whose variables have this SASL password
@@ -404,6 +426,18 @@ class Inventory(msgspec.Struct, frozen=True):
     password_files: dict[str, str] = {}
     dependents: tuple[Dependent, ...] = ()
     unwatched: tuple[Dependent, ...] = ()
+    public_digest: str = ""
+
+    @property
+    def stored_digest(self) -> str:
+        """The digest for plans. With `digest`, every reader of a plan could test guesses of a hidden value quickly."""
+        if self.public_digest in ("", self.digest):
+            return self.digest
+        return slow_digest(self.digest.encode(), self.public_digest.encode())
+
+    def has_digest(self, digest: str) -> bool:
+        """Whether a plan with this digest was made from an inventory that said the same. Older plans have `digest`."""
+        return digest in (self.digest, self.stored_digest)
 
     def host(self, name: str) -> InventoryHost | None:
         return next((h for h in self.hosts if h.name == name), None)

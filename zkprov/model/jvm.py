@@ -12,7 +12,7 @@ DEFAULT_MAX_BUFFER = "1048575"
 class Jvm(msgspec.Struct, frozen=True):
     """`remote/jvm.py` reads it.
 
-    `flags`: those that suit other hosts too, without secrets; None if no server was seen. A heap of
+    `flags`: those that suit other hosts too, without passwords (print them through `public_flag`); None if no server was seen. A heap of
         the default size is left out
     `memory_kb`: memory of the host; 0 if unknown
     `own_unit`: whether the host has a unit that zkprov did not write, which decides the flags there

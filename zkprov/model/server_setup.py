@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.model.disclosure import Withheld
 from zkprov.model.disk_facts import ListOnDisk
 from zkprov.model.server import HostPort
 
@@ -26,7 +27,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
 
     `zoo_cfg`: its configuration file, whatever its name
     `same`: other paths of that file, of those that were asked for
-    `settings`: that file without its secrets
+    `settings`: that file with only its harmless values; `withheld` has the others
     `flags`: the settings on the command line, which that file overrides
     `acting`: the configuration that the file has or names
     `problem`: why a file could not be read
@@ -76,6 +77,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     supervised: Supervised | None = None
     variables: dict[str, str] = {}
     secret_variables: tuple[str, ...] = ()
+    withheld: Withheld = msgspec.field(default_factory=Withheld)
 
     @property
     def effective(self) -> dict[str, str]:

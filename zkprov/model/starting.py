@@ -11,7 +11,8 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS, LONGS, POINTER, ZooCfg, public_value
+from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS, LONGS, POINTER, ZooCfg
+from zkprov.model.disclosure import public_value
 from zkprov.model.members import Members
 from zkprov.model.quorum import format_ids
 from zkprov.model.release import Release

@@ -44,7 +44,7 @@ def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
         return None
     # the run says why a plan for another configuration or inventory is not applied
     same_members = live is not None and live.same_config(plan.base)
-    if not same_members or plan.inventory_digest != ensemble.inventory.digest:
+    if not same_members or not ensemble.inventory.has_digest(plan.inventory_digest):
         return None
     for name in (name for name, empty in started_hosts(plan).items() if empty):
         take_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))

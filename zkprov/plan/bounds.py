@@ -103,7 +103,7 @@ def _flaws_of(step: Step, plan: Plan, inventory: Inventory) -> Iterator[str]:
     leaving = {x.host for x in plan.leavers}
     unknown = {step.host, *step.hosts} - {"", *leaving, *(h.name for h in inventory.hosts)}
     # a run that began with another inventory cannot be resumed, but it may be aborted
-    if unknown and plan.inventory_digest == inventory.digest:
+    if unknown and inventory.has_digest(plan.inventory_digest):
         yield f"step {step.number} names {len(unknown)} hosts that are not in the inventory"
     switches = plan.kind in SWITCHING or plan.kind in ADOPTING
     if step.release and (not switches or str(Release.read(step.release)) != step.release):

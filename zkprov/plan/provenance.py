@@ -62,7 +62,7 @@ def plan_of(
         joiners=(),
         steps=tuple(steps),
         options=request.options,
-        inventory_digest=inventory.digest,
+        inventory_digest=inventory.stored_digest,
         templates_digest=made.templates_digest,
         releases=releases,
         names=names_in(health.topology),

@@ -25,6 +25,7 @@ if "." in __name__:
     from .backup import check_space, damaged, whole
     from .backup_files import copy_without_repeated
     from .backup_folder import locked
+    from .disclosure import public_text
     from .file_changes import create_file, discard, make_folder, remove_tree
     from .problem import Problem, result_of
     from .releases import starts_current
@@ -183,7 +184,7 @@ def ask_new_server(p: Dict[str, Any], folder: str) -> Dict[str, Any]:
             late = time.monotonic() - began > p["timeout_s"]
             if server.poll() is not None or late:
                 raise Ended(
-                    last_words(folder)
+                    public_text(last_words(folder))
                     or ("not within {:.0f} s (--load-timeout)".format(p["timeout_s"]) if late else "it ended")
                 )
             time.sleep(0.02)

@@ -5,6 +5,7 @@ import re
 from typing import Any, Dict, List, Optional
 
 if "." in __name__:
+    from .disclosure import names_password
     from .host_state import text_in, unit_state
     from .java import heap_of, memory_kb
     from .java_command import OURS, command_of_server, expanded
@@ -16,8 +17,7 @@ SUITABLE = re.compile(
     r"|-D(?:jute\.maxbuffer|java\.net\.prefer\w+|sun\.net\.[\w.]+|zookeeper\.[\w.]+)=[\w.,%+-]*"
 )
 UNSUITABLE = re.compile(
-    r"(?i)digest|passw|secret|credential|jaas"
-    r"|^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)"
+    r"(?i)^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)"
     r"|^-Dzookeeper\.(?:log|jmx|root|console|tracelog|ssl|client|admin|authProvider)"
 )
 
@@ -30,7 +30,8 @@ def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[Lis
 
 def suitable(flags: List[str]) -> List[str]:
     default = "-Xmx" + heap_of(memory_kb())
-    return [f for f in flags if SUITABLE.fullmatch(f) and not UNSUITABLE.search(f) and f != default]
+    fitting = [f for f in flags if SUITABLE.fullmatch(f) and not UNSUITABLE.search(f) and f != default]
+    return [flag for flag in fitting if not names_password(flag)]
 
 
 def has_own_unit(unit: str) -> bool:

@@ -18,6 +18,7 @@ import stat
 from typing import Any, Callable, Dict, Optional, Tuple
 
 if "." in __name__:
+    from .disclosure import passes_password
     from .file_changes import make_folders, remove_file, replace_link
     from .host_state import (
         at_rest,
@@ -226,7 +227,7 @@ def write_start(a: Dict[str, Any], record: Dict[str, Any]) -> None:
         files = {drop_in: record["drop_in"].encode()}
     make_folders(os.path.dirname(drop_in), 0o755)
     for path, content in files.items():
-        secret = path == drop_in and re.search(rb"(?i)digest|passw|secret", content)
+        secret = path == drop_in and passes_password(content.decode("latin-1"))
         write(path, content, 0o600 if secret else 0o644)
     systemctl("daemon-reload")
 

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from typing import Any
 
 if "." in __name__:
+    from .disclosure import HIDDEN, public_value
+    from .disclosure_files import masked_lines, masked_markup
     from .file_changes import create_file, make_folders, move, remove_file, sync_folder
     from .host_state import (
         answer_of,
@@ -33,7 +35,7 @@ if "." in __name__:
     from .safe_files import allows, is_there, open_file, read_whole, status_of, user_groups
     from .server_files import forget_layout, mark_disk
     from .unit_start import start_unit
-    from .zoo_cfg import zoo_cfg_in_use
+    from .zoo_cfg import properties, zoo_cfg_in_use
 
 # only the server's user may read these
 PRIVATE = {"jaas.conf": 0o600}
@@ -41,7 +43,6 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 KEPT = ("zoo.cfg", "logback.xml", "log4j.properties")
 OF_UNIT = ("jvm_flags", "logback.xml", "log4j.properties")
 OURS = "Written by zkprov"
-SECRET = re.compile(r"(?i)^(\s*[^#=:\s]*(?:pass|secret|digest|credential)[^=:\s]*\s*[=:]\s*).*$", re.MULTILINE)
 
 
 def content_of(path: str) -> "bytes | None":
@@ -53,10 +54,17 @@ def content_of(path: str) -> "bytes | None":
 
 
 def shown(path: str, content: "bytes | None") -> str:
-    """For a diff: text, with the secrets in it left out; all of a file that has nothing else."""
-    if os.path.basename(path) in PRIVATE and content:
-        return "(hidden)\n"
-    return SECRET.sub(r"\1(hidden)", (content or b"").decode(errors="replace"))
+    """For a diff: the file with only its harmless values. A properties file loses its comments."""
+    name, text = os.path.basename(path), (content or b"").decode(errors="replace")
+    if name in PRIVATE and content:
+        return HIDDEN + "\n"
+    if name == "myid":
+        return text
+    if name == "jvm_flags":
+        return masked_lines(text)
+    if name == "logback.xml":
+        return masked_markup(text)
+    return "".join(f"{key}={public_value(key, value)}\n" for key, value in properties(text).items())
 
 
 def foreign(unit: str) -> bool:

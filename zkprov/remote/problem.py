@@ -5,13 +5,18 @@ if TYPE_CHECKING:
     from typing import Any, Callable, Dict
 
 if "." in __name__:
+    from .disclosure import public_text
     from .safe_files import Refused
 
 
 class Problem(Exception):
-    """`kind`: busy, interrupted, fixed (`NotSwitchable`) or unhealthy."""
+    """`kind`: busy, interrupted, fixed (`NotSwitchable`) or unhealthy.
+
+    `text` may quote a command, a URL or the output of a program: only their harmless parts are kept.
+    """
 
     def __init__(self, kind: str, text: str, remedy: str = "") -> None:
+        text = public_text(text)
         super().__init__(text)
         self.kind, self.text, self.remedy = kind, text, remedy
 

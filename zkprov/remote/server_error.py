@@ -8,6 +8,7 @@ import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 if "." in __name__:
+    from .disclosure import public_text
     from .disk_space import age
     from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
     from .safe_files import list_folder, open_file, status_of
@@ -49,11 +50,6 @@ CLIENT_THREAD = re.compile(
 """These log what any program sends to the client, quorum or election port, such as an HTTP probe."""
 LOADS = re.compile(r"\.loadDataBase\(")
 MOST_ENTRY_LINES = 200
-HIDDEN_KEY = r"[\w.-]*(?:passw|secret|digest|credential)[\w.-]*[\"']?\s*[=:]|\buser_[^\s=]+\s*="
-"""In a JAAS file, `user_NAME` has the password of NAME."""
-HIDDEN_VALUE = r"""(?:"(?:\\.|[^"\\])*"?|'[^']*'?|\S)+"""
-"""Quoted parts may have blanks, and may be cut off."""
-SECRET = re.compile(r"(?i)((?:" + HIDDEN_KEY + r")\s*)" + HIDDEN_VALUE)
 
 
 class LoggedError:
@@ -96,7 +92,7 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "")
 
 def public_line(text: str) -> str:
     """The text without secrets and control characters, and not too long."""
-    public = SECRET.sub(r"\1(hidden)", "".join(c if c.isprintable() else " " for c in text))
+    public = public_text("".join(c if c.isprintable() else " " for c in text))
     return public if len(public) <= MOST else public[: MOST - 1] + "…"
 
 

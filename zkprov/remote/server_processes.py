@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from typing import List, Tuple
 
 if "." in __name__:
+    from .disclosure import names_password, public_flag
     from .start_paths import start_folder
 
 MAIN_CLASS = b"org.apache.zookeeper.server.quorum.QuorumPeerMain"
@@ -93,16 +94,11 @@ def unit_of(pid: "int") -> "str":
     return names[-1] if names else ""
 
 
-FLAGS_WITHOUT_SECRETS = (
-    b"-Dzookeeper.digest.enabled=",
-    b"-Dzookeeper.DigestAuthenticationProvider.digestAlg=",
-    b"-Dzookeeper.DigestAuthenticationProvider.enabled=",
-)
-
-
 def flags(words: "list[bytes]") -> "list[str]":
-    """The JVM flags for ZooKeeper, without secrets, and the names of files (`@…`) that have more flags."""
+    """The JVM flags for ZooKeeper, and the names of files (`@…`) that have more flags.
+
+    Flags with a password are left out, and only harmless values leave the host.
+    """
     heard = [word for word in words if word.startswith((b"-Dzookeeper.", b"-Djava.security.auth.login.config=", b"@"))]
-    secret = [word for word in heard if any(part in word.lower() for part in (b"digest", b"passw", b"secret"))]
-    public = [word for word in heard if word not in secret or word.startswith(FLAGS_WITHOUT_SECRETS)]
-    return [word.decode("utf-8", "replace") for word in public]
+    texts = [word.decode("utf-8", "replace") for word in heard]
+    return [public_flag(text) for text in texts if text.startswith("@") or not names_password(text.partition("=")[0])]

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from typing import Any
 
 if "." in __name__:
+    from .disclosure import hidden_in_comment, masked_from
+    from .disclosure_files import is_public_variable
     from .safe_files import may_read, open_file
     from .server_processes import flags, full_path, is_zoo_cfg, server_commands
     from .server_software import (
@@ -54,7 +56,6 @@ WRITTEN_BY = re.compile(
     r"(.*\b(?:ansible[ _]managed|(?:managed|generated|controlled|maintained) by\b|puppet|chef|salt(?:stack)?\b).*)$"
 )
 """A comment in zoo.cfg that another program manages the file."""
-SECRET_WORDS = re.compile(r"(?i)superDigest|passw|secret")
 
 
 def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
@@ -140,11 +141,17 @@ def server(pid: "int", words: "list[bytes]", argument: "bytes") -> "dict[str, An
         "log_dir": log_dir(pid, words),
         "unit": unit,
         "supervised": None if unit["own"] or contained else supervised_by(lineage_of(pid)),
-        "managed": next((found.strip()[:100] for found in WRITTEN_BY.findall(text or "")), ""),
+        "managed": manager_comment(text or ""),
     }  # type: dict[str, Any]
     answer.update(start_script(pid, words, classpath, data, owner))
     answer.update(sasl_users(pid, words, owner))
     return answer
+
+
+def manager_comment(zoo_cfg: "str") -> "str":
+    """The comment which says that another program manages the file; empty if there is none."""
+    comment = next((found.strip() for found in WRITTEN_BY.findall(zoo_cfg)), "")
+    return masked_from(comment, hidden_in_comment(comment))[:100]
 
 
 def name_of(uid: "int") -> "str":
@@ -304,7 +311,7 @@ def start_script(
         variables["ZOO_LOG_DIR"] = logs
     pid_file = within(pid, environment.get("ZOOPIDFILE", "")) or data + "/zookeeper_server.pid"
     has_pid = (content(pid_file, owner)[0] or "").strip() == str(pid)
-    secret = sorted(name for name, value in variables.items() if SECRET_WORDS.search(value))
+    secret = sorted(name for name, value in variables.items() if not is_public_variable(name, value))
     return {
         "script": script,
         "pid_file": pid_file if has_pid else "",

@@ -13,7 +13,7 @@ from zkprov.checks.inventory_mismatch import settings_unlike_members
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.inventory.super_user import hashed
 from zkprov.model.admin_access import AdminAccess
-from zkprov.model.config.zoo_cfg import is_secret
+from zkprov.model.disclosure import names_password
 from zkprov.model.errors import BadInput
 from zkprov.model.facts import Digests, Outcome
 from zkprov.model.jvm import Jvm
@@ -126,4 +126,4 @@ def test_an_unknown_algorithm_is_bad_input() -> None:
 
 def test_only_the_super_digest_of_the_digest_provider_is_a_secret() -> None:
     names = ("superDigest", "digestAlg", "enabled")
-    assert [name for name in names if is_secret(f"DigestAuthenticationProvider.{name}")] == ["superDigest"]
+    assert [name for name in names if names_password(f"DigestAuthenticationProvider.{name}")] == ["superDigest"]

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.model.disclosure import public_text
 from zkprov.model.line_diff import line_diff
 
 
@@ -88,5 +89,6 @@ def message_of(result: Mapping[str, Any]) -> str:
 
 
 def condensed(text: str) -> str:
-    """At most 400 characters in one line."""
-    return re.sub(r"\s+", " ", "".join(c if c.isprintable() else " " for c in text)).strip()[:400]
+    """At most 400 characters in one line, with only harmless values."""
+    line = re.sub(r"\s+", " ", "".join(c if c.isprintable() else " " for c in text)).strip()
+    return public_text(line)[:400]

@@ -22,6 +22,7 @@ import re
 from collections.abc import Sequence
 
 from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, PropertyLine, given_twice, last_wins, scan, trimmed
+from zkprov.model.disclosure import public_text
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import SERVER_LINES
 from zkprov.model.members import Members
@@ -37,6 +38,10 @@ FORM = "host:quorumPort:electionPort[:participant|:observer][|…][;[address:]cl
 
 class _Wrong(ValueError):
     """Why a value is refused. The caller adds the line number."""
+
+    def __init__(self, why: str) -> None:
+        # after a backslash at the end of a line, the quoted value includes the next setting
+        super().__init__(public_text(why))
 
 
 def is_list_key(key: str) -> bool:

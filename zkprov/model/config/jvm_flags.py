@@ -13,7 +13,8 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.model.config.jaas import LOGIN_CONFIG
-from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS, public_value
+from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS
+from zkprov.model.disclosure import public_value
 
 _PREFIX = "-Dzookeeper."
 _LOGINS = f"-D{LOGIN_CONFIG}="

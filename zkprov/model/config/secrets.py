@@ -1,4 +1,7 @@
-"""Hides the secrets in a server's files when they are shown, and seals them when two files are compared."""
+"""Hides values in a server's files when they are shown, and seals them when two files are compared.
+
+Here, a secret is every value that `model.disclosure` does not know to be harmless.
+"""
 
 from __future__ import annotations
 
@@ -8,17 +11,18 @@ import re
 from collections.abc import Callable
 
 from zkprov.model.config import jaas
-from zkprov.model.config.zoo_cfg import HIDDEN, is_secret, redacted, scan_zoo_cfg
+from zkprov.model.config.zoo_cfg import redacted, scan_zoo_cfg
+from zkprov.model.disclosure import HIDDEN, hide, masked_lines, masked_markup, names_password
 from zkprov.model.errors import BadInput
 
 Mask = Callable[[str], str]
 """Returns the text to write in place of a secret."""
 NOT_SHOWN = "(not shown: it cannot be read)\n"
 _SEALED = re.compile(r"\(hidden:[0-9a-f]{32}\)")
-_NAMED = re.compile(r"([A-Za-z0-9_.-]+)[=:]|(?<!\S)(--?[A-Za-z][A-Za-z0-9_.-]*)\s+(?=[^-\s])")
-"""Matches the name in `x.password=…`, and in `--password …` on a command line."""
-_TAG = re.compile(r"<[^<>]*>")
-_ELEMENT = re.compile(r"(?s)(<([A-Za-z0-9_.:-]+)(?:\s[^<>]*)?>)([^<]*)(?=</)")
+_WORD = re.compile(r"(?<![^\s<=\"'])[\w.-]+(?=[=:>\"'])")
+"""The name of a property, an element or an attribute. A part of a path is none."""
+ANOTHER = "(hidden, another)"
+"""Stands for a hidden value that differs from the one that it is compared with."""
 
 
 class Seal:
@@ -43,8 +47,18 @@ class Seal:
 
 def shown(name: str, text: str) -> str:
     """A rendered or installed file as it may be printed: secrets are hidden, whether sealed or not."""
+    return shown_beside(name, text, "")
+
+
+def shown_beside(name: str, text: str, other: str) -> str:
+    """Like `shown`, for a diff of two files with the same seal. A hidden value that `other` lacks is marked as another."""
+    known = set(_SEALED.findall(other))
+
+    def mask(part: str) -> str:
+        return ANOTHER if known and not known.issuperset(_SEALED.findall(part)) else HIDDEN
+
     try:
-        return unsealed(masked(name, text, lambda _: HIDDEN))
+        return unsealed(masked(name, text, mask))
     except BadInput:
         return NOT_SHOWN
 
@@ -55,61 +69,29 @@ def unsealed(text: str) -> str:
 
 
 def masked(name: str, text: str, mask: Mask) -> str:
-    """The file with `mask` applied to each secret."""
+    """The file with `mask` applied to each value that is not known to be harmless."""
     match name:
-        case "zoo.cfg":
-            return redacted(text, mask=mask)
+        case "zoo.cfg" | "zoo.cfg.dynamic" | "log4j.properties":
+            return redacted(text, name, mask=mask)
         case "logback.xml":
-            text = _ELEMENT.sub(lambda m: f"{m[1]}{mask(m[3])}" if is_secret(m[1]) and m[3].strip() else m[0], text)
-            text = _TAG.sub(lambda m: mask(m[0]) if is_secret(m[0]) and re.search("[=:]", m[0]) else m[0], text)
-            return "".join(_of_markup(line, mask) for line in text.splitlines(keepends=True))
+            return masked_markup(text, mask)
         case jaas.NAME:
             return jaas.masked(text, mask)
-        case "myid" | "zoo.cfg.dynamic":
+        case "myid":
             return text
-    return _of_lines(text, mask)
+    return masked_lines(text, mask)
 
 
 def holds_secret(name: str, text: str) -> bool:
-    """Whether the file contains a secret that is in use, so that other users must not read it.
+    """Whether the file surely has a password, so that other users must not read it.
 
-    Comments in a zoo.cfg do not count.
+    A value that is only unknown does not count, because other programs of the host may need the file. Neither do
+    comments in a zoo.cfg.
     """
     if name == "zoo.cfg":
-        return any(map(is_secret, scan_zoo_cfg(text, name).settings))
-    found: list[str] = []
-    masked(name, text, lambda secret: found.append(secret) or HIDDEN)  # type: ignore[func-returns-value]
-    return bool(found)
-
-
-def _of_markup(line: str, mask: Mask) -> str:
-    """Mask a line that has a secret's name and may have its value.
-
-    Example: `<property name="smtp.password" value="…"/>`.
-    """
-    written = line.rstrip("\r\n")
-    return mask(written) + line[len(written) :] if "=" in written and is_secret(written) else line
-
-
-def _of_lines(text: str, mask: Mask) -> str:
-    """Mask the secrets in a systemd unit or in `jvm_flags`.
-
-    A secret reaches to the end of its line, whatever its quotes. A line that ends in a backslash
-    continues in the next.
-    """
-    out, goes_on = [], False
-    for line in text.splitlines(keepends=True):
-        written = line.rstrip("\r\n")
-        end = line[len(written) :]
-        found = None if goes_on else next((m for m in _NAMED.finditer(written) if is_secret(m[1] or m[2])), None)
-        more = written.endswith("\\")
-        if goes_on:
-            out.append(mask(written) + end)
-            # systemd skips comments between continued lines
-            goes_on = more or written.lstrip().startswith(("#", ";"))
-        elif found and written[found.end() :].strip():
-            out.append(written[: found.end()] + mask(written[found.end() :]) + end)
-            goes_on = more
-        else:
-            out.append(line)
-    return "".join(out)
+        return any(map(names_password, scan_zoo_cfg(text, name).settings))
+    if name == jaas.NAME:
+        return HIDDEN in jaas.masked(text, hide)
+    if name in ("myid", "zoo.cfg.dynamic"):
+        return False
+    return any(map(names_password, _WORD.findall(text)))

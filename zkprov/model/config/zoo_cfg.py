@@ -7,7 +7,6 @@ reads there too.
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import Callable
 
@@ -15,10 +14,10 @@ import msgspec
 
 from zkprov.model.config.dynamic_config import is_list_key, read_list
 from zkprov.model.config.java_properties import PropertyLine, entry, last_wins, notes_of_twice, scan, trimmed
+from zkprov.model.disclosure import hidden_in_comment, hide, public_value
 from zkprov.model.errors import BadInput
 from zkprov.model.members import Members
 
-HIDDEN = "(hidden)"
 POINTER = "dynamicConfigFile"
 SUPER_DIGEST = "DigestAuthenticationProvider.superDigest"
 """`user:base64(sha1(user:password))` of the super user."""
@@ -82,7 +81,7 @@ class ZooCfg(msgspec.Struct, frozen=True):
 
     @property
     def public_settings(self) -> dict[str, str]:
-        """`settings` with secret values hidden: safe for output, logs and journals."""
+        """`settings` with only their harmless values: safe for output, logs and journals."""
         return {k: public_value(k, v) for k, v in self.settings.items()}
 
     @property
@@ -169,19 +168,8 @@ def why_not_settable(key: str, value: str = "") -> str:
     return _RULED.get(key, "")
 
 
-def is_secret(key: str) -> bool:
-    """Whether the value of a setting or system property must not be shown.
-
-    A path to a secret may be shown.
-    """
-    name = key.lower()
-    if name.endswith(("passwordpath", "digest.enabled", "digestalg", "digestauthenticationprovider.enabled")):
-        return False
-    return any(word in name for word in ("password", "passwd", "secret", "digest", "jaas", "credential"))
-
-
-def redacted(text: str, place: str = "zoo.cfg", *, mask: Callable[[str], str] = lambda _: HIDDEN) -> str:
-    """The text of a zoo.cfg with secret values hidden, also in comments: safe for a diff."""
+def redacted(text: str, place: str = "zoo.cfg", *, mask: Callable[[str], str] = hide) -> str:
+    """The text of a properties file with only its harmless values, also in comments: safe for a diff."""
     found, tail = [], False
     for line in scan(text, place):
         shown, tail = _redacted(line, mask, tail)
@@ -201,44 +189,32 @@ def _redacted(line: PropertyLine, mask: Callable[[str], str], tail: bool) -> tup
         at, assigned = (len(written) - len(written.lstrip(" \t\f#!")), True) if tail else _secret_in_comment(written)
         if not written[at:].strip():
             return line.source, False
-        goes_on = re.search(r"(?<!\\)(\\\\)*\\\Z", written) is not None
-        return f"{written[:at]}{mask('')}{end}", assigned and goes_on
+        return f"{written[:at]}{mask('')}{end}", assigned and _is_continued(written)
     if tail and not line.value:
         return f"#{mask('')}{end}", False
     if tail:
         return f"{line.key}={mask(line.value.strip())}{end}", False
     value = line.value.strip()
-    shown = value if is_list_key(line.key) else public_value(line.key, value, mask)
+    shown = public_value(line.key, value, mask)
     return (line.source if shown == value else f"{line.key}={shown}{end}"), False
 
 
 def _secret_in_comment(text: str) -> tuple[int, bool]:
-    """Where the value of a secret begins in a comment, and whether it was a setting, not a sentence.
+    """Where the hidden part of a comment begins, and whether it was a setting, not a sentence.
 
-    Without a secret, the position is the end of the text.
+    Without a hidden part, the position is the end of the text.
     """
-    for word in re.finditer(r"[^\s#!=:]+", text):
-        name = word[0]
-        if "\\" in name:
-            with contextlib.suppress(BadInput):
-                name = next((line.key or "" for line in scan(name, "")), "")
-        between = re.compile(r"[\s=:]*").match(text, word.end())
-        if is_secret(name) and between and between.end() < len(text):
-            return between.end(), "." in name or bool(between[0].strip())
-    return len(text), False
+    at = hidden_in_comment(text)
+    if at is None:
+        return len(text), False
+    words = text[:at].split()
+    name = words[-1] if words else ""
+    return at, "." in name or name.endswith(("=", ":"))
 
 
-def public_value(key: str, value: str, mask: Callable[[str], str] = lambda _: HIDDEN) -> str:
-    """The value of a setting with secrets hidden.
-
-    A line that ends in a backslash includes the next line, which may contain a secret.
-    """
-    if is_secret(key):
-        return mask(value)
-    for name in re.finditer(r"([^\s=:,;\"']+)(?:\s*[=:]\s*|(?<=\.superDigest)\s+)(?=\S)", value):
-        if is_secret(name[1]):
-            return value[: name.end()] + mask(value[name.end() :])
-    return value
+def _is_continued(line: str) -> bool:
+    """Whether the line ends in a backslash that is not itself escaped."""
+    return (len(line) - len(line.rstrip("\\"))) % 2 == 1
 
 
 def _line_end(text: str) -> str:

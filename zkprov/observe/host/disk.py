@@ -14,7 +14,8 @@ from zkprov.model.certificates import Stores
 from zkprov.model.config.dynamic_config import read_list, version_from_file_name
 from zkprov.model.config.java_properties import ignored_by_mark, notes_of_twice, scan
 from zkprov.model.config.jvm_flags import Flags
-from zkprov.model.config.zoo_cfg import POINTER, ZooCfg, parse_zoo_cfg, public_value, scan_zoo_cfg
+from zkprov.model.config.zoo_cfg import POINTER, ZooCfg, parse_zoo_cfg, scan_zoo_cfg
+from zkprov.model.disclosure import Withheld, public_value
 from zkprov.model.disk_facts import Disk, History, ListOnDisk
 from zkprov.model.errors import BadInput
 from zkprov.model.facts import Fact, Outcome
@@ -153,6 +154,7 @@ class _Reading:
         value = Disk(
             my_id=my_id,
             settings=cfg.public_settings if cfg else {},
+            withheld=Withheld(cfg.settings if cfg else {}),
             acting=acting,
             next=following,
             has_data=has_data,

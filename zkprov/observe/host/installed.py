@@ -133,5 +133,7 @@ def _seal_files(answer: _Answer, seal: Seal) -> Installed:
 def _unit_of(unit: _Unit | None, seal: Seal) -> InstalledUnit | None:
     if unit is None:
         return None
-    text = None if unit.file.data is None else seal.text("unit", _text("unit", _bytes(unit.file)))
-    return InstalledUnit(unit.path, text, unit.drop_ins, unit.stale, unit.problem or unit.file.problem)
+    written = _text("unit", _bytes(unit.file))
+    text = None if unit.file.data is None else seal.text("unit", written)
+    named = tuple(name for name in NAMES if name in written)
+    return InstalledUnit(unit.path, text, unit.drop_ins, unit.stale, unit.problem or unit.file.problem, named)

@@ -12,6 +12,7 @@ from zkprov.model.config.dynamic_config import read_list, version_from_file_name
 from zkprov.model.config.java_properties import scan
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg, scan_zoo_cfg
+from zkprov.model.disclosure import Withheld
 from zkprov.model.disk_facts import ListOnDisk
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.facts import Outcome
@@ -142,6 +143,7 @@ def _server(found: _Server) -> ServerSetup:
     return msgspec.structs.replace(
         msgspec.convert(found, ServerSetup, from_attributes=True),
         settings=settings,
+        withheld=Withheld(cfg.settings if cfg else {}),
         flags=flags_of(found.words).settings,
         acting=acting,
         problem=problem,

@@ -10,6 +10,7 @@ from zkprov.checks.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.host_files import read_jvms
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
+from zkprov.model.disclosure import without_passwords
 from zkprov.model.inventory import MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.model.jvm import Jvm
 from zkprov.observe.host.disk import ZOO_CFG
@@ -27,7 +28,8 @@ def take_from_members(
     """
     release_notes = take_members_release(ensemble, name, topology)
     members = [f for f in topology.members if f.name != name]
-    settings = [f.disk.value.settings for f in members if f.disk.value is not None and f.disk.value.settings]
+    disks = [f.disk.value for f in members if f.disk.value is not None and f.disk.value.settings]
+    settings = [without_passwords(disk.real_settings) for disk in disks]
     if _shares_address(ensemble.inventory_host(name), topology):
         # two followers cannot listen on one port
         settings = [{key: value for key, value in own.items() if key != PORT_SETTING} for own in settings]
@@ -48,6 +50,8 @@ def take_from_members(
         if starts_itself and (needs_flag or host.further_addresses):
             yield f"{name} must have the flag {MULTI_ADDRESS_FLAG}, like the members: check its own start command"
         files = _settings(render())
+        if lacking := [key for key in host.kept_settings if key not in files and any(key in own for own in settings)]:
+            yield f"{name} will lack {', '.join(lacking)}, in which the members differ: set that in zkprov_settings of {name}"
         yield from unequal(host, files, settings, tuple(seen.values()), own)
         told = {key: value for key, value in common_settings(settings).items() if key in EQUAL}
         yield settings_unlike_members(topology, name, {**files, **told})

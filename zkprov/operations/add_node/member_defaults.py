@@ -10,7 +10,8 @@ import msgspec
 from zkprov.checks.inventory_mismatch import common_settings
 from zkprov.model.admin_access import COMMAND_URL, WITH_TLS
 from zkprov.model.adopted_settings import adopted_whitelist
-from zkprov.model.config.zoo_cfg import HIDDEN, is_secret, why_not_settable
+from zkprov.model.config.zoo_cfg import why_not_settable
+from zkprov.model.disclosure import HIDDEN, names_password, public_flag, public_value
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.jvm import DEFAULT_MAX_BUFFER, MAX_BUFFER, Jvm, max_buffer_in
 from zkprov.model.sizes import java_size
@@ -34,15 +35,16 @@ def with_defaults(
     running: Sequence[Jvm],
     own: Jvm,
 ) -> tuple[InventoryHost, tuple[str, ...]]:
-    """The host with what it takes from the members, and the names and values of that.
+    """The host with what it takes from the members, and the names and harmless values of that.
 
-    `files`: the settings of its zoo.cfg so far. `members`: those of each member, without secrets. `running`, `own`: the Java
+    `files`: the settings of its zoo.cfg so far. `members`: those of each member, without passwords. `running`, `own`: the Java
     processes of the members, and what is known of the new host.
     """
     settings = {key: value for key, value in common_settings(members).items() if _is_free(key, value, host, files)}
     flags, heap = _flags(host, running, own)
-    taken = [f"heap {heap}"] * bool(heap) + [f for f in flags if f != IGNORE_UNKNOWN and not f.startswith("-Xmx")]
-    taken += [f"{key}={value}" for key, value in settings.items()]
+    taken = [f"heap {heap}"] if heap else []
+    taken += [public_flag(flag) for flag in flags if flag != IGNORE_UNKNOWN and not flag.startswith("-Xmx")]
+    taken += [f"{key}={public_value(key, value)}" for key, value in settings.items()]
     found = msgspec.structs.replace(
         host,
         settings={**settings, **host.settings, **adopted_whitelist(host, common_settings(members))},
@@ -57,7 +59,7 @@ def _is_free(key: str, value: str, host: InventoryHost, files: Mapping[str, str]
     if key in host.settings or key in host.posture_settings or plain(files.get(key)) == plain(value):
         return False
     names_file = value.startswith("/") and key != COMMAND_URL
-    if is_secret(key) or HIDDEN in value or names_file:
+    if names_password(key) or HIDDEN in value or names_file:
         return False
     if key in WITH_TLS and not host.posture.quorum:
         return False  # the new server has no key store, and would not start
@@ -99,7 +101,8 @@ def unequal(
     alike = common_settings(members)
     for key in EQUAL:
         if key in alike and plain(files.get(key)) != plain(alike[key]):
-            yield _must(host, key, alike[key], files.get(key, "not set"), "zkprov_settings")
+            its = public_value(key, files.get(key, "not set"))
+            yield _must(host, key, public_value(key, alike[key]), its, "zkprov_settings")
     buffers = {jvm.max_buffer for jvm in running if jvm.max_buffer}
     wanted = buffers.pop() if len(buffers) == 1 else None
     if own.own_unit or host.start_command:

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import msgspec
+
 from zkprov import __version__
 from zkprov.checks.server_reports import is_standalone, leads
 from zkprov.checks.topology import topology_of
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.zoo_cfg_digests import renewed
 from zkprov.engine.active_run import PlanRun, RunContext
 from zkprov.engine.former_release import next_start_differs, restore_next_start
 from zkprov.engine.server_start import GLANCE_S, StartWatch, log_of
@@ -68,11 +71,12 @@ class ConversionSteps(PlanRun):
         made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         survey = self.ensemble.whole_survey()
         fresh = request_conversion(self.ensemble, survey, made, plan.options, keep_unit=not self.restart.layout)
+        planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey, plan.base))
         if fresh is None:
             what = f"{self.name} is no longer the only server, or does not run standalone"
         elif not isinstance(fresh, Plan):
             what = "; ".join((fresh.headline.rstrip("."), *fresh.evidence))
-        elif _acts_of(fresh) != _acts_of(plan):
+        elif _acts_of(fresh) != _acts_of(planned):
             what = f"{self.name} or its zoo.cfg has changed since the plan was made"
         else:
             return

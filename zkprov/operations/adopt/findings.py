@@ -14,7 +14,8 @@ from zkprov.checks.server_reports import reported_release
 from zkprov.checks.topology import Topology
 from zkprov.model.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, OPENED, WHITELIST
 from zkprov.model.config.dynamic_config import is_list_key
-from zkprov.model.config.zoo_cfg import HIDDEN, POINTER, RULES, SUPER_DIGEST
+from zkprov.model.config.zoo_cfg import POINTER, RULES, SUPER_DIGEST
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.disk_facts import Disk
 from zkprov.model.facts import Outcome, ServerFacts, Survey
 from zkprov.model.inventory import Inventory, InventoryHost

@@ -26,7 +26,8 @@ from zkprov.checks.stop_or_remove import configuration_unknown
 from zkprov.checks.verdict import Verdict
 from zkprov.checks.zoo_cfg_digests import digests
 from zkprov.model.config.dynamic_config import is_list_key
-from zkprov.model.config.zoo_cfg import HIDDEN, SUPER_DIGEST
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.disclosure import names_password
 from zkprov.model.inventory import STOPPED, Inventory
 from zkprov.model.layout import Layout
 from zkprov.model.members import Members
@@ -221,7 +222,7 @@ def files_made_private(health: Health, lacks: AdoptionGaps) -> Iterator[str]:
     for member in lacks.restarts:
         facts = health.topology.member(member.id)
         there = facts.disk.value.settings if facts is not None and facts.disk.value is not None else {}
-        if HIDDEN in {**there, **member.settings}.values():
+        if any(map(names_password, (*there, *member.settings))):
             hosts.append(member.host)
     if hosts:
         what = "other users can no longer read zoo.cfg, which contains a secret"

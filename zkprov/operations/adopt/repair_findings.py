@@ -21,7 +21,8 @@ from zkprov.checks.releases import running_releases
 from zkprov.checks.server_reports import leads, list_on_disk, names_us, reported_list, reported_release
 from zkprov.checks.topology import Topology
 from zkprov.model.config.dynamic_config import is_list_key
-from zkprov.model.config.zoo_cfg import HIDDEN, SUPER_DIGEST
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.disk_facts import Disk
 from zkprov.model.facts import Outcome, ServerFacts
 from zkprov.model.inventory import Inventory

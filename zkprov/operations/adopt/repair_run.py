@@ -7,6 +7,7 @@ import contextlib
 import msgspec
 
 from zkprov.checks.newcomers import ledger_of
+from zkprov.checks.zoo_cfg_digests import renewed
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.journal import Run
@@ -52,7 +53,8 @@ class RepairRun(RepairSteps):
         fresh = request_repair(self.ensemble, survey, made, plan.options)
         if fresh is None:
             return Result(plan.id, State.DONE, 0, "nothing to do: no zoo.cfg needs a repair")
-        if not isinstance(fresh, Plan) or _acts_of(fresh) != _acts_of(plan):
+        planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey))
+        if not isinstance(fresh, Plan) or _acts_of(fresh) != _acts_of(planned):
             what = "the members or their zoo.cfg have changed since the plan was made"
             raise StaleError(what, place=f"plan {plan.id}", remedy="make a new plan: zkprov plan adopt")
         if self.stop.is_set():

@@ -23,7 +23,8 @@ from zkprov.engine.server_start import START_S, StartWatch
 from zkprov.engine.step_tools import agreement, take_fence
 from zkprov.engine.time_limit import time_limit
 from zkprov.hosts.host import STOP_S, Host
-from zkprov.model.config.zoo_cfg import HIDDEN, POINTER
+from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.durations import short_duration
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.facts import Survey

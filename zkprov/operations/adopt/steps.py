@@ -23,7 +23,8 @@ from zkprov.ensemble import reconfig
 from zkprov.ensemble.reconfig_rights import rights_remedy
 from zkprov.hosts.host import Host
 from zkprov.inventory.super_user import super_settings
-from zkprov.model.config.zoo_cfg import HIDDEN, POINTER
+from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.facts import Survey
 from zkprov.model.inventory import Inventory

@@ -9,8 +9,9 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.model.config import jaas
-from zkprov.model.config.secrets import shown, unsealed
-from zkprov.model.config.zoo_cfg import BOOLEANS, HIDDEN, is_secret, scan_zoo_cfg
+from zkprov.model.config.secrets import ANOTHER, shown, shown_beside, unsealed
+from zkprov.model.config.zoo_cfg import BOOLEANS, scan_zoo_cfg
+from zkprov.model.disclosure import HIDDEN, names_password
 from zkprov.model.errors import BadInput
 from zkprov.model.installed import Installed
 from zkprov.model.line_diff import line_diff
@@ -39,7 +40,8 @@ class Kind(StrEnum):
 class SettingDrift(msgspec.Struct, frozen=True):
     """One setting that differs.
 
-    `there`, `wanted`: its values; None if it is not set. Those of a secret are never shown
+    `there`, `wanted`: its values; None if it is not set
+    `secret`: whether they are hidden, because they are not known to be harmless
     """
 
     key: str
@@ -55,7 +57,7 @@ class SettingDrift(msgspec.Struct, frozen=True):
     def __str__(self) -> str:
         if self.secret:
             what = "not set" if self.there is None else "set manually" if self.extra else "differs"
-            return f"{self.key} {what}, a secret"
+            return f"{self.key} {what}, {'a secret' if names_password(self.key) else 'value hidden'}"
         if self.there is None:
             return f"{self.key} not set → {self.wanted}"
         if self.extra:
@@ -196,25 +198,29 @@ def _differences(there: Mapping[str, str], wanted: Mapping[str, str]) -> Iterato
         before, after = there.get(key), wanted.get(key)
         if before == after:
             continue
-        if is_secret(key):
+        public = [None if value is None else unsealed(value) for value in (before, after)]
+        if names_password(key) or HIDDEN in public or public[0] == public[1]:
             yield SettingDrift(key, None if before is None else HIDDEN, None if after is None else HIDDEN, True)
         else:
-            yield SettingDrift(key, before, after)
+            yield SettingDrift(key, public[0], public[1])
 
 
 def _by_setting(name: str, there: Mapping[str, str], wanted: Mapping[str, str]) -> tuple[str, ...]:
     """A diff of settings, each with its own line; a secret that changes is seen to change."""
 
-    def lines(one: Mapping[str, str], other: Mapping[str, str], hidden: str) -> tuple[str, ...]:
-        secret = {k: hidden if other.get(k) != one[k] else HIDDEN for k in one if is_secret(k)}
-        return tuple(f"{k}={secret.get(k, one[k])}" for k in sorted(one))
+    def line(key: str, value: str, hidden: str) -> str:
+        return f"{key}={hidden if names_password(key) else unsealed(value).replace(HIDDEN, hidden)}"
 
-    return tuple(_diff(name, lines(there, wanted, HIDDEN), lines(wanted, there, f"{HIDDEN[:-1]}, another)")))
+    before = tuple(line(key, there[key], HIDDEN) for key in sorted(there))
+    after = tuple(
+        line(key, wanted[key], HIDDEN if there.get(key) == wanted[key] else ANOTHER) for key in sorted(wanted)
+    )
+    return tuple(_diff(name, before, after))
 
 
 def _by_text(name: str, there: str, wanted: str) -> tuple[str, ...]:
-    before, after = (tuple(shown(name, text).splitlines()) for text in (there, wanted))
-    return tuple(_diff(name, before, after))
+    before, after = shown(name, there), shown_beside(name, wanted, there)
+    return tuple(_diff(name, tuple(before.splitlines()), tuple(after.splitlines())))
 
 
 def _diff(name: str, before: tuple[str, ...], after: tuple[str, ...]) -> list[str]:
@@ -257,8 +263,7 @@ def _brief(value: str | None) -> str | None:
     """The value, cut off if it is long. The diff has all of it."""
     if value is None:
         return None
-    text = unsealed(value)
-    return text if len(text) <= 60 else text[:59] + "…"
+    return value if len(value) <= 60 else value[:59] + "…"
 
 
 def _release(wanted: WantedFiles, there: Installed, running: str) -> Iterator[FileDrift]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import secrets
 from collections.abc import Sequence
@@ -20,7 +21,7 @@ from zkprov.ensemble.watch import Watcher
 from zkprov.hosts.ansible.host import CONTROL
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.model.adopted_settings import WHITELIST, adopted_whitelist, words_in
-from zkprov.model.config.secrets import Seal, shown
+from zkprov.model.config.secrets import Seal, shown, shown_beside
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.facts import Fact, Outcome, ServerFacts
 from zkprov.model.installed import Installed
@@ -109,7 +110,7 @@ def _with_software(
     if foreign and unit is not None:
         what = "so neither the unit nor the files that it does not use are changed"
         notes = (f"the unit {unit.path} is not zkprov's, {what}",)
-        files = {n: t for n, t in wanted.files.items() if n not in OF_START or n in (unit.text or "")}
+        files = {n: t for n, t in wanted.files.items() if n not in OF_START or unit.names(n)}
         wanted = msgspec.structs.replace(wanted, files=files)
     elif unit is not None and not host.start_command:
         try:
@@ -222,9 +223,13 @@ def preview_host(ensemble: Ensemble, name: str, *, compared: bool = False) -> Pr
     files = {n: shown(n, text) for n, text in made.files.items()}
     if not compared:
         return Preview(files, {}, made.violations)
-    fact = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[name]
+    seal = Seal(secrets.token_bytes(32))
+    fact = read_installed(ensemble, [host], seal)[name]
     if fact.value is None:
         return Preview(files, {}, made.violations, unseen=fact.detail or str(fact.outcome))
     there = fact.value
     present = {n: shown(n, t) for n, t in there.files.items() if n != "jvm_flags" or not there.flags_of_process}
+    for n in present.keys() & files.keys():
+        with contextlib.suppress(BadInput):  # `shown` has said that it cannot be read
+            files[n] = shown_beside(n, seal.text(n, made.files[n]), there.files[n])
     return Preview(files, present, made.violations, there.unread)

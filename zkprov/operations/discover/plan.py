@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from zkprov.model.adopted_settings import LISTEN_ON_ALL, adopted_settings
+from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
 from zkprov.model.inventory import STOPPED, InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.server import WILDCARDS, loopback
@@ -27,6 +28,8 @@ from zkprov.operations.discover.values import (
     Security,
     Values,
     common_settings,
+    common_withheld,
+    hidden_settings,
     new_server_settings,
     running_release,
     security_of,
@@ -161,10 +164,16 @@ def _for_new_servers(
         found["releases"] = release_entries(needed)
         gaps += map(missing_checksum, needed)
     settings = new_server_settings(common_settings(members), wish.usual, security.values)
-    if odd := [key for key, value in settings.items() if unfit("settings", {key: value})]:
+    settings = {key: value for key, value in settings.items() if HIDDEN not in value}
+    kept = hidden_settings(members)
+    odd = [key for key, value in settings.items() if unfit("settings", {key: value})]
+    odd += [key for key in kept if unfit("kept_settings", [key])]
+    if odd:
         gaps.append(Gap((), f"the settings {', '.join(odd)}", "copy them from zoo.cfg to zkprov_settings"))
     if fit := {key: value for key, value in settings.items() if key not in odd}:
         found["settings"] = fit
+    if names := [key for key in kept if key not in odd]:
+        found["kept_settings"] = names
     return found
 
 
@@ -202,7 +211,7 @@ def _add_start(member: Member, values: Values, unfit: Unfit) -> Iterator[Gap]:
     if not member.reach:
         values["classpath"] = setup.classpath
     # on this machine, zkprov starts the server itself, unless another program would start it too
-    if member.reach or setup.supervised or setup.shared_unit:
+    if member.reach or setup.supervised or setup.shared_unit or setup.secret_variables:
         how = "give it a unit of its own, or set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"
         yield Gap((member.name,), why_no_commands(setup), how)
 
@@ -324,7 +333,8 @@ def wrong_values(
     """The variables that contradict the running servers, in the order of the hosts."""
     members = [member for _, member in hosts]
     security = security_of(members, given)
-    common = new_server_settings(common_settings(members), usual, security.values)
+    real = common_settings(members) | without_passwords(common_withheld(members))
+    common = new_server_settings(real, usual, security.values)
     read = any(m.setup and m.setup.settings for m in members)
     secured = {"posture": TlsMode.PLAIN, "quorum_sasl": False, **security.values} if read and not security.gaps else {}
     found = []
@@ -339,8 +349,11 @@ def wrong_values(
         found += _wrong_start(host, member)
         written = {**usual, **host.posture_settings, **host.settings, **adopted_settings(host, common, [LISTEN_ON_ALL])}
         for key, value in common.items():
-            if plain(written.get(key, "")) != plain(value):
-                found.append(WrongValue(host.name, f"zkprov_settings: {key}", written.get(key, "not set"), value))
+            is_kept = key in host.kept_settings and key not in written
+            if HIDDEN in value or is_kept or plain(written.get(key, "")) == plain(value):
+                continue
+            listed = public_value(key, written[key]) if key in written else "not set"
+            found.append(WrongValue(host.name, f"zkprov_settings: {key}", listed, public_value(key, value)))
     return tuple(found)
 
 

@@ -29,7 +29,8 @@ def why_no_commands(setup: ServerSetup) -> str:
     if setup.shared_unit:
         return f"the server has no systemd unit of its own ({setup.shared_unit})"
     if setup.script and setup.secret_variables:
-        return f"the server was started with a secret in {' and '.join(setup.secret_variables)}"
+        names = " and ".join(setup.secret_variables)
+        return f"the server was started with a secret in {names}, or with a value that may be one"
     started_in = f" ({setup.started_in}.service started it)" if setup.started_in else ""
     return f"no systemd unit runs the server{started_in}"
 

@@ -12,7 +12,8 @@ import msgspec
 
 from zkprov.model import sasl
 from zkprov.model.certificates import client_tls, quorum_tls
-from zkprov.model.config.zoo_cfg import HIDDEN, RULES, SUPER_DIGEST, why_not_settable
+from zkprov.model.config.zoo_cfg import RULES, SUPER_DIGEST, why_not_settable
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.facts import ServerFacts
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
@@ -203,8 +204,20 @@ def common_settings(members: Sequence[Member]) -> dict[str, str]:
     return {k: v for k, v in (read[0] if read else {}).items() if all(one.get(k) == v for one in read)}
 
 
+def common_withheld(members: Sequence[Member]) -> dict[str, str]:
+    """The real values of the hidden settings that all members have alike. Print them only through `public_value`."""
+    read = [m.setup.withheld.revealed() for m in members if m.setup and m.setup.settings]
+    return {k: v for k, v in (read[0] if read else {}).items() if all(one.get(k) == v for one in read)}
+
+
+def hidden_settings(members: Sequence[Member]) -> list[str]:
+    """`zkprov_kept_settings`: the settings of any member whose values an inventory must not have."""
+    hidden = {key for m in members if m.setup for key, value in m.setup.settings.items() if HIDDEN in value}
+    return sorted(key for key in hidden if key != SUPER_DIGEST and not why_not_settable(key))
+
+
 def new_server_settings(common: Mapping[str, str], usual: Mapping[str, str], security: Values) -> dict[str, str]:
-    """`zkprov_settings`: what a new server needs to have the members' settings.
+    """What a new server needs to have the members' settings. Hidden values stay as they are in `common`.
 
     `usual`: the settings that zkprov's template writes. `security`: see `security_of`
     """
@@ -213,8 +226,8 @@ def new_server_settings(common: Mapping[str, str], usual: Mapping[str, str], sec
     return {
         key: value
         for key, value in common.items()
-        if HIDDEN not in value
-        and key not in RULES
+        if key not in RULES
+        and key != SUPER_DIGEST
         and not _OF_ONE_SERVER.fullmatch(key)
         and not why_not_settable(key, value)
         and plain(written.get(key, "")) != plain(value)
@@ -236,9 +249,9 @@ def security_of(members: Sequence[Member], given: Given) -> Security:
     logs_in = TlsMode(found.values.get("posture", TlsMode.PLAIN)).clients or "client_sasl" in found.values
     if common.get("enforce.auth.enabled", "").lower() == "true" and logs_in:
         found.values["enforce_auth"] = True
-    for key, value in common.items():
-        if HIDDEN in value and key != SUPER_DIGEST:
-            found.secrets.append(Secret(f"{key} of zoo.cfg", "zkprov_settings, vaulted; only new servers need it"))
+    if kept := hidden_settings(members):
+        where = "they stay on the servers (zkprov_kept_settings); to change one, put it into zkprov_settings, vaulted"
+        found.secrets.append(Secret(f"{', '.join(kept)} of zoo.cfg", where))
     return found
 
 

@@ -153,7 +153,7 @@ def _with_address(disk: Disk, server_id: int, to: Server) -> dict[str, str]:
     former = {a.host for a in own.addresses} if own is not None else set()
     gone = former - {a.host for a in to.addresses}
     new = next((a.host for a in to.addresses if a.host not in former), to.address.host)
-    return {key: new for key, value in disk.settings.items() if value in gone}
+    return {key: new for key, value in disk.real_settings.items() if value in gone}
 
 
 STEPS = {StepKind.MOVE: StepHandler(move, undo_move)}

@@ -17,7 +17,8 @@ from zkprov.engine.resume.run_origin import same_change
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.clock import SystemClock
 from zkprov.ensemble.ledger import RunDocument
-from zkprov.model.config.zoo_cfg import HIDDEN, SUPER_DIGEST
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.operations.adopt.findings import OPENED, WHITELIST, known_settings
 from zkprov.operations.registry import HANDLERS

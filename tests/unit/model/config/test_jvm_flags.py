@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.unit.facts_made import disk_of, healthy
 from zkprov.model.config.jvm_flags import FROM_FILE, Flags, flags_of
-from zkprov.model.config.zoo_cfg import HIDDEN
+from zkprov.model.disclosure import HIDDEN
 
 WORDS = (
     "java", "-Xmx1g", "-Dzookeeper.ssl.quorum.keyStore.location=/etc/zk/keys.pem", "-Dzookeeper.sslQuorum=true",

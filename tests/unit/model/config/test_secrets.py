@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.secrets import NOT_SHOWN, Seal, holds_secret, shown
-from zkprov.model.config.zoo_cfg import HIDDEN, scan_zoo_cfg
+from zkprov.model.config.zoo_cfg import scan_zoo_cfg
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import BadInput
 from zkprov.model.installed import Installed
 from zkprov.operations.configure.diff import WantedFiles, drift_of
@@ -29,6 +30,28 @@ HOLDERS = [
     ("zoo.cfg", "#ssl.keyStore.password=ab\\\n  {}\ntickTime=2000\n"),
     ("zoo.cfg", "!ssl.keyStore.password : ab\\\n  x={}\n"),
     ("zoo.cfg", "4lw.commands.whitelist=srvr,\\\nDigestAuthenticationProvider.superDigest=super:{}\n"),
+    ("zoo.cfg", "metricsProvider.token={}\n"),
+    ("zoo.cfg", "metricsProvider.pushUrl=http://bob:{}@proxy/\n"),
+    ("zoo.cfg", "admin.commandURL=http://bob:{}@proxy/\n"),
+    ("zoo.cfg", "#x.y {}\n"),
+    ("zoo.cfg", "# pin = {}\n"),
+    ("zoo.cfg", "tickTime=2000\\\npin={}\n"),
+    ("zoo.cfg", "server.1=zk1:2888:3888\\\npin={}\n"),
+    ("log4j.properties", "log4j.appender.MAIL.SMTPPass={}\n"),
+    ("jvm_flags", "-Dpin={}\n"),
+    ("jvm_flags", "-javaagent:/opt/agent.jar=license={}\n"),
+    ("jvm_flags", "-XX:OnError=page {}\n"),
+    ("unit", "[Service]\nEnvironment=PIN={}\n"),
+    ("unit", '[Service]\nEnvironment="JVMFLAGS=-Xmx1g -Dpin={}"\n'),
+    ("unit", "[Service]\nExecStartPre=/bin/login {}\n"),
+    ("unit", "[Service]\nExecStartPre=/bin/login --key /{}\n"),
+    ("unit", "[Service]\nExecStartPre=/bin/login -p{}\n"),
+    ("unit", "[Service]\nSetCredential=pin:{}\n"),
+    ("unit", "[Unit]\nDocumentation=https://wiki/zk?key={}\n"),
+    ("logback.xml", "<url>https://hooks.example/{}</url>\n"),
+    ("logback.xml", "<pin><![CDATA[a>{}]]></pin>\n"),
+    ("logback.xml", '<property name="pin" value="a>{}"/>\n'),
+    ("logback.xml", "<!-- <pin>{}</pin> -->\n"),
     ("jvm_flags", "# -Dssl.keyStore.password={}\n"),
     ("jvm_flags", "-Xmx1g -Dssl.keyStore.password={}\n"),
     ("jvm_flags", '"-Dssl.keyStore.password=\\\n  {}"\n'),
@@ -81,7 +104,7 @@ def test_what_is_no_secret_stands_as_it_is() -> None:
             "zoo.cfg",
             "# a comment \\\nserver.1=secret-zk1:2888:3888;2181\nssl.keyStore.location=/etc/zookeeper/key.pem\ntickTime = 2000\n",
         ),
-        ("jvm_flags", "-Xmx1g\n-Dzookeeper.x=y\n"),
+        ("jvm_flags", "-Xmx1g\n-Dzookeeper.snapCount=9\n"),
         ("unit", "[Service]\nExecStart=java -Xmx1g \\\n  -cp x\n"),
         ("logback.xml", '<configuration>\n<root level="WARN"/>\n</configuration>\n'),
         ("myid", "1\n"),
@@ -106,6 +129,10 @@ def test_a_sentence_about_a_password_hides_no_setting() -> None:
         ("zoo.cfg", "#ssl.keyStore.password=x\n", False),
         ("jaas.conf", 'Server { x.Login required user_kafka="x"; };', True),
         ("jvm_flags", "-Xmx1g\n", False),
+        ("logback.xml", "<password>x</password>", True),
+        ("zoo.cfg", "vendor.mode=fast\n", False),
+        ("jvm_flags", "-Dvendor.mode=fast\n-Djava.security.auth.login.config=/etc/zookeeper/jaas.conf\n", False),
+        ("logback.xml", "<host>logs</host>", False),
     ],
 )
 def test_which_files_other_users_must_not_read(name: str, text: str, secret: bool) -> None:

@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from zkprov.model.config.dynamic_config import parse_members, parse_server_line, version_from_file_name
 from zkprov.model.config.java_properties import trimmed
-from zkprov.model.config.zoo_cfg import HIDDEN, is_secret, parse_zoo_cfg, redacted
+from zkprov.model.config.zoo_cfg import parse_zoo_cfg, redacted
+from zkprov.model.disclosure import HIDDEN, names_password
 from zkprov.model.errors import BadInput
 from zkprov.model.members import Members
 from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
@@ -336,4 +337,4 @@ def test_no_line_can_be_smuggled_in_by_a_key(key: str) -> None:
     ],
 )
 def test_secrets(key: str, secret: bool) -> None:
-    assert is_secret(key) is secret
+    assert names_password(key) is secret

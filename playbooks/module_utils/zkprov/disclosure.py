@@ -1,0 +1,1 @@
+../../../zkprov/remote/disclosure.py

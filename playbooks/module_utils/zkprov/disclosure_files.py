@@ -1,0 +1,1 @@
+../../../zkprov/remote/disclosure_files.py

@@ -1,0 +1,1 @@
+../../../zkprov/remote/harmless_names.py

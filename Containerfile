@@ -1,5 +1,5 @@
 # zkprov for CI and jump hosts: docs/index.md says how it is built and run. Each stage is pinned by the version of its base.
-FROM docker.io/library/python:3.12.8-slim-bookworm AS build
+FROM docker.io/library/python:3.14.8-slim-trixie AS build
 # The version comes from git. Any patch release of git will do.
 # hadolint ignore=DL3008
 RUN apt-get update \
@@ -12,9 +12,10 @@ COPY . .
 # Build requirements and dependencies have the locked versions. The build checks their hashes too.
 RUN uv build --wheel --build-constraints requirements.lock --require-hashes --out-dir /dist \
     && uv venv /opt/zkprov \
-    && uv pip install --python /opt/zkprov/bin/python --constraints requirements.lock --compile-bytecode "$(echo /dist/*.whl)"
+    && uv pip install --python /opt/zkprov/bin/python --constraints requirements.lock --compile-bytecode \
+        "$(echo /dist/*.whl)[notify]"
 
-FROM docker.io/library/python:3.12.8-slim-bookworm
+FROM docker.io/library/python:3.14.8-slim-trixie
 # The newest patched ssh is wanted, not a pinned one.
 # hadolint ignore=DL3008
 RUN apt-get update \

@@ -28,6 +28,10 @@ def test_stages_are_pinned_by_version() -> None:
     assert re.fullmatch(r"docker\.io/library/python:3\.\d+\.\d+-slim-\w+", bases.pop())
 
 
+def test_it_has_the_extra_for_notifications() -> None:
+    assert '.whl)[notify]"' in TEXT and "apprise" in locked("requirements.lock")
+
+
 def test_what_is_copied_is_there() -> None:
     known = {str(path.relative_to(ROOT)) for path in committed()} | {"."}
     for line in of("COPY"):

@@ -9,5 +9,5 @@
         argv: [zkprov, check, -i, "{{ playbook_dir }}/inventory", --limit, "{{ site }}", --output, json]
       register: fleet
       changed_when: false
-      # 4: try later, it is looked at again in ten minutes; 3 is for a person, at once
-      failed_when: fleet.rc not in [0, 4]
+      # 4: try later, it is looked at again in ten minutes. 3 is for a person, at once; so is a lost quorum, which is 4 too
+      failed_when: fleet.rc not in [0, 4] or 'critical' in (fleet.stdout | from_json).ensembles | map(attribute='severity')

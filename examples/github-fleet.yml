@@ -26,7 +26,8 @@ jobs:
       - id: others
         run: |
           zkprov status --limit "all:!$CANARY" --output json >fleet.json
-          echo "groups=$(jq -c '[.ensembles[].ensemble]' fleet.json)" >>"$GITHUB_OUTPUT"
+          groups=$(jq -c '[.ensembles[].ensemble]' fleet.json)
+          echo "groups=$groups" >>"$GITHUB_OUTPUT"
 
   others:
     needs: canary

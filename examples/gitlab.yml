@@ -34,6 +34,8 @@ apply:
   stage: apply
   needs: [plan]
   when: manual
+  # by default, a manual job may fail, and the pipeline would pass
+  allow_failure: false
   environment: zookeeper
   # one change at a time
   resource_group: zookeeper
@@ -50,11 +52,11 @@ apply:
 
 resume:
   stage: resume
-  needs:
-    - job: apply
-      optional: true
-  # after exit 7 of apply: a person looks first
+  # a job that needs a failed apply would be skipped
+  needs: []
+  # after exit 7 of apply: a person looks first, and afterwards retries apply
   when: manual
+  # otherwise every pipeline would wait for this job; apply decides whether it passes
   allow_failure: true
   environment: zookeeper
   resource_group: zookeeper

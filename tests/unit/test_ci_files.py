@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import json
+import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 
+import jinja2
 import pytest
+import yaml
 
 from tests.pace import patient
 
@@ -39,3 +44,49 @@ def test_a_slip_in_them_is_seen(schema: str, there: str, instead: str, tmp_path:
     assert there in text
     done = linted(text.replace(there, instead), schema, tmp_path)
     assert done.returncode == 1 and "Schema validation errors" in done.stdout, done.stdout + done.stderr
+
+
+def test_a_failed_apply_fails_the_pipeline_of_gitlab_and_can_be_resumed() -> None:
+    jobs = {name: job for name, job in yaml.safe_load(GITLAB).items() if "script" in job}
+    # GitLab's default for `allow_failure` is true for manual jobs
+    may_fail = [name for name, job in jobs.items() if job.get("allow_failure", job.get("when") == "manual")]
+    assert may_fail == ["resume"]
+    assert jobs["resume"]["needs"] == [], "GitLab skips a job that needs a failed one"
+
+
+@pytest.mark.parametrize(
+    ("code", "severity", "fails"), [(0, "ok", False), (4, "warning", False), (4, "critical", True), (2, "", True)]
+)
+def test_ansible_pull_fails_if_a_person_is_needed(code: int, severity: str, fails: bool) -> None:
+    condition = yaml.safe_load((EXAMPLES / "ansible-pull.yml").read_text())[0]["tasks"][0]["failed_when"]
+    printed = json.dumps({"ensembles": [{"severity": "ok"}, {"severity": severity}]}) if severity else ""
+    jinja = jinja2.Environment()
+    jinja.filters["from_json"] = json.loads
+    assert jinja.compile_expression(condition)(fleet={"rc": code, "stdout": printed}) is fails
+
+
+def scripts() -> dict[str, str]:
+    """The scripts of all examples that call zkprov."""
+    found = {
+        f"gitlab {name}": "\n".join(job["script"]) for name, job in yaml.safe_load(GITLAB).items() if "script" in job
+    }
+    for file in ("github.yml", "github-fleet.yml"):
+        for name, job in yaml.safe_load((EXAMPLES / file).read_text())["jobs"].items():
+            for number, step in enumerate(job["steps"]):
+                assert "continue-on-error" not in {**job, **step}
+                found[f"{file} {name} {number}"] = step.get("run", "")
+    return {name: script for name, script in found.items() if re.search(r"zkprov \w", script)}
+
+
+@pytest.mark.parametrize(("name", "script"), scripts().items(), ids=list(scripts()))
+def test_no_script_hides_a_failure(name: str, script: str, tmp_path: Path) -> None:
+    """With the shell that GitHub uses by default: it ends at a failed command, but has no `pipefail`."""
+    (tmp_path / "plan.json").touch()
+    environment = {"PATH": f"{tmp_path}:{os.defpath}", "LIMIT": "10m", "GITHUB_OUTPUT": "output"}
+    programs = [program for program in ("zkprov", "jq") if f"{program} " in script]
+    for failing in programs:
+        for program in programs:
+            (tmp_path / program).write_text(f"#!/bin/sh\nexit {3 if program == failing else 0}\n")
+            (tmp_path / program).chmod(0o755)
+        done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, env=environment, check=False)
+        assert done.returncode == 3, f"{name} hides the failure of {failing}"

@@ -45,6 +45,7 @@ nav:
       - CI and runbooks: automation.md
       - Many ensembles: fleet.md
       - Monitor: watching.md
+      - Notifications: notifications.md
       - For application developers: applications.md
   - Problems:
       - Troubleshooting: troubleshooting.md

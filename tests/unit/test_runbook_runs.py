@@ -250,7 +250,7 @@ class TestEnds:
 
     def test_who_cannot_be_told_fails_nothing(self, scene: Scene) -> None:
         assert scene.run(steps(PASS, top="notify: {command: ['false']}\n")).state is State.DONE
-        assert any("the notification failed: exit code 1" in s for s in scene.said)
+        assert "  exit code 1" in scene.said
         assert scene.run(steps(PASS, top="notify: {webhook: 'http://127.0.0.1:1/x'}\n")).state is State.DONE
 
     @pytest.mark.parametrize(
@@ -270,7 +270,6 @@ class TestEnds:
             threading.Thread(target=serve, daemon=True).start()
             port = server.getsockname()[1]
             assert scene.run(steps(PASS, top=f"notify: {{webhook: 'http://127.0.0.1:{port}/x'}}\n")).state is State.DONE
-        assert scene.run(steps(PASS, top="notify: {webhook: 'http://h:nan/x'}\n")).state is State.DONE
 
     def test_a_webhook_that_never_answers_is_not_waited_for_after_a_signal(self, scene: Scene) -> None:
         with socket.create_server(("127.0.0.1", 0)) as server:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-import http.server
 import json
-import threading
+import os
+import shlex
+import subprocess
+import sys
+import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,46 +16,22 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
+from tests.unit.receivers import hook_fixture, wait_for  # noqa: F401
 from tests.unit.test_runbook_runs import FAIL, PASS, START, WINDOW, Hand, steps
 from tests.unit.test_runbook_taken_up import Stand, opens
 from zkprov.cli import zkprov as command
-from zkprov.engine.notify import Receiver
+from zkprov.cli.runbook_verbs import verbs
+from zkprov.engine.notify.message import Level
+from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.errors import BadInput, StaleError
-from zkprov.runbooks.notify import KEPT_S, MOST, ONCE, REMIND_S, Outbox, Scheduled, unsent
+from zkprov.runbooks.document import runbook
+from zkprov.runbooks.notification import message_of
+from zkprov.runbooks.notify import REMIND_S, Scheduled
+from zkprov.runbooks.outbox import unsent
 from zkprov.runbooks.record import State
-
-
-class Hook:
-    """A receiver that answers with `status`. `heard`: what it took."""
-
-    def __init__(self):
-        self.status, self.asked = 500, 0
-        self.heard = []
-        outer = self
-
-        class Answer(http.server.BaseHTTPRequestHandler):
-            def do_POST(self):
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                outer.asked += 1
-                if outer.status == 200:
-                    outer.heard.append(json.loads(body))
-                self.send_response(outer.status)
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Answer)
-        self.url = f"http://127.0.0.1:{self.server.server_port}/x?secret=hunter2"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-
-
-@pytest.fixture
-def hook():
-    made = Hook()
-    yield made
-    made.server.shutdown()
-    made.server.server_close()
+from zkprov.runbooks.sealed_receiver import key_path
+from zkprov.runbooks.select_run import changed_since
+from zkprov.runbooks.yaml_reader import parse
 
 
 @pytest.fixture
@@ -64,10 +43,11 @@ def stand(tmp_path):
 
 
 def test_a_failed_night_is_notified_once_the_receiver_is_back(stand, hook):
+    hook.status = 500
     ended = stand.go(steps(FAIL, top=f"notify: {{webhook: '{hook.url}'}}\n" + WINDOW), scheduled=True)
-    assert ended is not None and ended.state is State.FAILED and hook.asked > 1, "it is tried again at once"
-    assert any("1 notification not delivered" in s and "500" in s for s in stand.said)
-    assert not any("hunter2" in s for s in stand.said)
+    assert ended is not None and ended.state is State.FAILED and len(hook.requests) > 1, "it is tried again at once"
+    assert "warning: 1 notification not delivered" in stand.said and "  HTTP 500 Internal Server Error" in stand.said
+    assert not any("secret" in s for s in stand.said)
     call = Scheduled(Path("other.yml"), stand.clock, stand.said.append)
     call.send_unsent(stand.records)
     assert not hook.heard and len(unsent(stand.records.journal)) == 1
@@ -88,15 +68,113 @@ def test_a_receiver_that_is_corrected_gets_what_the_wrong_one_did_not_take(stand
     assert len(hook.heard) == 2
 
 
-def test_what_is_kept_is_bounded(stand):
-    outbox = Outbox(stand.records.journal, stand.clock, stand.stop)
-    for number in range(MOST + 5):
-        stand.clock.at += 1
-        outbox.put(Receiver(("false",)), str(number))
-    kept = unsent(stand.records.journal)
-    assert [one.body for one in kept] == [str(n) for n in range(5, MOST + 5)]
-    stand.clock.at += KEPT_S + MOST
-    assert outbox.send(ONCE) == "" and not unsent(stand.records.journal)
+def on_disk(stand):
+    return b"".join(path.read_bytes() for path in stand.folder.rglob("*") if path.is_file())
+
+
+@pytest.mark.parametrize("key", ["webhook: '{url}'", "env: ZKPROV_NOTIFY"])
+def test_no_address_is_stored_or_shown_in_clear(stand, hook, monkeypatch, key):
+    hook.status, url = 503, hook.url.replace("//", "//me:secret-password@")
+    monkeypatch.setenv("ZKPROV_NOTIFY", url)
+    notify = f"notify: {{{key.format(url=url)}}}"
+    text = steps(notify, top=f"{notify}\n{WINDOW}")
+    stand.go(text, scheduled=True)
+    call = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+    call.book = stand.book(text)
+    call.note_start(stand.records)
+    assert len(unsent(stand.records.journal)) == 2
+    assert b"secret-" not in on_disk(stand) and "secret-" not in "".join(stand.said)
+    assert key_path(stand.records.journal.path).stat().st_mode & 0o777 == 0o600
+    hook.status = 200
+    monkeypatch.delenv("ZKPROV_NOTIFY")
+    call.send_unsent(stand.records)
+    assert [told["why"] for told in hook.heard] == ["notify", "ended"]
+
+
+def test_an_address_in_a_parameter_is_not_repeated_in_a_remedy(stand):
+    text = steps(PASS, top="parameters: {hook: , to: }\nnotify: {webhook: '{{ hook }}'}\n")
+    given = {"hook": "https://hooks.example/secret", "to": "3.9.5"}
+    runner = stand.runner(steps(PASS))
+    runner.book = runbook(parse(text, "r.yml"), verbs(), datetime.now(UTC), given)
+    changed = changed_since(runner, Path("r.yml"), stand.record(runner.book))
+    assert "--set=hook=VALUE --set=to=3.9.5" in changed.remedy
+
+
+def test_what_an_earlier_release_stored_is_still_used(stand, hook):
+    journal, to = stand.records.journal, {"command": [], "webhook": hook.url}
+    body = '{"why":"ended", "of":"an earlier release"}'
+    waiting = {"key": "1", "at": stand.clock.at, "to": to, "body": body, "owner": ""}
+    journal.keep("notification", "1", json.dumps(waiting).encode())
+    timer = {"notify": to, "runbook": "r", "ensemble": "kafka", "inventory": "hosts", "said": "", "at": 0.0}
+    journal.keep("scheduled", str(Path("r.yml").absolute()), json.dumps(timer).encode())
+    Scheduled(Path("r.yml"), stand.clock, stand.said.append).notify_blocked(stand.records, BadInput("not YAML"))
+    assert hook.requests[0].body == body.encode() and hook.heard[1]["why"] == "blocked"
+    assert not unsent(journal) and b"secret" not in journal.documents("scheduled")[0]
+
+
+def test_after_the_key_is_lost_the_runbook_names_the_receiver_again(stand, hook):
+    hook.status, text = 503, steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n")
+    stand.go(text)
+    key_path(stand.records.journal.path).unlink()
+    hook.status = 200
+    Scheduled(Path("r.yml"), stand.clock, stand.said.append).send_unsent(stand.records)
+    assert "  its stored address cannot be decrypted" in stand.said
+    stand.clock.at += 60
+    stand.go(text)
+    assert len(hook.heard) == 2
+
+
+def test_a_notification_that_cannot_be_stored_is_sent(stand, hook, monkeypatch):
+    keep = stand.records.journal.keep
+
+    def full(kind, *more):
+        if kind == "notification":
+            raise BadInput("the disk is full")
+        keep(kind, *more)
+
+    monkeypatch.setattr(stand.records.journal, "keep", full)
+    stand.go(steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n"))
+    assert len(hook.heard) == 1 and "  the disk is full" in stand.said
+
+
+@pytest.mark.parametrize(
+    "waits", ["approve: {within: 1m}", "wait: {for: 1m}", "{probe: {command: ['true']}, takes: 59m}"]
+)
+def test_a_failed_notification_is_sent_again_in_each_wait(stand, hook, waits):
+    """The last of these waits for the next window."""
+
+    def receiver_returns(clock):
+        clock.at_each_wait.clear()
+        assert stand.records.all()[0].ended is None, "the runbook is still waiting"
+        hook.status = 200
+        clock.at += 5
+        wait_for(lambda: hook.heard)
+
+    hook.status = 503
+    stand.clock.at += 600
+    stand.clock.at_each_wait.append(receiver_returns)
+    stand.run(steps(f"notify: {{webhook: '{hook.url}'}}", waits, top=WINDOW), waits=True)
+    assert hook.requests[0].status == 503 and len(hook.heard) == 1
+
+
+def test_the_request_for_approval_is_sent_again_and_its_command_works_from_any_folder(stand, hook, tmp_path):
+    """Neither the runbook nor the inventory is a file here: they may need parameters, or the password of a vault."""
+
+    def operator_answers(clock):
+        clock.at_each_wait.clear()
+        wait_for(lambda: any("the notification failed" in line for line in stand.said))
+        hook.status = 200
+        clock.at += 5
+        wait_for(lambda: hook.heard)
+        words = shlex.split(hook.heard[0]["next"][0])
+        assert f"   {shlex.join(words)}" in stand.said
+        subprocess.run([sys.executable, "-m", *words], cwd=tmp_path, check=True)
+        assert CliRunner().invoke(command, [*words[1:-1], "other"]).exception.exit_code == 2
+
+    hook.status, stand.clock.at = 503, time.time()
+    stand.clock.at_each_wait.append(operator_answers)
+    ended = stand.go(steps("{name: go, approve: {within: 1h}}", top=f"notify: {{webhook: '{hook.url}'}}\n"))
+    assert ended.state is State.DONE
 
 
 def test_who_is_to_approve_is_notified(stand, hook):
@@ -106,7 +184,10 @@ def test_who_is_to_approve_is_notified(stand, hook):
     asked, ended = hook.heard
     assert (asked["why"], ended["why"]) == ("approval", "ended") and "go waits for approval: sure?" in asked["headline"]
     journal, file = stand.records.journal.path, Path("r.yml").absolute()
-    assert asked["next"][0] == f"zkprov --journal {journal} runbook approve {file} go -i hosts -E kafka"
+    assert asked["next"][0] == f"zkprov --journal {journal} runbook approve --run {asked['runbook']['id']} {file} go"
+    summaries = [message_of(request.body).summary for request in hook.requests]
+    assert [(s.level, s.opens) for s in summaries] == [(Level.WARNING, "approval"), (Level.FAILURE, "failed")]
+    assert asked["next"][0] in summaries[0].lines and "approval" in summaries[1].closes
 
 
 class TestBlocked:
@@ -170,4 +251,6 @@ def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path,
     assert (first.exit_code, second.exit_code, second.output) == (0, 0, "")
     [told] = hook.heard
     assert told["why"] == "blocked" and told["runbook"]["exit_code"] == 6
-    assert told["next"][-1] in first.stderr and "--anew --scheduled" in told["next"][-1]
+    advice, again = told["next"][-1].split(": ", 1)
+    assert advice in first.stderr and again.startswith(f"cd {shlex.quote(os.getcwd())} && ")
+    assert again.endswith("--anew --scheduled")

@@ -38,7 +38,9 @@ def fleet_look(command: F) -> F:
         if not fleet_all and fleet_limit is None:
             return command(*args, **given)
         ctx = click.get_current_context()
-        if given.get("output") == "nagios" or given.get("metrics_file") or given.get("notify") or given.get("trees"):
+        # without --watch, ZKPROV_NOTIFY has no effect
+        notifies = given.get("notify") and ctx.get_parameter_source("notify") is click.core.ParameterSource.COMMANDLINE
+        if given.get("output") == "nagios" or given.get("metrics_file") or notifies or given.get("trees"):
             one = "--output nagios, --metrics-file, --notify and --trees"
             raise click.UsageError(f"{one} work with one ensemble only: select it with -E")
         if given.get("watch"):

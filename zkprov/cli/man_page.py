@@ -98,7 +98,7 @@ ENVIRONMENT = {
     "ZKPROV_ENSEMBLE": "Group of the ensemble in the inventory, if -E is not given.",
     "ZKPROV_INVENTORY_TIMEOUT": "Time for Ansible to read an inventory, such as 5m. [default: 60s]",
     "ZKPROV_JOURNAL": "File that records all runs, if --journal is not given. An empty value is an error.",
-    "ZKPROV_NOTIFY": "Command or webhook for status --watch, if --notify is not given.",
+    "ZKPROV_NOTIFY": "Command, webhook or service for status --watch, notify test, and runbooks with notify: {env: …}.",
     "ZKPROV_SUPER_PASSWORD": "Password of ZooKeeper's super user. It overrides the inventory.",
     "ZKPROV_QUORUM_SASL_PASSWORD": "SASL password between servers.",
     "ZKPROV_SASL_USER": "SASL user name for the servers of --connect, if --sasl-user is not given.",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
@@ -17,8 +17,12 @@ from zkprov.model.errors import ZkprovError
 
 if TYPE_CHECKING:
     from zkprov.checks.health import Health
-    from zkprov.engine.notify import Notifier
+    from zkprov.engine.notify.message import Message
+    from zkprov.engine.notify.receiver import Receiver
     from zkprov.reports.documents import StatusDocument
+
+AT_EXIT_S = 3.0
+"""How long a watch tries to deliver its notifications after a signal. zkprov ends within 5 s."""
 
 
 _metrics_file = click.option(
@@ -54,17 +58,18 @@ notify_option = click.option(
     "--notify",
     metavar="COMMAND|URL",
     envvar="ZKPROV_NOTIFY",
-    help="With --watch: send each change of the verdict to a command (JSON on stdin) or a webhook.  [env: ZKPROV_NOTIFY]",
+    help="With --watch: send each change of the verdict to a command (JSON on stdin), a webhook, or a service such as "
+    "slack://….  [env: ZKPROV_NOTIFY]",
 )
 
 
 class Outlets:
     """The metrics file and the notifications of one command. If one fails, a warning is printed, and the command continues."""
 
-    def __init__(self, metrics: Path | None, notifier: Notifier | None) -> None:
+    def __init__(self, metrics: Path | None, tell: Callable[[Message], None] | None) -> None:
         from zkprov.reports.monitoring import Changes
 
-        self._metrics, self._notifier, self._changes = metrics, notifier, Changes()
+        self._metrics, self._tell, self._changes = metrics, tell, Changes()
         self._wrong = ""
 
     def publish(self, health: Health, document: StatusDocument) -> None:
@@ -78,10 +83,11 @@ class Outlets:
                 if self._wrong != str(wrong):
                     warn(f"cannot write {self._metrics}: {wrong.strerror}")
                 self._wrong = str(wrong)
-        if self._notifier is not None and (notification := self._changes.seen(document, time.monotonic())) is not None:
-            import msgspec
+        if self._tell is not None and (notification := self._changes.seen(document, time.monotonic())) is not None:
+            from zkprov.cli.notified_commands import from_any_folder
+            from zkprov.reports.notifications import watch_message
 
-            self._notifier.tell(msgspec.json.encode(notification) + b"\n")
+            self._tell(watch_message(notification, from_any_folder))
 
 
 @contextlib.contextmanager
@@ -92,10 +98,41 @@ def outlets(metrics: Path | None, notify: str | None) -> Iterator[Outlets]:
     if not notify:
         yield Outlets(metrics, None)
         return
-    from zkprov.engine.notify import Notifier, receiver_of
+    with notifying(_receiver(notify)) as tell:
+        yield Outlets(metrics, tell)
 
-    with Notifier(receiver_of(notify, "--notify"), warn) as notifier:
-        yield Outlets(metrics, notifier)
+
+def _receiver(text: str) -> Receiver:
+    """The receiver of `--notify`, or of its variable. Raises `BadInput`."""
+    from zkprov.engine.notify.receiver import receiver_of
+    from zkprov.model.environment import NOTIFY
+
+    source = click.get_current_context().get_parameter_source("notify")
+    is_typed = source is click.core.ParameterSource.COMMANDLINE
+    to = receiver_of(text, "--notify" if is_typed else NOTIFY)
+    if is_typed and to.has_credentials:
+        warn(f"ps shows the credentials in --notify; set {NOTIFY} instead")
+    return to
+
+
+@contextlib.contextmanager
+def notifying(to: Receiver) -> Iterator[Callable[[Message], None]]:
+    """Yields a function that takes a notification, and returns at once."""
+    import threading
+
+    from zkprov.engine.notify.outbox import Outbox
+    from zkprov.engine.notify.sender import Sender
+    from zkprov.ensemble.clock import SystemClock
+
+    sender = Sender(Outbox(), SystemClock(), lambda text: warn(text.replace("\n", "\n  ")))
+    try:
+        with sender.in_background():
+            try:
+                yield lambda message: sender.add(to, message)
+            finally:
+                sender.finish(threading.Event(), AT_EXIT_S)
+    finally:
+        sender.report_lost()
 
 
 def plugin(command: F) -> F:

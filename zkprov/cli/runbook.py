@@ -80,6 +80,7 @@ def run(
     from zkprov.cli.runbook_run import records_of, run_runbook, timer_call
     from zkprov.cli.runbook_shown import reboots_in
     from zkprov.cli.runbook_shown import record as shown
+    from zkprov.runbooks.notify import receivers_of
     from zkprov.runbooks.select_run import Call
 
     if outside_window and not reason.strip():
@@ -94,6 +95,7 @@ def run(
             _timeline(ctx, book, given, output)
             return
         call.read = read = inventory_for(book, given)
+        receivers_of(book)  # a variable that names no receiver is reported before the first step
         how = Call(scheduled, retry, anew, wait, reason if outside_window else "")
         record = run_runbook(ctx, book, file, read, how, who=made_by, quiet=output == "json")
         if record is None:
@@ -137,36 +139,40 @@ def validate(ctx: click.Context, files: tuple[Path, ...], values: tuple[str, ...
 @file_argument
 @click.argument("step")
 @runbook_target_options
+@click.option("--run", "run_id", metavar="ID", help="Answer only for this run. FILE and the inventory are not read.")
 @click.option("--refuse", is_flag=True, help="Reject the step, which then fails.")
 @reason_option
 @operator_option
 @click.pass_context
 def approve(
     ctx: click.Context, /, file: Path, step: str, values: tuple[str, ...], refuse: bool, reason: str, made_by: str | None,
-    **given: Any,
+    run_id: str | None, **given: Any,
 ) -> None:  # fmt: skip
     """Approve the step for which a runbook waits."""
     from zkprov.cli.runbook_run import records_of
     from zkprov.ensemble.operator import operator_name
-    from zkprov.runbooks.record import OPEN, Approval, Outcome
+    from zkprov.runbooks.commands import typed
+    from zkprov.runbooks.record import Approval
 
-    book = book_of(file, values)
-    read = inventory_for(book, given)
-    asking = [s.name for s in book.steps if s.verb == "approve"]
-    if step not in asking:
-        known = f"name one of: {', '.join(asking)}" if asking else "this runbook needs no approval"
-        raise BadInput(f"{step!r} is not a step that waits for approval", place=str(file), remedy=known)
+    book = None if run_id else book_of(file, values)
+    if book is not None:
+        read = inventory_for(book, given)
+        asking = [s.name for s in book.steps if s.verb == "approve"]
+        if step not in asking:
+            known = f"name one of: {', '.join(asking)}" if asking else "this runbook needs no approval"
+            raise BadInput(f"{step!r} is not a step that waits for approval", place=str(file), remedy=known)
     with records_of(ctx) as records:
-        last = next(iter(records.of(book.name, read.ensemble, read.path)), None)
-        if last is None or last.state not in OPEN or last.step(step).outcome not in (Outcome.PENDING, Outcome.BEGUN):
-            raise BadInput(
-                f"no run of {book.name} on {read.ensemble} waits for {step!r}",
-                place=str(records.journal.path),
-                remedy="zkprov runbook status",
-            )
+        if book is None:
+            runs, which = tuple(r for r in records.all() if r.id == run_id), run_id
+        else:
+            runs, which = records.of(book.name, read.ensemble, read.path), f"of {book.name} on {read.ensemble}"
+        if not runs or not runs[0].awaits_approval(step):
+            remedy = typed(["runbook", "status"], records.journal.path)
+            raise BadInput(f"no run {which} waits for {step!r}", place=str(records.journal.path), remedy=remedy)
+        last = runs[0]
         records.approve(Approval(last.id, step, operator_name(made_by), time.time(), not refuse, reason))
     planned = "".join(f", {s.name}: {s.said}" for s in last.steps if s.plan and s.verb == "plan")
-    click.echo(f"{book.name}: {step} {'refused' if refuse else 'approved'} (run {last.id}{planned})")
+    click.echo(f"{last.runbook}: {step} {'refused' if refuse else 'approved'} (run {last.id}{planned})")
 
 
 @runbook.command()
@@ -178,7 +184,7 @@ def status(ctx: click.Context, ensemble: str | None, limit: int, output: str) ->
     """List the runbooks that ran on this machine, and their state."""
     from zkprov.cli.runbook_run import records_of, with_killed_runs_stopped
     from zkprov.cli.runbook_shown import listing, reboots_in
-    from zkprov.runbooks.notify import unsent
+    from zkprov.runbooks.outbox import unsent
 
     with records_of(ctx) as records:
         found = with_killed_runs_stopped(records, [r for r in records.all() if ensemble in (None, r.ensemble)][:limit])
@@ -240,6 +246,9 @@ def schedule(
         click.echo(f"next   write them into {made.secrets_file(unit)} (mode 0600), as NAME='value' lines", err=True)
     if "SSH_AUTH_SOCK" in environment.plain:
         click.echo("warning: the ssh agent must still run when the timer does, or give ssh a key file", err=True)
+    if shown_secrets := sorted(book.secret & book.given.keys()):
+        click.echo(f"warning: ps will show the address in --set {', '.join(shown_secrets)}", err=True)
+        click.echo("next   write `notify: {env: ZKPROV_NOTIFY}`, and set that variable", err=True)
     if book.notify is None:
         click.echo("warning: the runbook has no `notify`, so failed runs are not reported", err=True)
     if cron:

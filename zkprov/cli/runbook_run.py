@@ -16,6 +16,7 @@ from pathlib import Path
 import click
 import msgspec
 
+from zkprov.cli.notified_commands import from_any_folder
 from zkprov.cli.run_command import SignalHandler, open_journal
 from zkprov.cli.runbook_verbs import verbs
 from zkprov.engine.subprocesses import ProgramResult
@@ -75,7 +76,7 @@ def run_runbook(
 @contextlib.contextmanager
 def timer_call(ctx: click.Context, file: Path, *, scheduled: bool) -> Iterator[Scheduled]:
     """For a call by a timer: sends stored notifications, and notifies of errors that keep the runbook from running."""
-    call = Scheduled(file, SystemClock(), say)
+    call = Scheduled(file, SystemClock(), say, from_any_folder)
     if not scheduled:
         yield call
         return

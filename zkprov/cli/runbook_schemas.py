@@ -7,7 +7,7 @@ from pathlib import Path
 
 from zkprov.cli.runbook_verbs import verbs
 from zkprov.reports.schemas import schema, schema_text
-from zkprov.runbooks.notify import RunbookNotification
+from zkprov.runbooks.notification import RunbookNotification
 from zkprov.runbooks.record import RunbookRecord
 from zkprov.runbooks.schema import runbook_schema
 

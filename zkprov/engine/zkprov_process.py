@@ -31,9 +31,10 @@ _CODE = (
 )
 
 
-def this_zkprov(arguments: Sequence[str]) -> list[str]:
-    """The command line that calls this installation of zkprov."""
-    return [sys.executable, "-P", "-c", _CODE, str(Path(zkprov.__file__).parents[1]), *arguments]
+def this_zkprov(arguments: Sequence[str], module: str = "zkprov.__main__") -> list[str]:
+    """The command line that calls this installation of zkprov. `module`: whose `main` is called."""
+    code = _CODE.replace("zkprov.__main__", module)
+    return [sys.executable, "-P", "-c", code, str(Path(zkprov.__file__).parents[1]), *arguments]
 
 
 class ChangeOutput(msgspec.Struct, frozen=True):

@@ -23,8 +23,13 @@ def typed(words: Sequence[str], journal: Path) -> str:
     """The command as an operator types it, in a shell whose environment may
     differ from that of this process.
     """
-    usual = Path.home() / ".local" / "state" / "zkprov" / "journal.db"
-    return shlex.join(["zkprov", *([] if journal == usual else ["--journal", str(journal.absolute())]), *words])
+    named = [] if is_usual_journal(journal) else ["--journal", str(journal.absolute())]
+    return shlex.join(["zkprov", *named, *words])
+
+
+def is_usual_journal(journal: Path) -> bool:
+    """Whether zkprov finds this journal without an option or a variable."""
+    return journal == Path.home() / ".local" / "state" / "zkprov" / "journal.db"
 
 
 def last_line(text: str) -> str:

@@ -9,14 +9,15 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import msgspec
 
-from zkprov.engine.notify import Receiver
+from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.durations import duration_text
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.runbooks import schema
+from zkprov.runbooks.receivers import ADDRESSES, WORDS, receiver_in
 from zkprov.runbooks.record import RunbookRecord
-from zkprov.runbooks.verbs import RECEIVERS, WEBHOOK, WORDS, Kind, Value, Verb
+from zkprov.runbooks.verbs import Kind, Value, Verb
 from zkprov.runbooks.windows import HORIZON, Freeze, Window, begins, open_from, overlap, rule_of
-from zkprov.runbooks.yaml_reader import Text, a_date, duration, fill_in, local_time, zone
+from zkprov.runbooks.yaml_reader import MARK, Text, a_date, duration, fill_in, local_time, zone
 
 MOST_STEPS = 200
 T = TypeVar("T")
@@ -59,6 +60,8 @@ class Runbook(msgspec.Struct, frozen=True):
     """A hash of the file's text."""
     given: dict[str, str] = {}
     """The parameters that the command line sets."""
+    secret: frozenset[str] = frozenset()
+    """The names of the parameters that are part of a receiver's address."""
 
     @property
     def zone(self) -> str:
@@ -76,6 +79,7 @@ class _Reader:
         self._schema = schema.runbook_schema(verbs)
         self._wrong: list[BadInput] = []
         self._parameters: dict[str, str] = {}
+        self._secret: set[str] = set()
         self._steps: list[Step] = []
 
     def read(self) -> Runbook:
@@ -107,7 +111,7 @@ class _Reader:
             raise self._all_errors("this runbook cannot be run")
         return Runbook(
             name, self._text.name, tuple(self._steps), ensemble, self._parameters, window, freezes, notify, self._text.digest,
-            dict(self._given),
+            dict(self._given), frozenset(self._secret),
         )  # fmt: skip
 
     # -- parts
@@ -192,20 +196,19 @@ class _Reader:
         except ValueError as wrong:
             self._say(str(wrong), path, self._known_parameters)
             return None
-        command, webhook = given.get("command"), given.get("webhook", "")
-        if (command is None) == (not webhook):
-            self._say("it needs either a command or a webhook", path, RECEIVERS)
+        self._note_secret_parameters(said)
+        if isinstance(words := given.get("command"), list) and not all(type(word) in (str, int) for word in words):
+            self._say("not a command", (*path, "command"), WORDS)
             return None
-        if command is not None:
-            words = _words(command)
-            if words is None:
-                self._say("not a command", (*path, "command"), WORDS)
-                return None
-            return Receiver(words)
-        if not isinstance(webhook, str) or not WEBHOOK.fullmatch(webhook):
-            self._say("not a URL", (*path, "webhook"), "write it like https://host/path")
+        try:
+            return receiver_in(given)
+        except BadInput as wrong:
+            self._say(wrong.problem, (*path, wrong.place) if wrong.place else path, wrong.remedy)
             return None
-        return Receiver((), webhook)
+
+    def _note_secret_parameters(self, notify: Mapping[str, Any]) -> None:
+        for key in ADDRESSES:
+            self._secret.update(name.strip() for name in MARK.findall(str(notify.get(key, ""))))
 
     def _read_steps(self, said: Any) -> None:
         if not isinstance(said, list) or not said:
@@ -278,6 +281,8 @@ class _Reader:
             required = ", ".join(f"{option.name}: …" for option in verb.options if option.required)
             self._say("not a mapping of options", path, f"write `{verb.name}: {{{required}}}`, or its options below it")
             return None
+        if verb.name == "notify":
+            self._note_secret_parameters(given)
         before_count = len(self._wrong)
         values: dict[str, Value] = {}
         for key, value in given.items():
@@ -351,10 +356,3 @@ class _Reader:
 
 def _text(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else "" if value is None else str(value)
-
-
-def _words(said: Any) -> tuple[str, ...] | None:
-    if not isinstance(said, list) or not all(isinstance(w, str | int) and not isinstance(w, bool) for w in said):
-        return None
-    words = tuple(str(w) for w in said)
-    return words if words and words[0] and not any("\0" in w for w in words) else None

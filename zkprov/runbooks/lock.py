@@ -37,7 +37,7 @@ def locked(folder: Path, runbook: str, ensemble: str, inventory: str, who: str) 
             os.close(taken)
     elif _is_gone(taken):
         what = f"runbook {runbook} of {taken} was killed on {ensemble}, but a command that it started still runs"
-        remedy = "wait for that command, or find and end it: " + shell_command("fuser -v {}", str(path))
+        remedy = "wait for that command, or find and end it: " + shell_command("fuser -v {}", str(path.absolute()))
         raise StillRunning(what, place=str(path), remedy=remedy)
     else:
         what = f"runbook {runbook} already runs on {ensemble}, started by {taken}"

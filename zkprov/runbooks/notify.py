@@ -7,12 +7,10 @@ or invalid file, an unreadable inventory, a full disk.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import re
 import secrets
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
@@ -20,138 +18,51 @@ import msgspec
 
 from zkprov.engine.events import rfc3339
 from zkprov.engine.journal import Journal
-from zkprov.engine.notify import TIMEOUT_S, Receiver, deliver
+from zkprov.engine.notify.outbox import Outbox
+from zkprov.engine.notify.receiver import Receiver, resolved
+from zkprov.engine.notify.sender import Sender
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.operator import operator_name
 from zkprov.live.line import working
-from zkprov.model.errors import ZkprovError
+from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.inventory import Inventory
 from zkprov.runbooks.document import Runbook
+from zkprov.runbooks.notification import RunbookNotification, default_headline, message_of
+from zkprov.runbooks.outbox import JournalOutbox
+from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import OPEN, Records, RunbookRecord, State, StepRecord
+from zkprov.runbooks.sealed_receiver import seal, unseal
 
-KIND = "notification"
-MOST = 50
-"""How many notifications are kept. The oldest are removed first."""
-KEPT_S = 7 * 86400.0
-ONCE, QUICKLY, AGAIN = (0.0,), (0.0, 1.0, 2.0), (0.0, 1.0, 2.0, 4.0, 8.0)
-"""Pauses before the attempts, in seconds."""
-OTHERS = "another zkprov is sending notifications"
-LIMIT_S = 30.0
-"""Time limit for all attempts of one call together."""
+AT_EXIT_S = 30.0
+"""How long a process tries to deliver its own notifications before it ends."""
+EARLIER_S = 20.0
+"""How long it tries those of earlier processes, once. With less, a slow receiver would get them again at each call."""
 
 
-class Unsent(msgspec.Struct, frozen=True):
-    """An undelivered notification.
-
-    `owner`: the runbook and its ensemble, if the receiver is the runbook's own `notify`. If that
-    was corrected since, the new receiver is used.
-    """
-
-    key: str
-    at: float
-    to: Receiver
-    body: str
-    owner: str = ""
-
-
-class Outbox:
-    """The undelivered notifications in a journal. Several processes may use
-    them, but only one sends at a time.
-    """
-
-    def __init__(self, journal: Journal, clock: Clock, stop: threading.Event) -> None:
-        self._journal, self._clock, self._stop = journal, clock, stop
-        self.receivers: dict[str, Receiver] = {}
-        """Owner → the receiver that its runbook names at present."""
-
-    def put(self, to: Receiver, body: str, owner: str = "") -> None:
-        """Store a notification. It is on disk when this returns."""
-        now = self._clock.now()
-        key = f"{now:017.6f}-{secrets.token_hex(3)}"
-        self._journal.keep(KIND, key, msgspec.json.encode(Unsent(key, now, to, body, owner)))
-        for old in unsent(self._journal)[:-MOST]:
-            self._journal.drop(KIND, old.key)
-
-    def send(self, pauses: Sequence[float] = AGAIN, timeout_s: float = TIMEOUT_S) -> str:
-        """Send all stored notifications. Returns why some of them failed, or an empty string."""
-        wrong, until = "", time.monotonic() + LIMIT_S
-        for pause in pauses:
-            if pause and (time.monotonic() + pause > until or self._clock.wait(self._stop, pause)):
-                break
-            if not (wrong := self._attempt(min(timeout_s, max(1.0, until - time.monotonic())))):
-                break
-        return wrong
-
-    def _attempt(self, timeout_s: float) -> str:
-        with self._alone() as alone:
-            if not alone:
-                return OTHERS if unsent(self._journal) else ""
-            failed: dict[Receiver, str] = {}
-            for one in unsent(self._journal):
-                if one.at < self._clock.now() - KEPT_S:
-                    self._journal.drop(KIND, one.key)
-                    continue
-                to = self.receivers.get(one.owner, one.to)
-                # a receiver that is down costs only one time-out, however many notifications wait for it
-                if to not in failed:
-                    if wrong := deliver(to, one.body.encode(), self._stop, timeout_s):
-                        failed[to] = wrong
-                    else:
-                        self._journal.drop(KIND, one.key)
-            return "; ".join(f"{to}: {wrong}" for to, wrong in failed.items())
-
-    @contextlib.contextmanager
-    def _alone(self) -> Iterator[bool]:
-        """Yields False if another process is sending."""
-        path = Path(f"{self._journal.path}.sending")
-        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
-            yield False
-        else:
-            yield True
-        finally:
-            os.close(descriptor)
-
-
-def unsent(journal: Journal) -> list[Unsent]:
-    """All undelivered notifications, oldest first. Those in the format of a newer zkprov are left to that."""
-    found = []
-    for document in journal.documents(KIND):
-        with contextlib.suppress(msgspec.MsgspecError, ValueError):
-            found.append(msgspec.json.decode(document, type=Unsent))
-    return found
-
-
-FIRST_LOOK_S = 5.0
-"""Time limit for a notification that an earlier call could not deliver. It is
-short, because a window may be open.
-"""
-
-
-class RunbookNotification(msgspec.Struct, frozen=True):
-    """The document that is sent.
-
-    `why`: `notify` (a step with that verb), `ended` (the run ended), `approval` (a step waits for approval) or
-    `blocked` (a timer cannot run the runbook). `time`: when that was, RFC 3339. `headline`, `next`: text for operators.
-    """
-
-    why: str
-    runbook: RunbookRecord
-    format: int = 1
-    time: str = ""
-    headline: str = ""
-    next: tuple[str, ...] = ()
+def receivers_of(book: Runbook) -> list[Receiver]:
+    """All receivers of the runbook and its steps. Raises `BadInput` if a variable names none."""
+    named = [book.notify] if book.notify else []
+    named += [receiver_in(step.values) for step in book.steps if step.verb == "notify"]
+    return list(dict.fromkeys(resolved(to, os.environ) for to in named))
 
 
 class Notifications:
-    """Stores and sends notifications. `say` is called for each one that could not be delivered."""
+    """The notifications of one process. `say`: gets each failure. Without a journal, they wait in memory."""
 
-    def __init__(self, records: Records, clock: Clock, stop: threading.Event, say: Callable[[str], None]) -> None:
+    def __init__(
+        self, journal: Journal | None, clock: Clock, stop: threading.Event, say: Callable[[str], None]
+    ) -> None:
         self._clock, self._stop, self._say = clock, stop, say
-        self._journal = records.journal
-        self.outbox = Outbox(records.journal, clock, stop)
+        self._stored = JournalOutbox(journal, self._warn) if journal else None
+        self._sender = Sender(self._stored or Outbox(), clock, self._warn)
+        self._has_told = False
+
+    @contextlib.contextmanager
+    def sending(self) -> Iterator[None]:
+        """Failed notifications are repeated during this block, and for some time at its end."""
+        with self._sender.in_background():
+            yield
+            self.finish()
 
     def tell(
         self,
@@ -162,48 +73,50 @@ class Notifications:
         headline: str = "",
         following: Sequence[str] = (),
         own: bool = True,
-        pauses: Sequence[float] = AGAIN,
-    ) -> str:
-        """Store a notification and send it. Returns why that failed, or an empty string.
+    ) -> None:
+        """Store a notification. This does not wait for the receiver.
 
         `own`: whether it goes to the runbook's own `notify`, not to that of a step.
         """
-        notification = RunbookNotification(
-            why, record, 1, rfc3339(self._clock.now()), headline or _headline(record), tuple(following)
-        )
-        owner = f"{record.runbook}\0{record.ensemble}\0{record.inventory}" if own else ""
-        if own:
-            self.outbox.receivers[owner] = to
-        body = msgspec.json.encode(notification)
-        try:
-            self.outbox.put(to, body.decode(), owner)
-            with working("sending a notification", LIMIT_S):
-                wrong = self.outbox.send(pauses)
-        except ZkprovError as unstored:
-            # if the journal cannot be written, for example on a full disk, there is even more reason to notify
-            wrong = deliver(to, body, self._stop)
-            if wrong:
-                self._say(f"warning: a notification was lost: {wrong}; {unstored.problem}")
-            return wrong
-        return self._report(wrong)
+        time = rfc3339(self._clock.now())
+        notification = RunbookNotification(why, record, 1, time, headline or default_headline(record), tuple(following))
+        owner = _owner(record.runbook, record.ensemble, record.inventory) if own else ""
+        self._sender.add(resolved(to, os.environ), message_of(msgspec.json.encode(notification)), owner)
+        self._has_told = True
 
-    def send_unsent(self) -> None:
-        """Send what earlier calls could not deliver, in one quick attempt."""
-        wrong = self.outbox.send(ONCE, FIRST_LOOK_S)
-        if wrong != OTHERS:
-            self._report(wrong)
+    def send_now(self, to: Receiver) -> str:
+        """Wait for one attempt. Returns why it failed at `to`, or an empty string."""
+        with working("sending a notification", AT_EXIT_S):
+            self._sender.send_due(self._stop, self._clock.monotonic() + AT_EXIT_S)
+        return str(self._sender.failure_of(resolved(to, os.environ)) or "")
 
-    def _report(self, wrong: str) -> str:
-        if wrong:
-            left = len(unsent(self._journal))
-            self._say(f"warning: {left} {'notification' if left == 1 else 'notifications'} not delivered: {wrong}")
+    def readdress(self, to: Receiver | None, runbook: str, ensemble: str, inventory: str) -> None:
+        """Let the stored notifications of a runbook go to the receiver that it names now."""
+        if self._stored is not None and to is not None:
+            self._stored.readdress(_owner(runbook, ensemble, inventory), resolved(to, os.environ))
+
+    def finish(self) -> None:
+        """Make the last attempts of this process, and say what remains."""
+        if self._has_told:
+            with working("sending a notification", AT_EXIT_S):
+                self._sender.finish(self._stop, AT_EXIT_S)
+        else:
+            self._sender.finish(self._stop, EARLIER_S, repeat=False)
+        self._sender.report_lost()
+        if self._stored is not None and (left := len(self._stored.stored())):
+            self._warn(f"{left} {'notification' if left == 1 else 'notifications'} not delivered")
             self._say("now    stored; the next `zkprov runbook run` sends it again")
-        return wrong
+
+    def _warn(self, text: str) -> None:
+        first, *more = text.split("\n")
+        with contextlib.suppress(OSError):
+            self._say(f"warning: {first}")
+            for line in more:
+                self._say(f"  {line}")
 
 
-def _headline(record: RunbookRecord) -> str:
-    what = f"runbook {record.runbook} on {record.ensemble}: {record.state}"
-    return f"{what}: {record.why}" if record.why else what
+def _owner(runbook: str, ensemble: str, inventory: str) -> str:
+    return f"{runbook}\0{ensemble}\0{inventory}"
 
 
 SCHEDULED = "scheduled"
@@ -223,7 +136,8 @@ class AlreadyNotified(Exception):
 class ScheduledFile(msgspec.Struct, frozen=True):
     """What the journal knows of a scheduled file, in case the file cannot be read later.
 
-    `said`, `at`: the last problem that was notified, and when.
+    `said`, `at`: the last problem that was notified, and when. `sealed`: `notify`, encrypted; only this is stored.
+    Earlier releases stored `notify` itself.
     """
 
     notify: Receiver | None = None
@@ -232,24 +146,31 @@ class ScheduledFile(msgspec.Struct, frozen=True):
     inventory: str = ""
     said: str = ""
     at: float = 0.0
+    sealed: str = ""
 
 
 class Scheduled:
-    """One call of a runbook's timer. `book` and `read` are set as soon as they are known."""
+    """One call of a runbook's timer. `book` and `read` are set as soon as they are known.
 
-    def __init__(self, file: Path, clock: Clock, say: Callable[[str], None]) -> None:
-        self.file, self._clock, self._say = file, clock, say
+    `complete`: makes the commands in a remedy work for the reader of a notification.
+    """
+
+    def __init__(
+        self, file: Path, clock: Clock, say: Callable[[str], None], complete: Callable[[str], str] = str
+    ) -> None:
+        self.file, self._clock, self._say, self._complete = file, clock, say, complete
         self.book: Runbook | None = None
         self.read: Inventory | None = None
 
     def send_unsent(self, records: Records) -> None:
-        self._notifications(records).send_unsent()
+        self._notifications(records.journal).finish()
 
     def note_start(self, records: Records) -> None:
         """Record the receiver, and that nothing kept the runbook from running."""
-        known = self._update(ScheduledFile())
-        if known != self._load(records):
+        known, stored = self._update(ScheduledFile()), self._stored(records)
+        if known != self._load(records) or stored.notify is not None:
             self._keep(records, known)
+        self._notifications(records.journal).readdress(known.notify, known.runbook, known.ensemble, known.inventory)
 
     def notify_blocked(self, records: Records, wrong: Exception) -> bool:
         """Notify of `wrong`. Returns False if the same problem was notified recently."""
@@ -264,9 +185,7 @@ class Scheduled:
         record = self._record(known, wrong)
         if last is not None and last.state in OPEN:
             record = msgspec.structs.replace(last, exit_code=record.exit_code, why=record.why)
-        self._notifications(records).tell(
-            known.notify, record, "blocked", headline=_why_blocked(known, wrong), following=_remedy(wrong)
-        )
+        self._tell(records.journal, known, record, wrong)
         return True
 
     def blocked_without_journal(self, wrong: Exception) -> None:
@@ -278,14 +197,19 @@ class Scheduled:
         known = self._update(ScheduledFile())
         if known.notify is None or self._clock.now() % HOUR_S > FIRST_S:
             return
-        notification = RunbookNotification(
-            "blocked", self._record(known, wrong), headline=_why_blocked(known, wrong), next=_remedy(wrong)
-        )
-        if failed := deliver(known.notify, msgspec.json.encode(notification), threading.Event()):
-            self._say(f"warning: a notification was lost: {failed}")
+        self._tell(None, known, self._record(known, wrong), wrong)
 
-    def _notifications(self, records: Records) -> Notifications:
-        return Notifications(records, self._clock, threading.Event(), self._say)
+    def _tell(self, journal: Journal | None, known: ScheduledFile, record: RunbookRecord, wrong: Exception) -> None:
+        assert known.notify is not None  # noqa: S101 — both callers check that
+        headline = f"runbook {known.runbook} on {known.ensemble} cannot run: {wrong}"
+        remedy = [self._complete(line) for line in getattr(wrong, "remedy", "").splitlines()]
+        notifications = self._notifications(journal)
+        notifications.readdress(known.notify, known.runbook, known.ensemble, known.inventory)
+        notifications.tell(known.notify, record, "blocked", headline=headline, following=remedy)
+        notifications.finish()
+
+    def _notifications(self, journal: Journal | None) -> Notifications:
+        return Notifications(journal, self._clock, threading.Event(), self._say)
 
     def _update(self, stored: ScheduledFile) -> ScheduledFile:
         """The values from the file as it is now. If it cannot be read, the stored ones."""
@@ -293,7 +217,11 @@ class Scheduled:
         if book is None:
             return stored
         place = (read.ensemble, read.path) if read else (book.ensemble or stored.ensemble, stored.inventory)
-        return ScheduledFile(book.notify, book.name, *place)
+        try:
+            to = resolved(book.notify, os.environ) if book.notify else None
+        except BadInput:
+            to = stored.notify
+        return ScheduledFile(to, book.name, *place)
 
     def _record(self, known: ScheduledFile, wrong: Exception) -> RunbookRecord:
         """The record of a run that never began."""
@@ -305,21 +233,24 @@ class Scheduled:
         )  # fmt: skip
 
     def _load(self, records: Records) -> ScheduledFile:
+        stored = self._stored(records)
+        to = unseal(stored.sealed, records.journal.path) if stored.sealed else stored.notify
+        return msgspec.structs.replace(stored, notify=to, sealed="")
+
+    def _stored(self, records: Records) -> ScheduledFile:
         with contextlib.suppress(msgspec.MsgspecError, ValueError, IndexError):
             return msgspec.json.decode(records.journal.documents(SCHEDULED, self._key)[0], type=ScheduledFile)
         return ScheduledFile()
 
     def _keep(self, records: Records, known: ScheduledFile) -> None:
-        records.journal.keep(SCHEDULED, self._key, msgspec.json.encode(known))
+        try:
+            sealed = seal(known.notify, records.journal.path) if known.notify else ""
+        except BadInput as wrong:
+            self._say(f"warning: the receiver cannot be stored: {wrong.problem}")
+            sealed = ""
+        stored = msgspec.structs.replace(known, notify=None, sealed=sealed)
+        records.journal.keep(SCHEDULED, self._key, msgspec.json.encode(stored))
 
     @property
     def _key(self) -> str:
         return str(self.file.absolute())
-
-
-def _why_blocked(known: ScheduledFile, wrong: Exception) -> str:
-    return f"runbook {known.runbook} on {known.ensemble} cannot run: {wrong}"
-
-
-def _remedy(wrong: Exception) -> tuple[str, ...]:
-    return tuple(getattr(wrong, "remedy", "").splitlines())

@@ -95,6 +95,13 @@ class RunbookRecord(msgspec.Struct, frozen=True):
         failed = self.state is State.FAILED and before is not None and self.why.startswith(f"{before.name}: ")
         return min(self.position + (not failed), len(self.steps))
 
+    def awaits_approval(self, name: str) -> bool:
+        """Whether the step `name` waits for approval, or will."""
+        unanswered = [
+            s.name for s in self.steps if s.verb == "approve" and s.outcome in (Outcome.PENDING, Outcome.BEGUN)
+        ]
+        return self.state in OPEN and name in unanswered
+
     def step(self, name: str) -> StepRecord:
         return next(s for s in self.steps if s.name == name)
 

@@ -21,7 +21,6 @@ import msgspec
 
 from zkprov.engine.event_file import EventFile
 from zkprov.engine.events import Event, rfc3339
-from zkprov.engine.notify import Receiver
 from zkprov.engine.subprocesses import ProgramResult
 from zkprov.engine.subprocesses import run as run_child
 from zkprov.ensemble.clock import Clock
@@ -33,7 +32,8 @@ from zkprov.model.errors import InterruptedRun
 from zkprov.runbooks.change_step import Changes
 from zkprov.runbooks.commands import last_line, typed, zkprov
 from zkprov.runbooks.document import Runbook, Step
-from zkprov.runbooks.notify import QUICKLY, Notifications
+from zkprov.runbooks.notify import Notifications
+from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import (
     Approval,
     Outcome,
@@ -85,13 +85,18 @@ class RunbookRunner:
 
     def __post_init__(self) -> None:
         self._changes = Changes(self, self.folder)
-        self.notifications = Notifications(self.records, self.clock, self.stop, self.say)
+        self.notifications = Notifications(self.records.journal, self.clock, self.stop, self.say)
         self.record: RunbookRecord
 
     def run(self, record: RunbookRecord) -> RunbookRecord:
         """Run until the end, or until the run must wait for a window. Returns the
         record as it is in the journal.
         """
+        self.notifications.readdress(self.book.notify, record.runbook, record.ensemble, record.inventory)
+        with self.notifications.sending():
+            return self._run_steps(record)
+
+    def _run_steps(self, record: RunbookRecord) -> RunbookRecord:
         self._save(record, state=State.RUNNING, why="", ended=None, exit_code=None)
         try:
             while self.record.position < len(self.book.steps):
@@ -248,10 +253,9 @@ class RunbookRunner:
             case "probe":
                 return self._probe(step)
             case "notify":
-                words, webhook = step.values.get("command"), str(step.values.get("webhook", ""))
-                to = Receiver(tuple(map(str, words)) if isinstance(words, list) else (), webhook)
-                wrong = self.notifications.tell(to, record, "notify", own=False, pauses=QUICKLY)
-                return StepOutcome(Outcome.DONE, said=wrong)
+                to = receiver_in(step.values)
+                self.notifications.tell(to, record, "notify", own=False)
+                return StepOutcome(Outcome.DONE, said=self.notifications.send_now(to))
             case "plan":
                 return self._changes.plan(step, number, kind=str(step.values["kind"]))
             case "apply":
@@ -338,15 +342,17 @@ class RunbookRunner:
         self.say(f"   waits up to {duration_text(max(0.0, until - self.clock.now()))} for approval: {message}")
         here = "type y or n, or " if self.ask is not None else ""
         self.say(f"   {here}run this (--refuse rejects the step):")
-        words = ["runbook", "approve", self.book.place, step.name, *self.target]
-        self.say(f"   {typed(words, self.records.journal.path)}")
+        file = os.path.abspath(self.book.place)  # noqa: PTH100 — Path does not take `..` out
+        # `--` keeps a name that begins with a dash from becoming an option; `--refuse` must come before it
+        names = ["--", file, step.name] if step.name.startswith("-") else [file, step.name]
+        approve = typed(["runbook", "approve", "--run", record.id, *names], self.records.journal.path)
+        refuse = typed(["runbook", "approve", "--refuse", "--run", record.id, *names], self.records.journal.path)
+        self.say(f"   {approve}")
         if self.book.notify is not None and self.records.approval(record.id, step.name) is None:
-            words = ["runbook", "approve", os.path.abspath(self.book.place), step.name, *self.target]  # noqa: PTH100
-            approve = typed(words, self.records.journal.path)
+            headline = f"runbook {self.book.name} on {record.ensemble}: {step.name} waits for approval: {message}"
             self.notifications.tell(
-                self.book.notify, record, "approval", pauses=QUICKLY, following=(approve, f"{approve} --refuse"),
-                headline=f"runbook {self.book.name} on {record.ensemble}: {step.name} waits for approval: {message}",
-            )  # fmt: skip
+                self.book.notify, record, "approval", headline=headline, following=(approve, refuse)
+            )
         # a live line would overwrite the answer while it is typed
         limit_s = max(0.0, until - self.clock.now())
         with nullcontext() if self.ask else working(f"{step.name}: waiting for approval", limit_s):

@@ -55,8 +55,10 @@ NOTIFY: Schema = _mapping(
     properties={
         "command": {"type": "array", "items": {"type": ["string", "integer"]}, "minItems": 1},
         "webhook": {"type": "string", "pattern": "^https?://"},
+        "service": {"type": "string", "description": "Such as slack://…; needs zkprov[notify]."},
+        "env": {"enum": ["ZKPROV_NOTIFY"], "description": "Take the receiver from this variable."},
     },
-    description="Command that gets notifications as JSON on its standard input, or a webhook.",
+    description="Where notifications go: one of command (JSON on its standard input), webhook, service and env.",
 )
 CONDITION: Schema = _mapping(
     required=["step"],

@@ -111,7 +111,8 @@ def changed_since(runner: RunbookRunner, file: Path, run: RunbookRecord) -> Stal
     book, journal = runner.book, runner.records.journal
     if same_content(book, run.digest):
         return None
-    given = [f"--set={name}={value}" for name, value in book.given.items()]
+    # this remedy is printed, stored and sent
+    given = [f"--set={name}={'VALUE' if name in book.secret else value}" for name, value in book.given.items()]
     timed = ["--scheduled"] if book.window is not None else []
     again = typed(["runbook", "run", str(file), *runner.target, *given, "--anew", *timed], journal.path)
     remedy = ["restore the steps, and the run continues"]

@@ -4,7 +4,6 @@ a few that only runbooks have.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import Any
@@ -12,6 +11,8 @@ from typing import Any
 import msgspec
 
 from zkprov.model.durations import duration_s
+from zkprov.model.errors import BadInput
+from zkprov.runbooks.receivers import WORDS, receiver_in
 
 Value = str | int | float | bool | list[Any]
 Problem = tuple[str, str, str]
@@ -19,10 +20,6 @@ Problem = tuple[str, str, str]
 UNMEASURED_S, CHANGE_S = 10.0, 600.0
 DEFAULT_APPROVAL_S = 86400.0
 DEFAULT_PROBE_S = 60.0
-WEBHOOK = re.compile(r"https?://[^\s]{1,2000}")
-RECEIVERS = "write command: [mail-it, --to, ops], or webhook: https://…"
-"""What to write below `notify`, for a runbook or for a step."""
-WORDS = "write a list of words, which is run without a shell"
 
 
 class Kind(StrEnum):
@@ -137,12 +134,11 @@ def _own_problems(name: str, values: Mapping[str, Value], before: Mapping[str, s
             plans = ", ".join(n for n, verb in before.items() if verb == "plan") or "none"
             yield "plan", f"{step!r} is not an earlier `plan` step", f"earlier `plan` steps: {plans}"
     if name == "notify":
-        webhook, command = str(values.get("webhook", "")), values.get("command")
-        if (command is None) == (not webhook):
-            yield "", "it needs either a command or a webhook", RECEIVERS
-        elif webhook and not WEBHOOK.fullmatch(webhook):
-            yield "webhook", "not a URL", "write it like https://host/path"
-    if "command" in values:
+        try:
+            receiver_in(values)
+        except BadInput as wrong:
+            yield wrong.place, wrong.problem, wrong.remedy
+    elif "command" in values:
         command = values["command"]
         if not isinstance(command, list) or not command or not str(command[0]) or any("\0" in str(w) for w in command):
             yield "command", "not a command", WORDS
@@ -200,6 +196,8 @@ OWN = {
             "Send the state of the run.",
             Option("command", _COMMAND, many=True),
             Option("webhook", "URL that gets JSON by POST."),
+            Option("service", "Address of a service such as slack://…; needs zkprov[notify]."),
+            Option("env", "ZKPROV_NOTIFY: take the receiver from this variable."),
         ),
         _own(
             "apply",

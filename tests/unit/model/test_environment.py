@@ -10,8 +10,10 @@ import pytest
 
 import zkprov
 from tests.pace import paced
+from tests.unit.receivers import MESSAGE
 from zkprov.connect.ssh.connections import Connections
-from zkprov.engine.notify import deliver, receiver_of
+from zkprov.engine.notify.attempt import deliver
+from zkprov.engine.notify.receiver import receiver_of
 from zkprov.engine.subprocesses import run
 from zkprov.engine.zkprov_process import Child
 from zkprov.hosts.ansible.playbooks import Plays
@@ -62,7 +64,7 @@ def test_a_command_of_the_operator_s(told: Path, tmp_path: Path) -> None:
 
 def test_a_notification(told: Path, tmp_path: Path) -> None:
     command = program(tmp_path / "tell", told, "cat >/dev/null")
-    assert not deliver(receiver_of(command, "--notify"), b"{}", threading.Event())
+    assert not deliver(receiver_of(command, "--notify"), MESSAGE, threading.Event())
     handed_on(told)
 
 

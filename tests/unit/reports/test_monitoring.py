@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import http.server
 import json
-import threading
-import time
-from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import msgspec
@@ -15,14 +11,11 @@ from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.alerts import RULES, firing
-from tests.pace import in_time, patient
 from tests.unit.facts_made import FakeSurvey, healthy, outage, woken
 from zkprov.checks.incidents import Shape
 from zkprov.checks.quorum_state import QuorumState
 from zkprov.cli import zkprov
 from zkprov.cli.monitoring_options import Outlets
-from zkprov.engine import notify
-from zkprov.engine.notify import Notifier, deliver, receiver_of
 from zkprov.model.errors import BadInput
 from zkprov.reports.documents import StatusDocument, status_document
 from zkprov.reports.monitoring import SHAKY_S, Changes, metrics, nagios
@@ -30,13 +23,6 @@ from zkprov.reports.monitoring import SHAKY_S, Changes, metrics, nagios
 
 def document(made: FakeSurvey) -> StatusDocument:
     return status_document(made.health())
-
-
-def wait_for(fact: Callable[[], object], within_s: float = 10.0) -> None:
-    deadline = time.monotonic() + patient(within_s)
-    while not fact():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 class TestChanges:
@@ -167,92 +153,6 @@ class TestMetrics:
         out.publish(outage().health(), document(outage()))
         assert [p.name for p in tmp_path.iterdir()] == ["zk.prom"]
         assert b'zkprov_incident{ensemble="kafka-zk",shape="second-leader"} 1.0' in (tmp_path / "zk.prom").read_bytes()
-
-
-class TestReceivers:
-    @pytest.mark.parametrize(
-        "text", ["", "   ", "no-such-program-here x", "a 'b", "https://", "http://[::1", "https://a b/"]
-    )
-    def test_what_is_none(self, text: str) -> None:
-        with pytest.raises(BadInput):
-            receiver_of(text, "--notify")
-
-    def test_an_address_is_never_shown(self) -> None:
-        to = receiver_of("https://me:pass@hooks.example/T0/secret?token=abc", "--notify")
-        assert str(to) == "https://hooks.example/…"
-        assert str(receiver_of("sh -c secret", "--notify")) == "sh"
-        with pytest.raises(BadInput) as wrong:
-            receiver_of("https://hooks example/secret", "--notify")
-        assert "secret" not in str(wrong.value)
-
-    def test_nor_by_an_error(self) -> None:
-        to = receiver_of("http://127.0.0.1:1/secret-path?token=secret-token", "--notify")
-        said = deliver(to, b"{}", threading.Event(), 2.0)
-        assert "failed" in said and "secret" not in said
-
-
-@pytest.fixture
-def hook() -> Iterator[tuple[str, list[bytes], list[int]]]:
-    """(address, what came, the answers to give: 200 where none is left)."""
-    came: list[bytes] = []
-    answers: list[int] = []
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            came.append(self.rfile.read(int(self.headers["Content-Length"])))
-            self.send_response(answers.pop(0) if answers else 200)
-            self.end_headers()
-
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    thread = threading.Thread(target=server.serve_forever, daemon=True)
-    thread.start()
-    try:
-        yield f"http://127.0.0.1:{server.server_address[1]}/hook", came, answers
-    finally:
-        server.shutdown()
-        server.server_close()
-
-
-class TestNotifier:
-    def test_a_command_gets_it_on_its_standard_input(self, tmp_path: Path) -> None:
-        said: list[str] = []
-        with Notifier(receiver_of(f"tee -a {tmp_path / 'told'}", ""), said.append) as notifier:
-            notifier.tell(b'{"n":1}\n')
-            notifier.tell(b'{"n":2}\n')
-        assert (tmp_path / "told").read_text() == '{"n":1}\n{"n":2}\n' and not said
-
-    def test_a_webhook(self, hook: tuple[str, list[bytes], list[int]]) -> None:
-        url, came, _ = hook
-        with Notifier(receiver_of(url, ""), lambda _: None) as notifier:
-            notifier.tell(b"{}")
-        assert came == [b"{}"]
-
-    def test_again_after_a_failure_and_the_latest_only(
-        self, hook: tuple[str, list[bytes], list[int]], monkeypatch: pytest.MonkeyPatch
-    ) -> None:
-        monkeypatch.setattr(notify, "AGAIN_S", 0.2)
-        url, came, answers = hook
-        answers += [503, 503]
-        said: list[str] = []
-        with Notifier(receiver_of(url, ""), said.append) as notifier:
-            notifier.tell(b"1")
-            wait_for(lambda: len(said) == 1)
-            notifier.tell(b"2")
-            notifier.tell(b"3")
-            wait_for(lambda: len(came) == 3)
-        assert came == [b"1", b"3", b"3"]
-        assert all("503" in x and "again in" in x and "/hook" not in x for x in said)
-
-    def test_telling_never_waits(self) -> None:
-        began = time.monotonic()
-        with Notifier(receiver_of("sleep 30", ""), lambda _: None) as notifier:
-            for _ in range(50):
-                notifier.tell(b"{}")
-            assert in_time(time.monotonic() - began, 1)
-        assert in_time(time.monotonic() - began, 15)
 
 
 class TestOptions:

@@ -1,0 +1,1 @@
+from tests.unit.receivers import hook_fixture  # noqa: F401

@@ -1,0 +1,201 @@
+"""One attempt at a webhook: what counts as delivered, and that no message has a secret of the address."""
+
+from __future__ import annotations
+
+import ast
+import base64
+import socket
+import threading
+import time
+from pathlib import Path
+
+import pytest
+
+import zkprov
+from tests.unit.receivers import MESSAGE, wait_for
+from zkprov.engine.notify.attempt import deliver
+from zkprov.engine.notify.authorities import trusted_authorities
+from zkprov.engine.notify.receiver import Receiver, receiver_of
+from zkprov.model.errors import BadInput
+
+
+def post(address, timeout_s=60.0):
+    failure = deliver(receiver_of(address, ""), MESSAGE, threading.Event(), timeout_s)
+    assert "secret" not in repr(failure)
+    return failure
+
+
+@pytest.mark.parametrize("status", [200, 202, 204])
+def test_the_body_arrives_unchanged(hook, status):
+    hook.status = status
+    assert post(hook.url) is None
+    [request] = hook.requests
+    assert (request.method, request.path, request.body) == ("POST", "/secret-path?token=secret-token", MESSAGE.body)
+    assert request.headers["Content-Type"] == "application/json"
+
+
+@pytest.mark.parametrize("status", [301, 302, 303, 307, 308])
+def test_a_redirect_is_a_failure_and_is_not_followed(hook, status):
+    hook.status, hook.headers = status, {"Location": "/login?next=secret"}
+    assert post(hook.url).cause == f"HTTP {status} redirects to another path; name the final address"
+    assert len(hook.requests) == 1
+
+
+@pytest.mark.parametrize(
+    ("location", "shown"),
+    [
+        ("https://me:secret@sso.example/secret?secret", "https://sso.example/…"),
+        ("http://[secret", "an invalid address"),
+    ],
+)
+def test_a_redirect_names_only_the_host(hook, location, shown):
+    hook.status, hook.headers = 302, {"Location": location}
+    assert f"redirects to {shown};" in post(hook.url).cause
+
+
+@pytest.mark.parametrize(("status", "refused"), [(304, False), (400, True), (401, False), (500, True), (503, False)])
+def test_any_other_status_is_a_failure(hook, status, refused):
+    hook.status = status
+    failure = post(hook.url)
+    assert failure.cause.startswith(f"HTTP {status} ")
+    assert failure.refused is refused
+
+
+@pytest.mark.parametrize(("header", "pause_s"), [("120", 120), ("Wed, 21 Oct 2015 07:28:00 GMT", 0), ("soon", 0)])
+def test_retry_after_is_passed_on(hook, header, pause_s):
+    hook.status, hook.headers = 429, {"Retry-After": header}
+    failure = post(hook.url)
+    assert (failure.cause, failure.pause_s) == ("HTTP 429 Too Many Requests", pause_s)
+
+
+@pytest.mark.parametrize(
+    ("written", "meant"),
+    [("me:secret", "me:secret"), ("m%40e:s%2F%3A%C3%A4%25", "m@e:s/:ä%"), ("me:s@€", "me:s@€"), ("token", "token:")],
+)
+def test_user_and_password_become_basic_authentication(hook, monkeypatch, written, meant):
+    looked_up, real = [], socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda host, *more: looked_up.append(host) or real("127.0.0.1", *more))
+    assert post(hook.url.replace("//", f"//{written}@")) is None
+    assert hook.requests[0].headers["Authorization"] == f"Basic {base64.b64encode(meant.encode()).decode()}"
+    assert looked_up == ["127.0.0.1"]
+
+
+def test_netrc_is_not_used(hook, monkeypatch, tmp_path):
+    (tmp_path / "netrc").write_text("default login other password other\n")
+    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
+    post(hook.url)
+    post(hook.url.replace("//", "//a:b@"))
+    assert [request.headers["Authorization"] for request in hook.requests] == [None, "Basic YTpi"]
+
+
+@pytest.mark.parametrize(
+    ("host", "sent"), [("bücher.example", "xn--bcher-kva.example"), ("[2001:db8::1]:8080", "[2001:db8::1]:8080")]
+)
+def test_a_proxy_gets_the_address_without_credentials(hook, monkeypatch, tmp_path, host, sent):
+    hook.be_proxy(monkeypatch, tmp_path)
+    assert post(f"http://me:secret@{host}/x") is None
+    assert hook.requests[0].path == f"http://{sent}/x"
+
+
+def test_https_is_verified_with_the_authorities_of_the_machine(hook, monkeypatch, tmp_path):
+    hook.be_proxy(monkeypatch, tmp_path)
+    assert post("https://hooks.example/secret") is None
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "none.pem"))
+    assert "CA certificates are missing" in post("https://hooks.example/secret").cause
+    monkeypatch.delenv("SSL_CERT_FILE")
+    assert "its certificate is not trusted" in post("https://hooks.example/secret").cause
+    assert len(hook.requests) == 1
+    assert trusted_authorities({"SSL_CERT_FILE": "a", "REQUESTS_CA_BUNDLE": "b"}) == Path("b")
+
+
+def test_the_cause_is_named_without_the_address(hook, monkeypatch):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = f"http://me:secret@127.0.0.1:{closed.getsockname()[1]}"
+        assert post(f"{address}/secret").cause == "connection refused"
+        hook.answer = lambda out: out.write(b"secret\r\n\r\n")
+        assert post(hook.url).cause == "the answer is not HTTP"
+        monkeypatch.setenv("http_proxy", address)
+        assert post("http://hooks.example/secret").cause == "the proxy: connection refused"
+
+
+def without_end(start, piece, ended):
+    def answer(out):
+        try:
+            out.write(start)
+            while True:
+                out.write(piece)
+                time.sleep(0.01)
+        finally:
+            ended.set()
+
+    return answer
+
+
+@pytest.mark.parametrize(("status", "delivered"), [(b"200 OK", True), (b"302 Found\r\nLocation: /", False)])
+def test_an_endless_body_is_not_read(hook, status, delivered):
+    ended = threading.Event()
+    hook.answer = without_end(b"HTTP/1.1 " + status + b"\r\n\r\n", b"x" * 1000, ended)
+    failure = post(hook.url)
+    assert failure is None if delivered else "redirects" in failure.cause
+    wait_for(ended.is_set)
+
+
+def test_headers_that_trickle_are_cut_off(hook):
+    ended, stop = threading.Event(), threading.Event()
+    trickle = without_end(b"HTTP/1.1 200 OK\r\nX: ", b"x", ended)
+    hook.answer = lambda out: stop.set() or trickle(out)
+    assert deliver(Receiver(webhook=hook.url), MESSAGE, stop).cause == "no answer"
+    wait_for(ended.is_set)
+    assert post(hook.url, timeout_s=0.2).cause == "no answer"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "", "no-such-program-here secret", "a 'secret", "https://", "http://[::1/secret", "https://a b/secret",
+        "https://h:nan/secret", "https://a..b/secret", "https://me:secret/x@host/", "https://me:x@secret/y@host/",
+        "https://me:#secret@host/", "hooks.example/secret", "me:secret@host", "https:/host/secret", "no-such://secret",
+    ],
+)  # fmt: skip
+def test_an_invalid_receiver_is_refused_without_its_secrets(text):
+    with pytest.raises(BadInput) as wrong:
+        receiver_of(text, "--notify")
+    assert "secret" not in f"{wrong.value} {wrong.value.remedy}"
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("HTTPS://me:secret@hooks.example/secret?secret", "https://hooks.example/…"),
+        ("https://[::1]:8443/to/secret@example.com", "https://[::1]/…"),
+        ("sh -c secret", "sh"),
+    ],
+)
+def test_a_receiver_is_shown_without_its_secrets(text, shown):
+    to = receiver_of(text, "--notify")
+    assert str(to) == repr(to) == shown
+
+
+def test_no_other_module_contacts_a_receiver():
+    """New code must use `Sender`, so that it has its retries and its care for secrets."""
+    allowed = {
+        "requests": ("engine/notify/", "lab/"),
+        "urllib3": ("engine/notify/",),
+        "urllib.request": ("lab/", "remote/"),
+        "apprise": ("engine/notify/service.py",),
+        "smtplib": ("engine/notify/failure.py",),
+        "zkprov.engine.notify.webhook": ("engine/notify/attempt.py",),
+        "zkprov.engine.notify.attempt": ("engine/notify/sender.py", "cli/notify.py"),
+    }
+    root = Path(zkprov.__file__).parent
+    for path in root.rglob("*.py"):
+        lines = [line.strip() for line in path.read_text().splitlines()]
+        if not any(name.rpartition(".")[2] in line for line in lines if "import " in line for name in allowed):
+            continue
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.Import | ast.ImportFrom):
+                module = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+                for name, places in allowed.items():
+                    if any(f"{module}{alias.name}.".startswith(f"{name}.") for alias in node.names):
+                        assert str(path.relative_to(root)).startswith(places), f"{path} imports {name}"

@@ -1,0 +1,60 @@
+"""One attempt to deliver a notification, to any kind of receiver."""
+
+from __future__ import annotations
+
+import os
+import threading
+
+import msgspec
+
+from zkprov.engine.notify.failure import NO_ANSWER, Failure
+from zkprov.engine.notify.message import Message, Summary
+from zkprov.engine.notify.receiver import Receiver
+from zkprov.engine.subprocesses import run
+from zkprov.model.environment import for_others
+
+TIMEOUT_S = 20.0
+
+
+def deliver(to: Receiver, message: Message, stop: threading.Event, timeout_s: float = TIMEOUT_S) -> Failure | None:
+    """Returns None if the receiver has accepted the message. Never raises."""
+    if to.command:
+        return _to_command(to.command, message.body, stop, timeout_s)
+    if to.service:
+        return _to_service(to.service, message.summary, stop, timeout_s)
+    from zkprov.engine.notify.webhook import post
+
+    return post(to.webhook, message.body, stop, timeout_s)
+
+
+def _to_command(command: tuple[str, ...], body: bytes, stop: threading.Event, timeout_s: float) -> Failure | None:
+    ended = run(command, stop=stop, timeout_s=timeout_s, given=body.decode(), whole=True)
+    if ended.late:
+        return Failure("the command did not end in time")
+    if ended.exit_code:
+        return Failure(f"exit code {ended.exit_code} {ended.said[-200:]}".strip(), refused=ended.exit_code > 0)
+    return None
+
+
+def _to_service(address: str, summary: Summary, stop: threading.Event, timeout_s: float) -> Failure | None:
+    from zkprov.engine.notify import service
+    from zkprov.engine.notify.authorities import trusted_authorities
+    from zkprov.engine.zkprov_process import this_zkprov
+
+    # credentials in ~/.netrc would replace those of the address
+    for_requests = {"NETRC": os.devnull, "REQUESTS_CA_BUNDLE": str(trusted_authorities(os.environ))}
+    ended = run(
+        this_zkprov((), module=service.__name__),
+        stop=stop,
+        timeout_s=timeout_s,
+        given=msgspec.json.encode(service.Order(address, summary)).decode(),
+        environment=for_others(os.environ, for_requests),
+        show=False,  # a traceback may quote the address
+    )
+    try:
+        failure: Failure | None = msgspec.json.decode(ended.output, type=Failure | None)
+    except msgspec.MsgspecError:
+        if ended.late or stop.is_set():
+            return NO_ANSWER
+        return Failure(f"apprise ended with exit code {ended.exit_code}")
+    return failure

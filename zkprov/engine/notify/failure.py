@@ -1,0 +1,84 @@
+"""Why a notification was not delivered, in words that contain no part of an address."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Iterator
+from http import HTTPStatus
+
+import msgspec
+
+REFUSING = (400, 413, 422, 500)
+"""HTTP statuses that a receiver may give to one notification, while it accepts others."""
+
+
+class Failure(msgspec.Struct, frozen=True):
+    """`refused`: the receiver works, and may accept other notifications. `pause_s`: how long it asks zkprov to wait."""
+
+    cause: str
+    refused: bool = False
+    pause_s: float = 0.0
+
+    def __str__(self) -> str:
+        return f"the notification failed: {self.cause}"
+
+
+NO_ANSWER = Failure("no answer")
+
+
+def status_failure(status: int) -> Failure:
+    phrase = next((known.phrase for known in HTTPStatus if known == status), "")
+    return Failure(f"HTTP {status} {phrase}".strip(), refused=status in REFUSING)
+
+
+def network_failure(wrong: BaseException) -> Failure:
+    """The failure for an exception of requests or smtplib. Their texts are not used, because they quote the address."""
+    from requests.exceptions import ProxyError
+
+    causes = filter(None, map(_cause, reversed(list(_chain(wrong)))))
+    cause = next(causes, type(wrong).__name__)
+    return Failure(f"the proxy: {cause}" if isinstance(wrong, ProxyError) else cause)
+
+
+def _chain(wrong: BaseException | None) -> Iterator[BaseException]:
+    """The exception, and then those that led to it."""
+    for _ in range(20):
+        if wrong is None:
+            return
+        yield wrong
+        # urllib3 passes some causes only as an argument
+        wrapped = next((one for one in wrong.args if isinstance(one, BaseException)), None)
+        wrong = wrong.__cause__ or wrapped or wrong.__context__
+
+
+def _cause(wrong: BaseException) -> str:
+    """Empty if this exception says nothing that helps."""
+    import http.client
+    import smtplib
+    import ssl
+
+    match wrong:
+        case ssl.SSLCertVerificationError():
+            return f"its certificate is not trusted: {wrong.verify_message}"
+        case ssl.SSLError():
+            return f"TLS failed: {wrong.reason or 'the connection was closed'}"
+        case socket.gaierror():
+            return "the host name cannot be resolved"
+        case TimeoutError():
+            return NO_ANSWER.cause
+        case http.client.RemoteDisconnected() | smtplib.SMTPServerDisconnected():
+            return "the connection was closed without an answer"
+        case http.client.HTTPException():
+            return "the answer is not HTTP"
+        case smtplib.SMTPAuthenticationError():
+            return "the mail server refuses the user or the password"
+        case smtplib.SMTPRecipientsRefused():
+            return "the mail server refuses the recipients"
+        case smtplib.SMTPNotSupportedError():
+            return "the mail server does not offer STARTTLS or a login"
+        case smtplib.SMTPResponseException():
+            return f"the mail server answers {wrong.smtp_code}"
+        case OSError(errno=int(number)):
+            return os.strerror(number).lower()
+    return ""

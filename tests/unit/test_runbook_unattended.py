@@ -91,6 +91,13 @@ def test_no_address_is_stored_or_shown_in_clear(stand, hook, monkeypatch, key):
     assert [told["why"] for told in hook.heard] == ["notify", "ended"]
 
 
+@pytest.mark.parametrize("notify", ["{webhook:https://h/secret}", "{service: 'slack:/secret'}", "https://h/secret"])
+def test_a_mistyped_receiver_is_reported_without_its_address(stand, notify):
+    with pytest.raises(BadInput) as wrong:
+        stand.book(steps(f"notify: {notify}", top=f"notify: {notify}\n"))
+    assert len(wrong.value.each) >= 2 and "secret" not in str(wrong.value)
+
+
 def test_an_address_in_a_parameter_is_not_repeated_in_a_remedy(stand):
     text = steps(PASS, top="parameters: {hook: , to: }\nnotify: {webhook: '{{ hook }}'}\n")
     given = {"hook": "https://hooks.example/secret", "to": "3.9.5"}

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from zkprov.reports.documents import StatusDocument
 
 AT_EXIT_S = 3.0
-"""How long a watch tries to deliver its notifications after a signal. zkprov ends within 5 s."""
+"""How long a watch tries to deliver its notifications after a signal."""
 
 
 _metrics_file = click.option(

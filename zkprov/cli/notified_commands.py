@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shlex
 from pathlib import Path
 
 import click
@@ -14,6 +13,7 @@ from zkprov.cli import COMMANDS
 from zkprov.cli.run_command import journal_path
 from zkprov.cli.suggested import completed
 from zkprov.model.errors import BadInput
+from zkprov.model.shell import shell_command
 from zkprov.runbooks.commands import is_usual_journal
 
 SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE")
@@ -41,8 +41,8 @@ def _prefix(*, names_journal: bool) -> str:
         journal = journal_path(click.get_current_context())
         if not names_journal and not is_usual_journal(journal):
             variables["ZKPROV_JOURNAL"] = str(journal)
-    assignments = "".join(f"{name}={shlex.quote(value)} " for name, value in variables.items())
+    assignments = "".join(f"{name}={shell_command('{:text}', value)} " for name, value in variables.items())
     try:
-        return f"cd {shlex.quote(str(Path.cwd()))} && {assignments}"
+        return shell_command("cd {} && ", str(Path.cwd())) + assignments
     except OSError:  # the folder was deleted
         return assignments

@@ -13,7 +13,7 @@ from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.durations import duration_text
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.runbooks import schema
-from zkprov.runbooks.receivers import ADDRESSES, WORDS, receiver_in
+from zkprov.runbooks.receivers import ADDRESSES, WORDS, receiver_in, without_addresses
 from zkprov.runbooks.record import RunbookRecord
 from zkprov.runbooks.verbs import Kind, Value, Verb
 from zkprov.runbooks.windows import HORIZON, Freeze, Window, begins, open_from, overlap, rule_of
@@ -324,7 +324,9 @@ class _Reader:
         return BadInputs(f"{self._text.name}: {what}{each}", self._wrong)
 
     def _say(self, problem: str, path: tuple[str | int, ...], remedy: str) -> None:
-        self._wrong.append(BadInput(problem, place=self._text.place(*path), remedy=remedy))
+        # without a blank after `webhook:`, the address is part of a key
+        problem, place = without_addresses(problem), without_addresses(self._text.place(*path))
+        self._wrong.append(BadInput(problem, place=place, remedy=remedy))
 
     def _mapping(self, said: Any, path: tuple[str | int, ...], of: schema.Schema) -> dict[str, Any] | None:
         """The values of the keys that `of` allows. Any other key is reported."""

@@ -49,7 +49,7 @@ def _summary(notification: RunbookNotification) -> Summary:
         step = record.steps[record.shown_position - 1]
         lines.append(f"step {record.shown_position} of {len(record.steps)}: {step.name}")
     if notification.why == "approval":
-        lines += [f"{step.name}: {step.said}" for step in record.steps if step.verb == "plan" and step.said]
+        lines += [f"{made.name}: {made.said}" for made in record.steps if made.verb == "plan" and made.said]
     if notification.next:
         lines += ["next:", *notification.next]
     level, opens, closes = _urgency(notification)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -33,6 +34,11 @@ def receiver_in(values: Mapping[str, Any]) -> Receiver:
         # other programs that zkprov starts would get any other variable
         raise BadInput(f"the variable must be {NOTIFY}", place=key, remedy=f"write env: {NOTIFY}")
     return Receiver(variable=NOTIFY)
+
+
+def without_addresses(text: str) -> str:
+    """The text with only the scheme of each address."""
+    return re.sub(r"://[^\s`]+", "://…", text)
 
 
 def _words(value: Any) -> tuple[str, ...]:

@@ -120,6 +120,8 @@ def _page(plugin: Any, summary: Summary, *, has_action: bool) -> Failure | None:
     """
     title = summary.title[:PAGERDUTY_TITLE]
     plugin.details.setdefault("details", "\n".join(summary.lines))
+    if plugin.source == plugin.template_tokens["source"]["default"]:
+        plugin.source = "zkprov"
     if has_action:
         return _notify(plugin, "", title, summary.level)
     own_key = plugin.dedup

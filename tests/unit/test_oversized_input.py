@@ -13,8 +13,11 @@ import struct
 from collections.abc import Callable
 from pathlib import Path
 
+import javaproperties
 import pytest
 from click.testing import CliRunner
+from hypothesis import assume, given
+from hypothesis import strategies as st
 
 from tests.unit.ensemble.test_dead_letter_file import left_by_a_crash, only, write
 from tests.unit.operations.salvage.test_dead_letter_file import LETTERS, made
@@ -28,6 +31,7 @@ from zkprov.ensemble.canary.dead_letter_file import Settled, encoded
 from zkprov.hosts import templates
 from zkprov.model import limits
 from zkprov.model.config.dynamic_config import parse_members
+from zkprov.model.config.java_properties import scan
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import Limit, TooLarge
 from zkprov.model.line_diff import line_diff
@@ -38,6 +42,7 @@ from zkprov.remote.failure_kinds import failure_kind
 from zkprov.remote.server_files import read_zoo_cfg
 from zkprov.remote.server_setup import WRITTEN_BY
 from zkprov.reports.words import COMMAND
+from zkprov.runbooks.yaml_reader import MARK
 
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"
 
@@ -195,6 +200,16 @@ def test_a_number_beyond_sqlite_is_a_usage_error() -> None:
     assert CliRunner().invoke(zkprov, ["history", "--limit", "9" * 30]).exit_code == 2
 
 
+@given(st.text("a=# \\\r\n", max_size=20))
+def test_continued_lines_are_joined_as_the_library_joins_them(text: str) -> None:
+    expected = [
+        (e.source, e.key, e.value) if isinstance(e, javaproperties.KeyValue) else (e.source, None, "")
+        for e in javaproperties.parse(text)
+    ]
+    assume(all(key is None or key == key.strip() for _, key, _ in expected))
+    assert [(line.source, line.key, line.value) for line in scan(text, "zoo.cfg")] == expected
+
+
 def test_the_difference_of_long_files_shows_both() -> None:
     before = [str(n) for n in range(limits.DIFF_LINES.most + 1)]
     after = ["new", *before[1:]]
@@ -207,6 +222,8 @@ def test_the_difference_of_long_files_shows_both() -> None:
     ("search", "start", "repeated", "found"),
     [
         (lambda text: plain(text + ", B")[-3:], "a", " ", "!,b"),
+        (lambda text: len(scan(text, "zoo.cfg")), "a=", "b\\\n", 1),
+        (MARK.search, "", "{{", None),
         (WRITTEN_BY.findall, "", "# ", []),
         (COMMAND.search, "", "A=", None),
         (COMMAND.fullmatch, "zkprov status", " 11", None),

@@ -27,15 +27,16 @@ def settings_in(path: str) -> "Dict[str, str]":
 
 def properties(text: str) -> "Dict[str, str]":
     found = {}  # type: Dict[str, str]
-    line = ""
+    continued = []  # type: List[str]
     for written in text.replace("\r\n", "\n").replace("\r", "\n").split("\n"):
         piece = written.lstrip(" \t\f")
-        if not line and piece[:1] in ("", "#", "!"):
+        if not continued and piece[:1] in ("", "#", "!"):
             continue
-        line += piece
-        if (len(line) - len(line.rstrip("\\"))) % 2:
-            line = line[:-1]
+        if (len(piece) - len(piece.rstrip("\\"))) % 2:
+            if piece[:-1]:
+                continued.append(piece[:-1])
             continue
+        line = "".join(continued) + piece
         end = 0
         while end < len(line) and line[end] not in "=: \t\f":
             end += 2 if line[end] == "\\" else 1
@@ -43,7 +44,7 @@ def properties(text: str) -> "Dict[str, str]":
         if value[:1] in ("=", ":"):
             value = value[1:].lstrip(" \t\f")
         found[unescaped(line[:end])] = unescaped(value).strip()
-        line = ""
+        continued = []
     return found
 
 

@@ -187,7 +187,7 @@ def duration(said: Any) -> float:
     return duration_s(str(said))
 
 
-MARK = re.compile(r"\{\{(.*?)\}\}", re.DOTALL)
+MARK = re.compile(r"\{\{((?:(?!\{\{).)*?)\}\}", re.DOTALL)
 LONGEST = 4096
 
 

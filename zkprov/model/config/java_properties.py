@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 import msgspec
 
@@ -45,8 +45,10 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
         )
     lines: list[PropertyLine] = []
     number = 1
+    entries = list(_entries(text))
+    elements = javaproperties.parse("".join(joined for _, joined in entries))
     try:
-        for element in javaproperties.parse(text):
+        for (source, _), element in zip(entries, elements, strict=True):
             if isinstance(element, javaproperties.KeyValue):
                 if element.key != element.key.strip():
                     raise BadInput(
@@ -54,15 +56,43 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
                         place=f"{place}:{number}",
                         remedy="Remove them; ZooKeeper reads such a line as two different settings.",
                     )
-                lines.append(PropertyLine(number, element.source, element.key, element.value))
+                lines.append(PropertyLine(number, source, element.key, element.value))
             else:
-                lines.append(PropertyLine(number, element.source))
-            number += line_count(element.source)
+                lines.append(PropertyLine(number, source))
+            number += line_count(source)
     except javaproperties.InvalidUEscapeError as bad:
         raise BadInput(
             f"not a Java properties line: {bad}", place=f"{place}:{number}", remedy="Write a backslash as `\\\\`."
         ) from None
     return tuple(lines)
+
+
+def _entries(text: str) -> Iterator[tuple[str, str]]:
+    """Each entry, comment and blank line: as it is written, and with its continued lines joined.
+
+    javaproperties can join them too, but its time grows with the square of their number.
+    """
+    lines = iter(re.findall(r"[^\r\n]+(?:\r\n?|\n)?|\r\n?|\n", text))
+    for first in lines:
+        piece = _content(first)
+        if piece.startswith(("#", "!")) or not _is_continued(piece):
+            yield first, first
+            continue
+        written, pieces = [first], []
+        while _is_continued(piece):
+            pieces.append(piece[:-1])
+            written.append(next(lines, ""))
+            piece = _content(written[-1])
+        # it remains a continued line, in which a leading `#` begins no comment
+        yield "".join(written), "".join(("\\\n", *pieces, piece, "\n"))
+
+
+def _content(line: str) -> str:
+    return line.lstrip(" \t\f").rstrip("\r\n")
+
+
+def _is_continued(content: str) -> bool:
+    return (len(content) - len(content.rstrip("\\"))) % 2 == 1
 
 
 def trimmed(text: str) -> str:

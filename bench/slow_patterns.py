@@ -52,7 +52,6 @@ def uses_in(path: Path) -> Iterator[Use | str]:
     else:
         _add_constants(tree, names)
     calls = [n for n in ast.walk(tree) if isinstance(n, ast.Call) and isinstance(n.func, ast.Attribute)]
-    used, compiled = set(), []
     for call in calls:
         assert isinstance(call.func, ast.Attribute)
         place, method = f"{relative}:{call.lineno}", call.func.attr
@@ -66,18 +65,17 @@ def uses_in(path: Path) -> Iterator[Use | str]:
                 continue
             if pattern.pattern == "word":
                 yield place
-            elif method == "compile":
-                compiled.append(Use(place, pattern, "findall"))
             else:
                 yield Use(place, pattern, method)
         elif method in METHODS and isinstance(pattern := names[ast.unparse(call.func.value)], re.Pattern):
-            used.add(pattern)
             yield Use(place, pattern, method)
-    yield from (use for use in compiled if use.pattern not in used)
 
 
-def _add_constants(tree: ast.Module, names: _Names) -> None:
-    """The constants of a program for hosts, which would run if it were imported."""
+def _add_constants(tree: ast.Module, names: _Names, depth: int = 1) -> None:
+    """The own and the imported constants of a program for hosts, which would run if it were imported."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.level == 1 and depth:
+            _add_constants(ast.parse((ROOT / f"zkprov/remote/{node.module}.py").read_text()), names, depth - 1)
     for node in tree.body:
         if isinstance(node, ast.Assign) and (name := ast.unparse(node.targets[0])).isupper():
             with contextlib.suppress(TypeError, AttributeError, NameError):
@@ -131,7 +129,7 @@ def _walk(items: Any, before: str, pumps: set[tuple[str, str]]) -> list[str]:
 
 def _seconds(use: Use, text: str) -> float:
     subject = text.encode("latin-1", "replace") if isinstance(use.pattern.pattern, bytes) else text
-    call = getattr(use.pattern, "findall" if use.method in SCANNING else use.method)
+    call = getattr(use.pattern, "findall" if use.method in (*SCANNING, "compile") else use.method)
     began = time.thread_time()
     signal.setitimer(signal.ITIMER_VIRTUAL, GIVE_UP_S)
     with contextlib.suppress(KeyboardInterrupt):
@@ -149,7 +147,7 @@ def slow_text(use: Use) -> str:
             short, long = (before + repeated * (length // len(repeated)) + ending for length in (SHORT, LONG))
             if _seconds(use, short) < SUSPECT_S:
                 continue
-            short_s, long_s = min(_seconds(use, short) for _ in range(2)), _seconds(use, long)
+            short_s, long_s = (min(_seconds(use, text) for _ in range(2)) for text in (short, long))
             if long_s > max(25 * short_s, 0.01) or long_s > 0.8 * GIVE_UP_S:
                 return f"{before!r} + {repeated!r} × n: {long_s:.2f} s for {LONG} characters"
     return ""
@@ -160,9 +158,13 @@ def main() -> int:
     files = [Path(name) for name in sys.argv[1:]]
     files = files or [p for top in ("zkprov", "playbooks") for p in sorted((ROOT / top).rglob("*.py"))]
     probed = slow = 0
-    for use in (use for file in files if not file.is_symlink() and file.stem != "__main__" for use in uses_in(file)):
+    uses = [use for file in files if not file.is_symlink() and file.stem != "__main__" for use in uses_in(file)]
+    called = {use.pattern for use in uses if isinstance(use, Use) and use.method != "compile"}
+    for use in uses:
         if isinstance(use, str):
             print(f"{use}: not probed: the pattern is made at run time")
+            continue
+        if use.method == "compile" and use.pattern in called:
             continue
         probed += 1
         if text := slow_text(use):

@@ -72,6 +72,13 @@ def _hosts_of(path: str, group: str) -> dict[str, str]:
     return found.get(group) or {host: server_id for of in found.values() for host, server_id in of.items()}
 
 
+def _text_of(file: Path) -> str:
+    from zkprov.limited_read import read_text
+    from zkprov.model.limits import INVENTORY_FILE
+
+    return read_text(file, INVENTORY_FILE)
+
+
 def _of_yaml(file: Path) -> Iterator[tuple[str, str, str]]:
     from zkprov.inventory.yaml_limits import load_yaml
 
@@ -84,13 +91,13 @@ def _of_yaml(file: Path) -> Iterator[tuple[str, str, str]]:
         for child, of in (group.get("children") or {}).items():
             yield from walk(str(child), of)
 
-    for name, group in (load_yaml(file.read_text(), str(file)) or {}).items():
+    for name, group in (load_yaml(_text_of(file), str(file)) or {}).items():
         yield from walk(str(name), group)
 
 
 def _of_ini(file: Path) -> Iterator[tuple[str, str, str]]:
     group, lists_hosts = "ungrouped", True
-    for line in file.read_text().splitlines():
+    for line in _text_of(file).splitlines():
         if section := re.fullmatch(r"\s*\[([^\]:]+)(:\w+)?\]\s*", line):
             group, lists_hosts = section[1], section[2] is None
         elif lists_hosts and (host := _INI_HOST.match(line)):

@@ -30,9 +30,10 @@ from zkprov.inventory.ansible import (
 )
 from zkprov.inventory.host_variables import DECRYPTED, raise_all
 from zkprov.inventory.ssh_access import effective
+from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory_sources import inventory_options
-from zkprov.model.limits import INVENTORY_ANSWER
+from zkprov.model.limits import INVENTORY_ANSWER, SYSTEM_FILE
 from zkprov.model.saved_text import odd_character
 from zkprov.resources import resource_folder
 
@@ -230,6 +231,6 @@ def _end(folder: str) -> None:
 
 def _environment_of(process: Path, mark: bytes) -> bool:
     try:
-        return mark in (process / "environ").read_bytes().split(b"\0")
+        return mark in read_bytes(process / "environ", SYSTEM_FILE).split(b"\0")
     except OSError:
         return False

@@ -13,7 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from zkprov.engine.process_lock import HOLDER, lock
+from zkprov.limited_read import read_text
 from zkprov.model.errors import BusyError
+from zkprov.model.limits import STATE_FILE
 from zkprov.model.shell import shell_command
 
 
@@ -50,7 +52,7 @@ def is_run(folder: Path, runbook: str, ensemble: str, inventory: str) -> bool:
     This does not take the lock itself, so it never blocks a run.
     """
     path = _path(folder, runbook, ensemble, inventory)
-    found = re.search(HOLDER, path.read_text(errors="replace")) if path.exists() else None
+    found = re.search(HOLDER, read_text(path, STATE_FILE, errors="replace")) if path.exists() else None
     if found is None or not Path("/proc/self").exists():
         return found is not None
     try:

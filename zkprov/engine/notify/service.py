@@ -20,7 +20,9 @@ import msgspec
 
 from zkprov.engine.notify.failure import Failure, network_failure, status_failure
 from zkprov.engine.notify.message import Level, Summary
+from zkprov.limited_read import read_stream
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import CHILD_OUTPUT
 
 MOST_MEMORY = 1024**3
 LONGEST_S = 60
@@ -65,7 +67,7 @@ def main() -> None:
     signal.alarm(LONGEST_S)
     with contextlib.suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_DATA, (MOST_MEMORY, MOST_MEMORY))
-    order = msgspec.json.decode(sys.stdin.buffer.read(), type=Order)
+    order = msgspec.json.decode(read_stream(sys.stdin.buffer, CHILD_OUTPUT, "stdin"), type=Order)
     sys.stdout.buffer.write(msgspec.json.encode(_send(order)))
 
 

@@ -4,7 +4,7 @@ import os
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict
+    from typing import Any, Dict, List
 
 if "." in __name__:
     from .safe_files import open_file
@@ -27,7 +27,7 @@ def settings_in(path: str) -> "Dict[str, str]":
 
 def properties(text: str) -> "Dict[str, str]":
     found = {}  # type: Dict[str, str]
-    continued = []  # type: List[str]
+    continued: "List[str]" = []
     for written in text.replace("\r\n", "\n").replace("\r", "\n").split("\n"):
         piece = written.lstrip(" \t\f")
         if not continued and piece[:1] in ("", "#", "!"):

@@ -21,6 +21,7 @@ from zkprov.connect.ssh.known_hosts import known_host
 from zkprov.model.environment import for_others
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Outcome
+from zkprov.model.limits import TooLarge
 from zkprov.model.server import HostPort
 
 if TYPE_CHECKING:
@@ -272,7 +273,10 @@ def _by_command(target: SshTarget) -> SshTransport:
 
 
 def _check_host_key(target: SshTarget, way: SshTransport, transport: paramiko.Transport, deadline: float) -> None:
-    known = known_host(target.alias or target.host, target.port, target.known_hosts, alias=bool(target.alias))
+    try:
+        known = known_host(target.alias or target.host, target.port, target.known_hosts, alias=bool(target.alias))
+    except TooLarge as error:
+        raise unreachable(target, Outcome.DENIED, str(error), error.remedy) from None
     options = transport.get_security_options()
     # prefer the types of known keys, so that the host shows a key that can be checked
     kinds = {k.kind for k in known.keys}

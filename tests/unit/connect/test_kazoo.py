@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import contextlib
 import inspect
 import re
 import tomllib
@@ -41,6 +42,21 @@ def test_a_client_has_the_private_attributes():
 
 def test_kazoo_calls_the_method_that_zkprov_overrides():
     assert "_authenticate_with_sasl" in ConnectionHandler._connect.__code__.co_names
+
+
+def test_kazoo_tells_the_handler_the_name_of_the_host():
+    """zkprov checks the certificate for that name. kazoo 2.10 passes only the address."""
+    client, given = KazooClient(), {}
+
+    def create_connection(**options):
+        given.update(options)
+        raise InterruptedError
+
+    client.handler.create_connection = create_connection
+    client._connection._socket_error_handling = contextlib.nullcontext
+    with pytest.raises(InterruptedError):
+        client._connection._connect("zk1.example", "127.0.0.1", 2281)
+    assert given.get("hostname") == "zk1.example"
 
 
 def private_names(source: str) -> set[str]:

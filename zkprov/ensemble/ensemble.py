@@ -167,13 +167,19 @@ class Ensemble:
     def is_listed(self, at: HostPort) -> bool:
         """Whether the operator has named this address, in the inventory or with `--connect`.
 
-        A host whose client port is being changed is listed with its present port too. Its former address is not,
-        because that may belong to another machine by now.
+        A member whose address is being changed is listed at its present address too, if that is known to be its host.
         """
         if any(target.client == at for target in self._extra):
             return True
-        on_that_host = (host for host in self.inventory.hosts if host.client.host == at.host)
-        return any(at in (host.client, self._at(host).client) for host in on_that_host)
+        return any(at == host.client or self._is_present_address(host, at) for host in self.inventory.hosts)
+
+    def _is_present_address(self, host: InventoryHost, at: HostPort) -> bool:
+        """The former address of a server that does not run may belong to another machine by now."""
+        if host.name not in self.places or self._at(host).client != at:
+            return False
+        disk = self.last.disk(host.name) if self.last else None
+        is_running = disk is not None and disk.active is True
+        return is_running or at.host == host.client.host
 
     def acting_keyring(self) -> Keyring:
         """The credentials for changes. Raises `BadInput` if they cannot be read."""

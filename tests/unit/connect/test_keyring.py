@@ -4,12 +4,13 @@ import ast
 import struct
 from pathlib import Path
 
+import msgspec
 import pytest
 from kazoo.protocol import serialization as wire
 
 import zkprov
 from tests.pace import patient
-from tests.unit.facts_made import host
+from tests.unit.facts_made import disk_of, found, healthy, host, members
 from tests.unit.peers import AMPLE_S, frame, opened, stubs
 from zkprov.connect import kazoo_client
 from zkprov.connect.keyring import ANONYMOUS, NO_KEYS, Credentials, Keyring
@@ -139,13 +140,18 @@ def test_a_cut_session_is_closed_without_credentials_at_an_unlisted_server(serve
     assert not unlisted.got_credentials
 
 
-def test_a_moving_member_is_listed_at_its_present_port_but_not_at_a_former_address():
+@pytest.mark.parametrize(
+    ("address", "is_running", "is_listed"),
+    [(host(1).address, False, True), ("192.0.2.7", True, True), ("192.0.2.7", False, False)],
+)
+def test_a_former_address_is_listed_only_while_it_is_known_to_be_the_host(address, is_running, is_listed):
     zk1 = host(1)
+    disk = msgspec.structs.replace(disk_of(1, members([1, 2, 3])), active=is_running)
     with Ensemble(Inventory("hosts.yml", "zk", (zk1,), "")) as ensemble:
-        for address, is_listed in ((zk1.address, True), ("192.0.2.7", False)):
-            ensemble.places[zk1.name] = Server(1, (ServerAddress(address, 2888, 3888),), client=ClientAddress(2999))
-            assert ensemble.is_listed(HostPort(address, 2999)) is is_listed
-            assert ensemble.is_listed(zk1.client)
+        ensemble.last = healthy(3).having(1, disk=found("disk", disk)).survey
+        ensemble.places[zk1.name] = Server(1, (ServerAddress(address, 2888, 3888),), client=ClientAddress(2999))
+        assert ensemble.is_listed(HostPort(address, 2999)) is is_listed
+        assert ensemble.is_listed(zk1.client)
 
 
 SENDERS = {

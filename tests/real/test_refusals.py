@@ -188,6 +188,8 @@ def test_forged_entry_is_reported_and_can_be_cleared(calm: Zkprov) -> None:
         calm("retired", "list").expect(0, "/zkprov/retired/9 is invalid", "zkprov retired clear 9")
         attested = calm("retired", "attest", "9", "--wiped", "--reason", "mkfs").expect(2, "zkprov retired clear 9")
         assert "rm -r" not in attested.said
+        with znode(calm.lab, "/zkprov/retired/9/child", b""):
+            calm("retired", "clear", "9").expect(4, "deleteall /zkprov/retired/9")
         calm("retired", "clear", "9").expect(0, "the invalid entry about server 9 is deleted")
         assert "invalid" not in calm("retired", "list").expect(0, "no removed servers").said
 

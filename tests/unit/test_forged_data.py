@@ -16,7 +16,7 @@ from zkprov.checks.removed_servers import can_finish_removal, was_checked_before
 from zkprov.checks.server_failure import remedy_for
 from zkprov.engine.plan_file import load_plan, save_plan
 from zkprov.model.errors import BadInput
-from zkprov.model.ledger_entries import LEFT_BEHIND, Retired, how_to_delete
+from zkprov.model.ledger_entries import LEFT_BEHIND, Retired, how_to_clear
 from zkprov.model.server_failure import FailureKind, ServerFailure
 from zkprov.model.shell import WITHHELD
 from zkprov.observe.target import Target
@@ -79,8 +79,8 @@ def test_odd_host_and_reason_of_an_entry_become_harmless() -> None:
 
 
 def test_invalid_entry_has_a_way_out() -> None:
-    assert how_to_delete("/zkprov/retired/9").startswith("zkprov retired clear 9  ")
-    assert how_to_delete("/zkprov/members/a b").endswith("zkCli.sh: delete '/zkprov/members/a b'")
+    assert how_to_clear("/zkprov/retired/9").startswith("zkprov retired clear 9  ")
+    assert how_to_clear("/zkprov/members/a b").endswith("zkCli.sh: deleteall '/zkprov/members/a b'")
 
 
 def test_entry_about_the_host_of_a_member_does_not_remove_that_member() -> None:

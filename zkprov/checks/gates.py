@@ -19,7 +19,7 @@ from zkprov.checks.standalone import how_to_convert, lone_standalone
 from zkprov.checks.topology import ASK_ALL, ServerStanding, Topology, how_to_bring_back
 from zkprov.checks.verdict import OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
 from zkprov.model.facts import NO_RIGHT, Fact, Mode, Outcome, ServerFacts
-from zkprov.model.ledger_entries import LedgerEntries, how_to_delete
+from zkprov.model.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear
 from zkprov.model.quorum import tolerated_failures, tolerated_text
 from zkprov.model.release import TABLE, Release
 from zkprov.model.server import Server
@@ -275,10 +275,20 @@ def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
     )
 
 
+SHOWN_ENTRIES = 3
+"""How many invalid entries of the ledger get a warning. A client can write any number."""
+
+
 def _nothing_yet(ledger: Fact[LedgerEntries]) -> bool:
     """Whether the ledger has no entry. A lock or a pause may exist before the first one."""
     held = ledger.value
     return held is not None and not (held.uuid or held.members or held.retired or ledger.detail)
+
+
+def _lacks_first_entry(ledger: Fact[LedgerEntries]) -> bool:
+    """Whether the whole ledger was read, and has entries, but not the first one."""
+    held = ledger.value
+    return held is not None and not ledger.detail and not held.uuid and bool(held.members or held.retired)
 
 
 def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
@@ -299,7 +309,9 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
     if denied:
         to_know = SHUT_OUT
     elif invalid:
-        to_know = how_to_delete(invalid[0])
+        to_know = how_to_clear(invalid[0])
+    elif not held and any(_lacks_first_entry(f.ledger) for f in topology.members):
+        to_know = HOW_TO_CREATE_FIRST_ENTRY
     return gate_result(
         "ledger",
         [],
@@ -314,6 +326,7 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
     """Whether only identities with rights can write the ledger.
 
     If any client can, this stops nothing: the next change corrects it, if zkprov has `credentials`.
+    Invalid entries are warnings here, so that an operator learns of them before a change is refused.
     """
     held = [f.ledger.value for f in topology.members if f.ledger.value is not None]
     read = [ledger.open for ledger in held if ledger.open is not None]
@@ -330,7 +343,10 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
         if credentials is False:
             passed += ": zkprov has no credentials here, so no ACL can prevent it"
     result = gate_result("ledger rights", [], unknown, passed, ("ACLs of /zkprov",), required=False)
-    if not opened or credentials is False:
-        return result
-    warning = Evidence("", f"{passed}; the next change by zkprov corrects that")
-    return msgspec.structs.replace(result, warnings=(warning,))
+    warnings = [
+        Evidence("", f"{path} is invalid, and stops changes; {how_to_clear(path)}")
+        for path in invalid_entries(topology)[:SHOWN_ENTRIES]
+    ]
+    if opened and credentials is not False:
+        warnings.append(Evidence("", f"{passed}; the next change by zkprov corrects that"))
+    return msgspec.structs.replace(result, warnings=tuple(warnings))

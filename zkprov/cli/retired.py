@@ -28,7 +28,7 @@ def list_retired(output: str, **given: Any) -> None:
     from zkprov.checks.newcomers import invalid_entries
     from zkprov.checks.topology import topology_of
     from zkprov.engine.events import rfc3339
-    from zkprov.model.ledger_entries import GONE, how_to_delete
+    from zkprov.model.ledger_entries import GONE, how_to_clear
     from zkprov.model.printable import printable
     from zkprov.reports.text import console, labelled, lines, table
     from zkprov.reports.words import commented
@@ -38,7 +38,7 @@ def list_retired(output: str, **given: Any) -> None:
         found = ensemble.retired
     for path in (path for path in invalid if path.startswith("/zkprov/retired/")):
         click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
-        click.echo(f"next   {commented(completed(how_to_delete(path)))}", err=True)
+        click.echo(f"next   {commented(completed(how_to_clear(path)))}", err=True)
     if output == "json":
         print_json(found)
         return

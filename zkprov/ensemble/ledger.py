@@ -23,7 +23,7 @@ from zkprov.ensemble.ledger_requests import LedgerRequests
 from zkprov.model.acls import Identity
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.kafka import RegisteredBroker
-from zkprov.model.ledger_entries import LedgerMember, Retired, how_to_delete
+from zkprov.model.ledger_entries import LedgerMember, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.members import Members
 from zkprov.model.printable import printable
 from zkprov.model.shell import plain_name
@@ -211,7 +211,13 @@ class Ledger(LedgerRequests):
         self._put(f"{LEDGER}/retired/{retired.id}", _encoded(RetiredDocument.of(retired)))
 
     def clear_retired(self, server_id: int) -> None:
-        self._delete(f"{LEDGER}/retired/{server_id}")
+        """Raises `NotHealthyError` if a client has created znodes below the entry."""
+        path = f"{LEDGER}/retired/{server_id}"
+        found = self._get(path)
+        if found is not None and found[1].numChildren:
+            what = "it has children, which zkprov did not write"
+            raise NotHealthyError(what, place=path, remedy=how_to_delete_manually(path))
+        self._delete(path)
 
     def keep_brokers(self, brokers: Sequence[RegisteredBroker]) -> None:
         """Record the Kafka brokers that must restart after the repair of a split."""
@@ -250,7 +256,7 @@ class Ledger(LedgerRequests):
                 raise ValueError("no run has so many attempts")
             return msgspec.structs.replace(run, run=printable(run.run)[:40], who=printable(run.who)[:LONGEST_TEXT])
         except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-            remedy = f"it blocks all changes; {how_to_delete(RUN)}"
+            remedy = f"it blocks all changes; {how_to_clear(RUN)}"
             raise ZkprovError(f"cannot be read: {wrong}", place=RUN, remedy=remedy) from None
 
     def claim(self, document: RunDocument) -> None:

@@ -16,21 +16,14 @@ from zkprov.model.used_folders import is_used
 def moved_folders(host: InventoryHost, retired: Retired, hosts: Sequence[InventoryHost]) -> tuple[str, ...]:
     """The folders to which zkprov moves the data and the logs of `host`, by the label in the ledger.
 
-    Empty if the ledger names a place that zkprov would not have chosen, or one that is in use. No folder is one that
-    any of `hosts` uses.
+    The place in the ledger is among them only if zkprov would have chosen it. No folder is one that any of `hosts` uses.
     """
     label, mounts = retired.label, ((), folders_of(host))
-    if not label or retired.where not in {place_aside(host, label, within) for within in mounts}:
+    if not label:
         return ()
-    if is_used(retired.where, host, hosts):
-        return ()
-    found = [retired.where]
+    found = []
+    if retired.where in {place_aside(host, label, within) for within in mounts}:
+        found.append(retired.where)
     if host.data_log_dir != host.data_dir:
         found += [place_aside(host, label, within, host.data_log_dir) for within in mounts]
     return tuple(folder for folder in dict.fromkeys(found) if not is_used(folder, host, hosts))
-
-
-def own_folders(host: InventoryHost, hosts: Sequence[InventoryHost]) -> tuple[str, ...]:
-    """The folders with the data and the logs of `host`, which has no member, unless another of `hosts` uses them too."""
-    others = [other for other in hosts if other.name != host.name]
-    return tuple(folder for folder in (host.data_dir, host.data_log_dir) if not is_used(folder, host, others))

@@ -84,8 +84,16 @@ _WRITTEN_HOST = re.compile(r"[^\s,;{}|]{1,300}")
 """A host of the inventory, or an address of a server line, perhaps with its port."""
 
 
-def how_to_delete(path: str) -> str:
+FIRST_ENTRY = "/zkprov/ensemble"
+"""Deleting it does not help: without it, zkprov neither uses the other entries nor writes a new ledger over them."""
+_NEW_FIRST_ENTRY = FIRST_ENTRY + """ '{"format":1,"uuid":"any-new-uuid"}'"""
+HOW_TO_CREATE_FIRST_ENTRY = f"{FIRST_ENTRY} is missing; write it with zkCli.sh: create {_NEW_FIRST_ENTRY}"
+
+
+def how_to_clear(path: str) -> str:
     """What to do about a znode of the ledger that cannot be used."""
+    if path == FIRST_ENTRY:
+        return f"if zkprov did not write it, replace it with zkCli.sh: set {_NEW_FIRST_ENTRY}"
     parent, _, name = path.rpartition("/")
     if parent == "/zkprov/retired" and name == str(id_in(name)):
         return shell_command("zkprov retired clear {}", name) + "    deletes the invalid entry"
@@ -93,7 +101,7 @@ def how_to_delete(path: str) -> str:
 
 
 def how_to_delete_manually(path: str) -> str:
-    return "delete it with zkCli.sh: " + shell_command("delete {}", path)
+    return "delete it with zkCli.sh: " + shell_command("deleteall {}", path)
 
 
 class Absent(msgspec.Struct, frozen=True):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 import pytest
 
 from tests.unit.checks.gates_asked import (
@@ -15,7 +17,8 @@ from tests.unit.facts_made import (
 from zkprov.checks import gates
 from zkprov.checks.verdict import Verdict
 from zkprov.model.facts import Fact, Outcome
-from zkprov.model.ledger_entries import LedgerEntries
+from zkprov.model.ledger_entries import LedgerEntries, LedgerMember
+from zkprov.observe.znodes import EnsembleDocument, decode
 
 
 class TestLedgerRights:
@@ -85,6 +88,24 @@ class TestLedger:
         )
         gate = of(gates.ledger_read, made)
         assert gate.stops and gate.remedy.startswith("zkprov retired clear 6  ")
+
+    def test_check_warns_of_an_invalid_entry(self) -> None:
+        entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/members/6",), open=())
+        made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, entries))
+        (warning,) = gates.ledger_rights(made.health().topology).warnings
+        assert "deleteall /zkprov/members/6" in str(warning)
+
+    @pytest.mark.parametrize(("invalid", "verb"), [((), "create"), (("/zkprov/ensemble",), "set")])
+    def test_without_its_first_entry_the_advice_writes_a_valid_one(self, invalid, verb) -> None:
+        entries = LedgerEntries(members={1: LedgerMember(0)}, invalid=invalid)
+        made = healthy(3)
+        for member in (1, 2, 3):
+            made = made.having(member, ledger=Fact("/zkprov", Outcome.OK, entries))
+        gate = of(gates.ledger_read, made)
+        command, path, data = shlex.split(gate.remedy.partition("zkCli.sh: ")[2])
+        assert gate.stops
+        assert (command, path) == (verb, "/zkprov/ensemble")
+        assert decode(data.encode(), EnsembleDocument, path).uuid
 
     def test_an_entry_that_cannot_be_read(self) -> None:
         made = healthy(3).having(

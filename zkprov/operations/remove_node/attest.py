@@ -14,10 +14,10 @@ from zkprov.ensemble.ledger import Ledger
 from zkprov.ensemble.operator import operator_name
 from zkprov.ensemble.write_session import ledger_writer
 from zkprov.hosts import data_copy
-from zkprov.hosts.removed_data import moved_folders, own_folders
+from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_delete, how_to_delete_manually
+from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.printable import printable
 from zkprov.model.shell import shell_command
 from zkprov.model.used_folders import is_used
@@ -33,7 +33,7 @@ def attest_retired(inventory: Inventory, timeout_s: float, server_id: int, fate:
         known = _retired_server(ensemble, server_id)
         if known is None:
             what = "zkprov did not write this entry, and does not use it"
-            raise BadInput(what, place=_znode(server_id), remedy=how_to_delete(_znode(server_id)))
+            raise BadInput(what, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
         again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
         seen = _look_for_data(ensemble, known, again)
     with ledger_writer(inventory, timeout_s) as ledger:
@@ -98,23 +98,18 @@ def _look_for_data(ensemble: Ensemble, known: Retired, again: str) -> str:
     if host is None:
         return f"not checked: {known.host} is not in the inventory, so zkprov believes you"
     disk = ensemble.last.disk(host.name) if ensemble.last else None
-    in_place = ensemble.last is not None and _is_in_place(topology_of(ensemble.last), host, known)
-    if in_place and known.fate == LEFT_BEHIND:
-        raise BadInput(
-            f"the data of server {known.id} is still in {host.data_dir}, where a server can start with it",
-            place=host.name,
-            remedy=f"zkprov remove-node {host.name}  stops the server and moves its data aside",
-        )
+    if ensemble.last is not None:
+        _refuse_data_in_place(topology_of(ensemble.last), host, known)
     hosts = ensemble.inventory.hosts
     moved = moved_folders(host, known, hosts)
-    # the folders of the host may have changed in the inventory since
-    elsewhere = bool(known.where) and not moved and not is_used(known.where, host, hosts)
+    is_foreign = bool(known.where) and known.where not in moved
+    is_in_use = is_foreign and is_used(known.where, host, hosts)
     try:
         if disk is None and not known.where:
             raise NotHealthyError("its disk was not read")
-        places = (*(own_folders(host, hosts) if in_place else ()), *moved)
-        left = [place for place in dict.fromkeys(places) if _has_data(ensemble, host, place)]
-        is_elsewhere = elsewhere and not left and _has_data(ensemble, host, known.where)
+        left = [place for place in moved if _has_data(ensemble, host, place)]
+        # the folders of the host may have changed in the inventory since
+        is_elsewhere = is_foreign and not is_in_use and _has_data(ensemble, host, known.where)
     except ZkprovError as error:
         return f"not checked, so zkprov believes you: {host.name}: {error.problem}"
     if is_elsewhere:
@@ -124,14 +119,13 @@ def _look_for_data(ensemble: Ensemble, known: Retired, again: str) -> str:
             remedy=f"find out which server wrote that data; if it was server {known.id}, delete it manually\n"
             f"otherwise the entry is wrong: {how_to_delete_manually(_znode(known.id))}",
         )
-    if not left and known.where and not moved and not elsewhere:
+    if not left and is_in_use:
         return (
             f"not checked, so zkprov believes you: the ledger names {known.where}, which a server of the inventory uses"
         )
     if not left:
         return f"zkprov found no data of server {known.id} on {host.name}"
     where = "" if host.connection == "local" else f"on {host.name}: "
-    where += "stop the server first; " if in_place and disk is not None and disk.active else ""
     raise BadInput(
         f"the data of server {known.id} is still at {' and '.join(left)}",
         place=host.name,
@@ -139,12 +133,29 @@ def _look_for_data(ensemble: Ensemble, known: Retired, again: str) -> str:
     )
 
 
-def _is_in_place(topology: Topology, host: InventoryHost, known: Retired) -> bool:
-    """Whether the data folder of `host` has the data of the removed server, and it is certain that no member uses it."""
+def _refuse_data_in_place(topology: Topology, host: InventoryHost, known: Retired) -> None:
+    """Raises `BadInput` if the data folder of `host` has data with the id of the removed server.
+
+    The error never advises to delete that folder. The entry or `myid` may be forged, and the data may be the only copy
+    of stranded writes.
+    """
     disk, live = topology.survey.disk(host.name), topology.live
-    if live is None or known.id in live.ids or topology.member_on(host) is not None:
-        return False
-    return disk is not None and disk.my_id == known.id and disk.has_data
+    if disk is None or disk.my_id != known.id or not disk.has_data:
+        return
+    if live is not None and known.id in live.ids:
+        return
+    if known.fate == LEFT_BEHIND and live is not None and topology.member_on(host) is None:
+        remedy = f"zkprov remove-node {host.name}  stops the server and moves its data aside"
+    else:
+        remedy = (
+            "zkprov status  shows what runs there\n"
+            f"if it is server {known.id}, stop it and move that folder aside manually"
+        )
+    raise BadInput(
+        f"the data of server {known.id} is still in {host.data_dir}, where a server can start with it",
+        place=host.name,
+        remedy=remedy,
+    )
 
 
 def _znode(server_id: int) -> str:

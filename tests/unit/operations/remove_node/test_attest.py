@@ -71,9 +71,10 @@ def test_data_where_a_server_would_start_with_it(either: Host) -> None:
         _look_for_data(world(either, gone.survey), removed(either.host, where="", fate=LEFT_BEHIND), AGAIN)
     assert refused.value.remedy.startswith("zkprov remove-node zk1  ")
     put(either.host.data_dir, {"version-2/snapshot.0": ""})
-    with pytest.raises(BadInput, match=f"still at {either.host.data_dir}$") as refused:  # put back
-        _look_for_data(world(either, gone.survey), removed(either.host), AGAIN)
-    assert refused.value.remedy.startswith(f"rm -r {either.host.data_dir}  ")
+    for entry in (removed(either.host), removed(either.host, where="")):  # put back, or forged
+        with pytest.raises(BadInput, match="where a server can start with it") as refused:
+            _look_for_data(world(either, gone.survey), entry, AGAIN)
+        assert "rm " not in refused.value.remedy
     again = ensemble(members([1, 2, 3]), 2).having(1, disk=files)
     assert "found no data" in _look_for_data(world(either, again.survey), removed(either.host), AGAIN)
 
@@ -102,4 +103,14 @@ def test_data_of_a_member_is_not_deleted_for_its_myid(either: Host) -> None:
     files = found("disk", disk_of(9, members([1, 2, 3]), has_data=True))
     serving = ensemble(members([1, 2, 3]), 2).having(1, disk=files)
     entry = Retired(9, "zk1", None, 0, f"{either.host.data_dir}.retired-9-ab12cd", SET_ASIDE)
-    assert "found no data" in _look_for_data(world(either, serving.survey), entry, AGAIN)
+    with pytest.raises(BadInput, match="the data of server 9 is still in") as refused:
+        _look_for_data(world(either, serving.survey), entry, AGAIN)
+    assert "rm " not in refused.value.remedy and "remove-node" not in refused.value.remedy
+
+
+def test_moved_logs_are_found_after_the_data_folder_has_changed(either: Host) -> None:
+    logs = f"{either.host.data_log_dir}.{LABEL}"
+    put(logs, {"version-2/log.1": ""})
+    entry = removed(either.host, where=f"{either.host.data_dir}-former.{LABEL}")
+    with pytest.raises(BadInput, match=f"still at {logs}$"):
+        _look_for_data(world(either), entry, AGAIN)

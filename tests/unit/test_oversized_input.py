@@ -10,6 +10,7 @@ import os
 import signal
 import sqlite3
 import struct
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -124,6 +125,18 @@ def test_a_signal_ends_a_long_query(tmp_path: Path) -> None:
     finally:
         signal.setitimer(signal.ITIMER_VIRTUAL, 0)
         signal.signal(signal.SIGVTALRM, former)
+
+
+def test_no_query_of_the_journal_calls_python(tmp_path: Path) -> None:
+    # the threads of a run share the journal, and such a call could deadlock them
+    files = []
+    with contextlib.closing(Journal(tmp_path / "journal")) as journal:
+        sys.setprofile(lambda frame, _event, _argument: files.append(frame.f_code.co_filename))
+        try:
+            journal._db.execute(f"SELECT max(i) FROM ({ENDLESS} LIMIT 100000)")
+        finally:
+            sys.setprofile(None)
+    assert database.__file__ not in files
 
 
 def test_a_huge_canary_file_gives_its_records_and_is_moved_aside(tmp_path: Path) -> None:

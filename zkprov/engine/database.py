@@ -33,6 +33,14 @@ def connect(path: Path, mode: str, **options: Any) -> sqlite3.Connection:
     return db
 
 
+def share_between_threads(db: sqlite3.Connection) -> None:
+    """Call this before a second thread uses the connection. From then on, a signal waits for the next row of a query.
+
+    The progress handler needs Python's lock while SQLite holds its own, and another thread takes them in the other order.
+    """
+    db.set_progress_handler(None, 0)
+
+
 def in_memory(schema: str) -> sqlite3.Connection:
     """An empty database with this schema."""
     db = sqlite3.connect(":memory:")

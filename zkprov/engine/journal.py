@@ -115,6 +115,7 @@ class Journal:
             self._db.execute(LATER)
             self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
             path.chmod(0o600)
+            database.share_between_threads(self._db)
 
     def _format(self) -> int:
         return int(self._db.execute("PRAGMA user_version").fetchone()[0])

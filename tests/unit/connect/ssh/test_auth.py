@@ -143,7 +143,7 @@ def test_a_key_that_is_not_accepted(connections: Connections, keys: Keys, sshds:
             lambda file: file.write_text("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n"),
             "{file} is not a usable private key",
         ),
-        (lambda file: file.mkdir(mode=0o700), "{file}: Is a directory"),
+        (lambda file: file.mkdir(mode=0o700), "{file}: it is a folder, not a file"),
     ],
 )
 def test_a_key_file_that_is_none(

@@ -14,6 +14,7 @@ from zkprov.cli.lab_break import break_, name_option, name_words
 from zkprov.cli.options import output_option
 from zkprov.cli.output import print_json
 from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory_sources import sources_of
 
 if TYPE_CHECKING:
     from zkprov.lab.lab import Lab
@@ -143,7 +144,7 @@ def _end_runs(ctx: click.Context, removed: Lab) -> None:
 
     with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
         for run in journal.unfinished(removed.name):
-            if run.inventory == str(removed.inventory_path):
+            if str(removed.inventory_path) in sources_of(run.inventory):
                 journal.finish(run.id, State.ABORTED, time.time())
 
 

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import os
-import resource
-import signal
 import subprocess
 import sys
 import tempfile
-import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -20,19 +16,18 @@ import msgspec
 
 from zkprov import limited_read
 from zkprov.inventory.cache import CacheEntry, remove_clear_cache
+from zkprov.inventory.process_limits import wait_within_limits
 from zkprov.inventory.source_files import absolute_sources, source_files
 from zkprov.inventory.ssh_access import OPTIONS
 from zkprov.inventory.ssh_access import VARIABLES as ACCESS
 from zkprov.model.durations import duration_s
 from zkprov.model.environment import for_others
 from zkprov.model.errors import BadInput
-from zkprov.model.limits import ANSIBLE_CFG, INVENTORY_ANSWER, INVENTORY_MEMORY, TooLarge
+from zkprov.model.limits import ANSIBLE_CFG
 from zkprov.resources import resource_folder
 
 TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
-_MEMORY = 2 * INVENTORY_MEMORY.most
-"""The address space of Ansible's process, which is larger than the memory that it uses."""
 PASSWORD = "zkprov_super_password"  # noqa: S105 — the variable's name
 QUORUM_SASL, SASL, SASL_USERS = "zkprov_quorum_sasl_password", "zkprov_sasl_password", "zkprov_sasl_users"
 BECOME_PASSWORDS = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
@@ -246,14 +241,6 @@ def environment_with(**more: str) -> dict[str, str]:
     }
 
 
-def limit_memory(pid: int) -> int:
-    """Limit the address space of one of Ansible's processes, and return the limit. A lower one of the operator stays."""
-    inherited, _ = resource.getrlimit(resource.RLIMIT_AS)
-    most = _MEMORY if inherited == resource.RLIM_INFINITY else min(_MEMORY, inherited)
-    resource.prlimit(pid, resource.RLIMIT_AS, (most, most))
-    return most
-
-
 class _Ended(NamedTuple):
     """A command of Ansible that has ended by itself. `said`: its stderr."""
 
@@ -286,7 +273,7 @@ def _attempt(name: str, arguments: list[str], path: str, given: bytes = b"") -> 
             with subprocess.Popen(
                 command, stdin=questions, stdout=subprocess.PIPE, stderr=errors, env=environment
             ) as asked:
-                answer, is_late = _wait_for(asked, limit_s, path)
+                answer, is_late = wait_within_limits(asked, limit_s, path)
             errors.seek(0)
             said = errors.read(1_000_000).decode(errors="replace")
     except OSError as error:
@@ -300,39 +287,6 @@ def _attempt(name: str, arguments: list[str], path: str, given: bytes = b"") -> 
         what = f"Ansible cannot read the inventory: {name} was ended by signal {-asked.returncode}"
         raise BadInput(what, place=path, remedy=see_message(path))
     return _Ended(asked.returncode, answer, said)
-
-
-def _wait_for(asked: subprocess.Popen[bytes], limit_s: float, path: str) -> tuple[bytes, bool]:
-    """The output of the process, and whether it was killed for being late. Raises `TooLarge`."""
-
-    def kill() -> None:
-        # `Popen.kill` may reap the process, and its use of memory would be lost
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(asked.pid, signal.SIGKILL)
-
-    address_space = limit_memory(asked.pid)
-    timer = threading.Timer(limit_s, kill)
-    timer.start()
-    try:
-        answer = asked.stdout.read(INVENTORY_ANSWER.most + 1) if asked.stdout else b""
-        if len(answer) > INVENTORY_ANSWER.most:
-            kill()
-            raise TooLarge(INVENTORY_ANSWER, path)
-        _, status, usage = os.wait4(asked.pid, 0)
-        asked.returncode = os.waitstatus_to_exitcode(status)
-    finally:
-        is_late = not timer.is_alive()
-        timer.cancel()
-    # Ansible does not report a lack of memory: it reads a program that has printed too much as INI instead.
-    # The peak of a child starts at that of its parent. Both are in KiB.
-    has_grown = usage.ru_maxrss > _own_peak_kib()
-    if has_grown and usage.ru_maxrss * 1024 > address_space // 2:
-        raise TooLarge(dataclasses.replace(INVENTORY_MEMORY, most=address_space // 2), path)
-    return answer, is_late
-
-
-def _own_peak_kib() -> int:
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
 def _document(answer: bytes, path: str) -> dict[str, dict[str, Any]]:
@@ -355,6 +309,10 @@ def _parse(answer: bytes, path: str) -> Listing:
         }
         for host, values in hostvars.items()
     }
+    for host, values in hostvars.items():
+        # only the names, for the error: Ansible distinguishes ZKPROV_HEAP from zkprov_heap
+        misspelt = (name for name in values if name.lower().startswith("zkprov_") and name.lower() not in values)
+        variables[host] |= {name: None for name in misspelt if name not in variables[host]}
     children = {group: tuple(c) for group, entry in document.items() if (c := entry.get("children"))}
     return Listing(groups, variables, children)
 

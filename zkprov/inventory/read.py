@@ -113,7 +113,8 @@ def read_auth(path: str) -> tuple[str, str]:
 
 def read_password(path: str, variable: str) -> str:
     """The single line of a file that only its owner can read. Raises `BadInput` without its content."""
-    text = _read_private(path, variable, f"{variable} cannot be read", variable).strip("\n")
+    lines = _read_private(path, variable, f"{variable} cannot be read", variable).split("\n")
+    text = "\n".join(line for line in lines if line.strip())
     if odd := odd_character(text):
         raise BadInput(f"{variable}: not a password: it has {odd}", place=path, remedy="type it again")
     if why := unfit(text):
@@ -161,11 +162,12 @@ def _group(found: Listing, path: str, ensemble: str | None) -> str:
 
 def _unknown(path: str, name: str, variables: Mapping[str, Any]) -> Iterator[BadInput]:
     for variable in variables:
-        if variable.startswith(PREFIX) and variable not in VARIABLES:
+        is_ours = variable.startswith(PREFIX) or variable.lower() in VARIABLES
+        if is_ours and variable not in VARIABLES:
             yield BadInput(
                 f"unknown variable {variable}",
                 place=f"{path}: {name}",
-                remedy=_did_you_mean(variable, VARIABLES) or 'see the docs, "Variables of the inventory"',
+                remedy=_did_you_mean(variable.lower(), VARIABLES) or 'see the docs, "Variables of the inventory"',
             )
 
 

@@ -26,9 +26,9 @@ from zkprov.inventory.ansible import (
     command_path,
     environment_with,
     inventory_arguments,
-    limit_memory,
 )
 from zkprov.inventory.host_variables import DECRYPTED, raise_all
+from zkprov.inventory.process_limits import limit_memory
 from zkprov.inventory.ssh_access import effective
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from zkprov.model.limits import YAML_DEPTH, YAML_VALUES, TooLarge
+from zkprov.model.limits import ALIAS_VALUES, YAML_DEPTH, YAML_VALUES, TooLarge
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
@@ -67,12 +67,14 @@ def nodes_of(text: str, place: str) -> Iterator[Node]:
         elif isinstance(event, yaml.CollectionStartEvent):
             around.append(_Open(event.anchor, isinstance(event, yaml.MappingStartEvent), values))
             # an alias within its own anchor has no end
-            anchors[event.anchor] = _Size(values=YAML_VALUES.most, depth=0)
+            anchors[event.anchor] = _Size(values=ALIAS_VALUES.most + 1, depth=0)
         else:
             anchors[event.anchor] = size
         parent.depth_inside = max(parent.depth_inside, size.depth)
         values += size.values
 
+        if size.values > ALIAS_VALUES.most:
+            raise TooLarge(ALIAS_VALUES, f"{place}:{node.line}")
         if values > YAML_VALUES.most:
             raise TooLarge(YAML_VALUES, f"{place}:{node.line}")
         if len(around) - 1 + size.depth > YAML_DEPTH.most:

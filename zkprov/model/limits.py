@@ -62,12 +62,13 @@ INVENTORY_ANSWER = Limit("the variables of all hosts", 16 * MB, remedy="name an 
 INVENTORY_MEMORY = Limit(
     "the memory in which Ansible reads an inventory",
     1 * GB,
-    remedy="check what the inventory's program prints, and the aliases in its vaulted files",
+    remedy="if the inventory is a program, check what it prints",
 )
 HOSTS_IN_RANGES = Limit("the host ranges of a file", 20_000, "hosts", remedy="correct the range")
 YAML_DEPTH = Limit(
     "the nesting of YAML in an inventory", 100, "levels", remedy="correct the brackets or the indentation"
 )
+ALIAS_VALUES = Limit("one alias in YAML", 10_000, "values", remedy="remove the aliases that refer to other aliases")
 YAML_VALUES = Limit(
     "a YAML document with its aliases expanded",
     1_000_000,

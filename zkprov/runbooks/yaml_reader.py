@@ -83,6 +83,8 @@ def parse(text: str, name: str) -> Text:
         mark = getattr(wrong, "problem_mark", None) or getattr(wrong, "context_mark", None)
         line = f":{mark.line + 1}" if mark else ""
         what = str(getattr(wrong, "problem", None) or wrong).splitlines()[0]
+        if mark and text[mark.index : mark.index + 1] == "\t":
+            what = "the line has a tab, where YAML needs blanks"
         raise BadInput(f"not YAML: {what}", place=f"{name}{line}", remedy="correct that line") from None
     except RecursionError:
         raise TooLarge(RUNBOOK_DEPTH, name) from None

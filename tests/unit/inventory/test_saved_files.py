@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,6 +18,7 @@ from zkprov.inventory.text_values import structured
 from zkprov.model.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import (
+    ALIAS_VALUES,
     HOSTS_IN_RANGES,
     INVENTORY_FILE,
     INVENTORY_FILES,
@@ -63,6 +65,7 @@ class TestWithAnsible:
             ("hosts.yml", YAML + "     pw: c4nary\n", "hosts.yml:5: not YAML"),
             ("hosts", "[zk]\nzk1 pw=a c4nary\n", "hosts: Ansible cannot read the inventory: Failed to parse"),
             ("hosts.ini", "[zk]\nzk1 pw='c4nary\n", "hosts.ini: Ansible cannot read the inventory: Failed to parse"),
+            ("hosts.ini", "[zk]\nzk1 ZKPROV_HEAP=c4nary\n", "hosts.ini: zk1: unknown variable ZKPROV_HEAP"),
             ("group_vars/zk.yml", "a: 1\npw: *c4nary\n", "group_vars/zk.yml:2: not YAML"),
             ("group_vars/zk.yml", "a: 1\npw: !c4nary\n", "group_vars/zk.yml:2: not YAML"),
             ("group_vars/zk.yml", "zkprov_heap: 1g\n".encode("utf-16"), "group_vars/zk.yml: the file is UTF-16"),
@@ -151,16 +154,17 @@ class TestLimits:
     @pytest.mark.parametrize(
         ("name", "content", "limit"),
         [
-            ("hosts.yml", BOMB, YAML_VALUES),
-            ("hosts", BOMB, YAML_VALUES),
-            ("group_vars/all.yml", BOMB, YAML_VALUES),
-            ("hosts.yml", "zk: &zk {children: {a: *zk}}", YAML_VALUES),
+            ("hosts.yml", BOMB, ALIAS_VALUES),
+            ("hosts", BOMB, ALIAS_VALUES),
+            ("group_vars/all.yml", BOMB, ALIAS_VALUES),
+            ("hosts.yml", "zk: &zk {children: {a: *zk}}", ALIAS_VALUES),
+            ("hosts.yml", "a: &a [" + "x," * 9000 + "]\nb: [" + "*a," * 200 + "]", YAML_VALUES),
             ("hosts.yml", "zk: " + "[" * 500, YAML_DEPTH),
             ("hosts.yml", "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(200)), YAML_DEPTH),
             ("hosts.ini", "[zk]\nzk[1:99999999] a=1\n", HOSTS_IN_RANGES),
             ("hosts.yml", "zk:\n  hosts:\n    zk[a:z][1:999]:\n", HOSTS_IN_RANGES),
         ],
-        ids=range(8),
+        ids=range(9),
     )
     def test_a_small_file_that_expands(self, name: str, content: str, limit: Limit) -> None:
         assert self.exceeded(saved(name, content)) is limit
@@ -171,8 +175,9 @@ class TestLimits:
 
 
 def test_a_program_that_prints_without_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.inventory.ansible._MEMORY", 400_000_000)
-    monkeypatch.setattr("zkprov.inventory.ansible._own_peak_kib", lambda: 0)
+    monkeypatch.setattr("zkprov.inventory.process_limits._ADDRESS_SPACE", 400_000_000)
+    # the peak of the test's own process may be above that limit
+    monkeypatch.setattr("resource.getrusage", lambda _: SimpleNamespace(ru_maxrss=0))
     Path(saved("hosts.sh", "#!/bin/sh\nyes\n")).chmod(0o755)
     assert "too large for the memory in which Ansible reads an inventory" in str(refused("hosts.sh"))
 
@@ -203,7 +208,7 @@ class TestConnections:
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 class TestFilesThatOnlyZkprovReads:
     def test_password_files(self, encoding: str) -> None:
-        Path(saved("password", "digest:me:pw\r\n\r\n".encode(encoding))).chmod(0o600)
+        Path(saved("password", "digest:me:pw\r\n  \r\n".encode(encoding))).chmod(0o600)
         assert read_password("password", "--sasl-password-file") == "digest:me:pw"
         assert read_auth("password") == ("digest", "me:pw")
 
@@ -217,6 +222,7 @@ class TestFilesThatOnlyZkprovReads:
     ("content", "message"),
     [
         (b"a: 1\n# f\xfcr\n", "book.yml:2: not UTF-8"),
+        ("a:\n\tb: 1\n", "book.yml:2: not YAML: the line has a tab"),
         ("a: 1\n\u200bsteps: []\n", "book.yml:2: the key has a zero width"),
     ],
 )

@@ -208,9 +208,9 @@ class TestThePassword:
         found = read_inventory(str(inventory))
         assert found.super_password == "zk1" and self.SECRET not in repr(found)
         assert ansible_inventory.password(str(inventory), "zk1") == self.SECRET
-        for file in (tmp_path / "cache").rglob("*.json"):
-            assert self.SECRET not in file.read_text()
-        assert list((tmp_path / "cache").rglob("*.json"))
+        cached = list((tmp_path / "cache").glob("zkprov/*/*"))
+        assert not any(self.SECRET in file.read_text() for file in cached)
+        assert bool(cached) == (kind != "vaulted file")
 
     def test_none(self, inventory: Path) -> None:
         assert read_inventory(str(inventory)).super_password == ""

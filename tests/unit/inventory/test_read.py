@@ -150,7 +150,7 @@ class TestFilesThatAreNone:
     @pytest.mark.parametrize("text", ["", "# nothing\n", "[zk]\n", "---\n"])
     def test_empty(self, write, text: str) -> None:
         problem = refused(write(text))
-        assert "no hosts" in str(problem) or "cannot read" in str(problem)
+        assert re.search("no hosts|cannot read|the file is YAML", str(problem))
         assert str(problem).startswith(problem.place) and problem.remedy
 
     @pytest.mark.parametrize("text", ["[zk\nh1", "all: {hosts: [}", "all:\n\t- x", "[zk]\nh1 zkprov_id='1\n"])

@@ -310,7 +310,7 @@ def _parse(answer: bytes, path: str) -> Listing:
         for host, values in hostvars.items()
     }
     for host, values in hostvars.items():
-        # only the names, for the error: Ansible distinguishes ZKPROV_HEAP from zkprov_heap
+        # only the names, for the error: to Ansible, a name with capitals is another variable
         misspelt = (name for name in values if name.lower().startswith("zkprov_") and name.lower() not in values)
         variables[host] |= {name: None for name in misspelt if name not in variables[host]}
     children = {group: tuple(c) for group, entry in document.items() if (c := entry.get("children"))}

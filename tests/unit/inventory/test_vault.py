@@ -77,9 +77,9 @@ def test_without_the_password_of_the_vault(write, monkeypatch: pytest.MonkeyPatc
 
 
 def test_an_error_does_not_quote_a_vaulted_value() -> None:
-    variables = {"zkprov_jvm_flags": ["c4nary"], DECRYPTED: ["zkprov_jvm_flags"]}
+    variables = {"zkprov_heap": "c4nary", DECRYPTED: ["zkprov_heap"]}
     problem = refused(Listing({"zk": ("zk1",)}, {"zk1": variables}))
-    assert str(problem).endswith("zkprov_jvm_flags: not a JVM flag: (a vaulted value)")
+    assert str(problem).endswith("zkprov_heap: not a heap size: (a vaulted value)")
 
 
 def test_a_vaulted_file_is_not_cached_and_the_old_cache_is_removed(write, own_cache: Path) -> None:

@@ -158,3 +158,8 @@ def test_a_refused_variable_is_not_quoted(variables: dict[str, str]) -> None:
     with pytest.raises(BadInput) as refused:
         host_of("zk1", variables, "hosts.yml")
     assert CANARY not in str(refused.value)
+
+
+def test_a_flag_with_a_folder_called_secrets_is_not_refused() -> None:
+    flag = "-Djava.security.properties=/run/secrets/java.security"
+    assert host_of("zk1", {"zkprov_jvm_flags": [flag]}, "hosts.yml").jvm_flags == (flag,)

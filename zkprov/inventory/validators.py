@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Any
 
 from zkprov.inventory.text_values import truth_of, unquoted
-from zkprov.model.disclosure import passes_password
+from zkprov.model.disclosure import passes_password, public_text
 from zkprov.model.inventory import STOPPED, ReleaseSource, further_address
 from zkprov.model.saved_text import odd_character
 from zkprov.model.server import Role, ServerAddress
@@ -45,7 +45,8 @@ def checked_name(text: str) -> str:
 def _plain(value: object) -> str:
     """One line of text without templates."""
     if not isinstance(value, str):
-        raise ValueError("not text" if isinstance(value, dict) else f"not text: {value!r:.60}")
+        # a list or a dictionary is not quoted, because it may have a secret
+        raise ValueError("not text" if isinstance(value, dict | list) else f"not text: {value!r:.60}")
     if "{{" in value or "{%" in value:
         raise ValueError("its rendered value is another template, which zkprov does not render")
     if not checked_name(value) and value:
@@ -171,7 +172,8 @@ def _setting_names(value: object) -> tuple[str, ...]:
 
 def _setting(key: object) -> str:
     if not isinstance(key, str) or not _SETTING.fullmatch(key):
-        raise ValueError(f"not a setting of zoo.cfg: {key!r:.60}")
+        # it may be a whole line, with its value
+        raise ValueError(f"not a setting of zoo.cfg: {public_text(str(key))!r:.60}")
     if _NOT_SETTINGS.fullmatch(key):
         raise ValueError(f"{key} is set by the running ensemble only (R10)")
     return key

@@ -12,6 +12,7 @@ from pathlib import Path
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.certificates import context_for
 from zkprov.limited_read import read_tail
+from zkprov.model.disclosure import public_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.limits import LOG_TAIL
@@ -93,5 +94,5 @@ def _last_words(host: InventoryHost) -> str:
             continue
         telling = [line for line in lines if "ERROR" in line or "Exception" in line or "rror:" in line] or lines
         if telling:
-            return telling[-1].strip()[:300]
+            return public_text(telling[-1].strip())[:300]
     return "its log is empty"

@@ -64,8 +64,9 @@ def names_password(name: str) -> bool:
 
 
 def passes_password(command_line: str) -> bool:
-    """Whether a command line, or one word of it, surely has a secret."""
-    return re.search(r"(?i)superDigest|passw|secret", command_line) is not None
+    """Whether a command line, or one word of it, surely has a secret. A folder called `secrets` is none."""
+    names = (found.group(1) for found in _NAME_IN_TEXT.finditer(command_line))
+    return any(re.search(r"(?i)superDigest|passw|secret", name) for name in names)
 
 
 def hints_at_secret(word: str) -> bool:

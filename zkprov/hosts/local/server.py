@@ -19,6 +19,7 @@ from zkprov.hosts.backup_programs import problem_of
 from zkprov.hosts.local import releases as local_releases
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, end, running_servers, server_process
 from zkprov.limited_read import read_tail
+from zkprov.model.disclosure import public_text
 from zkprov.model.environment import for_others, for_servers
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory import InventoryHost, ReleaseSource
@@ -146,7 +147,7 @@ class LocalServer:
             if child.poll() is not None or time.monotonic() > deadline:
                 said = read_tail(log_dir / "out.log", LOG_TAIL).strip().splitlines()
                 raise NotHealthyError(
-                    f"the server does not start{': ' + said[-1][:200] if said else ''}",
+                    f"the server does not start{': ' + public_text(said[-1])[:200] if said else ''}",
                     place=self.host.name,
                     remedy=f"see {log_dir}/out.log",
                 )

@@ -158,6 +158,13 @@ def watches_kafka(zkprov: Planted) -> None:
     zkprov("status", 2, "kafka")
 
 
+@scenario("notify test", sampled=True)
+def probes_a_webhook(zkprov: Planted) -> None:
+    zkprov("notify test", inventory=None)
+    assert zkprov.webhook.bodies
+    zkprov(f"notify test {zkprov.webhook_url('broken')}", 4, inventory=None)
+
+
 @scenario("status")
 def notifies(zkprov: Planted) -> None:
     follower = next(host for host in zkprov.lab.founders if mode(host) == "follower")

@@ -202,6 +202,11 @@ def test_a_step_does_not_edit_a_huge_file(tmp_path: Path) -> None:
         read_zoo_cfg(str(huge(tmp_path / "zoo.cfg")))
 
 
+def test_too_many_settings_are_refused() -> None:
+    with pytest.raises(TooLarge):
+        scan("a=1\n" * (limits.SETTINGS.most + 1), "zoo.cfg")
+
+
 def test_too_many_servers_are_refused() -> None:
     with pytest.raises(TooLarge):
         parse_members("".join(f"server.{n}=zk{n}:2888:3888\n" for n in range(3001)), "dynamic")

@@ -93,6 +93,7 @@ OWN_FILES = Limit("the files in a folder of templates or playbooks", 2000, "file
 CONNECT = Limit("the list of `--connect`", 1000, "servers", remedy="name a few members; they name the others")
 
 # What servers and hosts have.
+SETTINGS = Limit("the settings of `zoo.cfg`", 10_000, "settings", remedy="check what wrote this file")
 SERVER_LINES = Limit(
     "the `server`, `group` and `weight` lines of a configuration", 3000, "lines", remedy="check what wrote these lines"
 )

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from zkprov.model.errors import BadInput
+from zkprov.model.limits import SETTINGS
 from zkprov.model.printable import utf16_escaped
 
 BYTE_ORDER_MARKS = ("\ufeff", "\u00ef\u00bb\u00bf")  # as UTF-8 text, and as the Latin-1 that Java reads
@@ -64,6 +65,7 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
         raise BadInput(
             f"not a Java properties line: {bad}", place=f"{place}:{number}", remedy="Write a backslash as `\\\\`."
         ) from None
+    SETTINGS.check(sum(line.key is not None for line in lines), place)
     return tuple(lines)
 
 

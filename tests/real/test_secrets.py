@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.real.driver import QUICK, client, mode, wait_for
+from tests.real.driver import QUICK, client, delete_moved_data, mode, wait_for
 from tests.real.planted import MEMBERS_LINES, SOURCES, Planted, Webhook
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
@@ -25,8 +25,18 @@ pytestmark = [pytest.mark.real, pytest.mark.xdist_group("secrets"), pytest.mark.
 RUN = " ".join(QUICK) + " --timeout 10"
 PLAN = RUN.removeprefix("--yes ")
 RECORDED = "--events events.jsonl --junit junit.xml"
-SEASON = "--wait --season 1s --reason test"
+SEASON = "--season 1s --reason test"
 FORMER = "3.8.6"
+RUNBOOK = """
+runbook: nightly
+ensemble: planted
+notify: {{webhook: "{webhook}"}}
+steps:
+  - {{name: look, plan: {{kind: restart}}}}
+  - {{name: go, approve: {{within: 5m}}}}
+  - {{name: fails, probe: {{command: ["false"]}}}}
+"""
+WINDOW = "window: {time_zone: UTC, start: 2020-01-01T00:00:00, recurrence: FREQ=DAILY, length: 8h}\n"
 
 
 class Scenario(NamedTuple):
@@ -228,19 +238,22 @@ def resumes(zkprov: Planted) -> None:
     zkprov(f"plan remove zk5 {PLAN} --out remove.plan")
     zkprov(f"remove-node zk5 {RUN} --drain 0 --no-backup --reason test")
     in_both_forms(zkprov, "retired list")
-    for line in ("retired attest 5 --wiped --reason test", "retired clear 5"):
-        assert zkprov.start(line).wait().code not in (1, 2)
+    delete_moved_data(zkprov("retired attest 5 --wiped --reason test", 2))
+    zkprov("retired attest 5 --wiped --reason test")
+    zkprov("retired clear 5")
 
 
 @scenario("plan replace, replace-node, plan set-address, set-address, plan adopt, adopt")
 def replaces_a_disk(zkprov: Planted) -> None:
-    follower = next(host for host in zkprov.lab.founders if mode(host) == "follower")
-    LocalHost(follower).stop(10)
-    for folder in (follower.config_dir, follower.data_dir, follower.data_log_dir):
+    """With quorum SASL, only the member with the largest id can return on a new disk."""
+    host = zkprov.lab.host(3)
+    LocalHost(host).stop(10)
+    for folder in (host.config_dir, host.data_dir, host.data_log_dir):
         shutil.rmtree(folder)
-    zkprov(f"plan replace {follower.name} --same-host {PLAN} {SEASON}")
-    zkprov(f"replace-node {follower.name} --same-host {RUN} {SEASON} {RECORDED}")
-    assert_has_members_lines(zkprov, follower.id or 0)
+    wait_for(lambda: sorted(map(mode, zkprov.lab.founders)) == ["", "follower", "leader"], 60, "a quorum")
+    zkprov(f"plan replace zk3 --same-host {PLAN} {SEASON}")
+    zkprov(f"replace-node zk3 --same-host {RUN} {SEASON} {RECORDED}")
+    assert_has_members_lines(zkprov, 3)
     for line in (f"plan set-address zk1 {PLAN}", f"set-address zk1 {RUN}", f"plan adopt {PLAN}", f"adopt {RUN}"):
         zkprov(line)
 
@@ -263,16 +276,14 @@ def backs_up(zkprov: Planted) -> None:
 
 @scenario("runbook validate, runbook schedule, runbook schema, runbook run, runbook approve, runbook status")
 def runs_a_runbook(zkprov: Planted) -> None:
-    steps = "[{name: look, plan: {kind: restart}}, {name: go, approve: {within: 5m}}, {name: fails, probe: {command: ['false']}}]"
-    window = "{time_zone: UTC, start: 2020-01-01T00:00:00, recurrence: FREQ=DAILY, length: 23h}"
-    text = f"runbook: nightly\nwindow: {window}\nnotify: {{webhook: '{zkprov.webhook_url()}'}}\nsteps: {steps}\n"
-    book = zkprov.private_file("book.yml", text)
+    text = RUNBOOK.format(webhook=zkprov.webhook_url())
+    book, timed = zkprov.private_file("book.yml", text), zkprov.private_file("timed.yml", text + WINDOW)
     heard = len(zkprov.webhook.bodies)
     zkprov("runbook schema", inventory=None)
     zkprov(f"runbook validate {book}")
-    zkprov(f"runbook schedule {book} --print", inventory="environment")
+    zkprov(f"runbook schedule {timed} --print", inventory="environment")
     zkprov(f"runbook run {book} --dry-run")
-    running = zkprov.start(f"runbook run {book} --outside-window --reason test")
+    running = zkprov.start(f"runbook run {book}")
     try:
         wait_for(lambda: zkprov.start(f"runbook approve {book} go").wait().code == 0, 90, "the approval")
     finally:
@@ -298,8 +309,8 @@ def heals(zkprov: Planted) -> None:
         inventory = lab.inventory_path
         with client(lab.host(5)) as session:
             session.create("/stranded", b"x")
-        zkprov(f"plan heal --keep zk1 {PLAN} --season 1s --reason test --out heal.plan", inventory=inventory)
-        zkprov(f"heal --keep zk1 {RUN} --season 1s --reason test {RECORDED}", inventory=inventory)
+        zkprov(f"plan heal --keep zk1 {PLAN} {SEASON} --out heal.plan", inventory=inventory)
+        zkprov(f"heal --keep zk1 {RUN} {SEASON} {RECORDED}", inventory=inventory)
         zkprov("salvage from last --out stranded", inventory=inventory)
         zkprov("salvage show stranded --data", inventory=inventory)
         zkprov("salvage apply stranded --only /stranded --yes", inventory=inventory)
@@ -321,7 +332,9 @@ def rebuilds(zkprov: Planted) -> None:
         for host in (lab.host(2), lab.host(3)):
             zkprov(f"lab break kill {host.id} --name lost", inventory=None)
             shutil.rmtree(Path(host.config_dir).parent)
-        zkprov(f"recover --wiped zk2=test --wiped zk3=test {RUN} {SEASON} {RECORDED}", inventory=lab.inventory_path)
+        zkprov(
+            f"recover --wiped zk2=test --wiped zk3=test {RUN} --wait {SEASON} {RECORDED}", inventory=lab.inventory_path
+        )
         assert not zkprov.leaks()
         zkprov("lab down --name lost", inventory=None)
         zkprov("lab demo --settle 0", inventory=None)

@@ -160,7 +160,10 @@ def public_text(text: str) -> str:
     text = _URL_IN_TEXT.sub(lambda found: _url_in_sentence(found.group()), text)
     parts, done = [], 0
     for found in _NAME_IN_TEXT.finditer(text):
-        if found.start() < done or not _hides_next_word(text, found.group(1), found.group(2), found.end()):
+        name, separator = found.groups()
+        # as in `/run/secrets: Permission denied`
+        ends_path = text.endswith("/", 0, found.start()) and separator == ": "
+        if found.start() < done or ends_path or not _hides_next_word(text, name, separator, found.end()):
             continue
         value = _VALUE_IN_TEXT.match(text, found.end())
         parts += [text[done : found.end()], HIDDEN]

@@ -134,6 +134,7 @@ def test_quoted_text_has_no_secret(text: str) -> None:
     [
         "java.io.IOException: Unreasonable length = 3500000",
         "java.security.DigestException: too short",
+        "/run/secrets: Permission denied",
         "QuorumPeer[myid=5](plain=127.0.0.1:10070) peerLastZxid=0x1f, tickTime=2000",
         "`runuser -u zk -- env ZOOCFGDIR=/etc/zk zkServer.sh start` failed",
         "Main process exited, code=exited, status=1/FAILURE",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import sqlite3
+import threading
 import time
 from collections.abc import Iterator, Sequence
 from datetime import datetime
@@ -88,6 +89,8 @@ class Journal:
     def __init__(self, path: Path, *, create: bool = True) -> None:
         self.path = path
         self._sampler = ProgressSampler()
+        self._lock = threading.RLock()
+        """Held for each use of the connection. On Python 3.14, two threads can otherwise get each other's rows."""
         with self._translating_errors():
             if create:
                 path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -157,17 +160,33 @@ class Journal:
             ) from None
 
     def _read(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
-        with self._translating_errors():
+        with self._lock, self._translating_errors():
             return self._db.execute(sql, values).fetchall()
+
+    def _stream(self, sql: str, values: Sequence[object]) -> Iterator[tuple[Any, ...]]:
+        """The rows, one at a time. Other threads may use the journal between two rows."""
+        with self._lock:
+            cursor = self._db.execute(sql, values)
+        try:
+            while True:
+                with self._lock:
+                    row = cursor.fetchone()
+                if row is None:
+                    return
+                yield row
+        finally:
+            # the journal may be closed already
+            with self._lock, contextlib.suppress(sqlite3.ProgrammingError):
+                cursor.close()
 
     def _write(self, sql: str, *values: object) -> None:
         """The change is on disk when this returns."""
-        with self._translating_errors(NotRecorded):
+        with self._lock, self._translating_errors(NotRecorded):
             self._db.execute(sql, values)
 
     def begin(self, plan: Plan, inventory: str, who: str, now: float, *, head: int = 1, attempt: int = 0) -> None:
         """Records a run with its whole plan, before anything is done. `head`: the step at which it begins."""
-        with self._translating_errors():
+        with self._lock, self._translating_errors():
             self._db.execute(
                 "INSERT OR REPLACE INTO run VALUES (?,?,?,?,?,?,?,?,NULL,?,?,?)",
                 (
@@ -212,7 +231,7 @@ class Journal:
         """
         left_out = [str(state) for state in State if state not in states]
         with self._translating_errors():
-            rows = self._db.execute(
+            rows = self._stream(
                 f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2 IS NULL OR began>=?2)"  # noqa: S608 — ours
                 f" AND (?3 IS NULL OR began<?3) AND state NOT IN ({_placeholders(left_out, 5)})"
                 f" AND {f'kind IN ({_placeholders(kinds, 5 + len(left_out))})' if kinds else 1} ORDER BY began DESC LIMIT ?4",
@@ -347,4 +366,5 @@ class Journal:
         return code if isinstance(code, int) else None
 
     def close(self) -> None:
-        self._db.close()
+        with self._lock:
+            self._db.close()

@@ -291,3 +291,31 @@ class TestMeasured:
                 and journal.documents("x", "2") == (b"II",)
                 and journal.documents("z") == ()
             )
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda journal: journal.documents("approval"),
+        lambda journal: journal.keep("approval", "a", b"A"),
+        lambda journal: journal.begin(plan("b"), "hosts.yml", "you@here", 1.0),
+        Journal.runs,
+    ],
+)
+def test_only_one_thread_at_a_time_uses_the_connection(path: Path, monkeypatch: pytest.MonkeyPatch, use) -> None:
+    """On Python 3.14, two threads can otherwise get each other's rows."""
+    journal, execute = begun(path, "a"), journal_file._Connection.execute
+    other = threading.Thread(target=journal.documents, args=("notification",))
+    had_to_wait = []
+
+    def with_another_thread(*arguments):
+        if other.ident is None:
+            other.start()
+            other.join(0.05)
+            had_to_wait.append(other.is_alive())
+        return execute(*arguments)
+
+    monkeypatch.setattr(journal_file._Connection, "execute", with_another_thread)
+    use(journal)
+    other.join()
+    assert had_to_wait == [True]

@@ -12,6 +12,7 @@ import msgspec
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.durations import duration_text
 from zkprov.model.errors import BadInput, BadInputs
+from zkprov.model.saved_text import odd_character
 from zkprov.runbooks import schema
 from zkprov.runbooks.receivers import ADDRESSES, WORDS, receiver_in, without_addresses
 from zkprov.runbooks.record import RunbookRecord
@@ -70,7 +71,12 @@ class Runbook(msgspec.Struct, frozen=True):
 
 def runbook(text: Text, verbs: Mapping[str, Verb], now: datetime, given: Mapping[str, str] = {}) -> Runbook:
     """The runbook in a file, with the parameters that were `given`. Raises `BadInputs` with all errors at once."""
-    return _Reader(text, verbs, now, given).read()
+    try:
+        return _Reader(text, verbs, now, given).read()
+    except BadInputs:
+        if text.with_blanks is None:
+            raise
+    return _Reader(text.with_blanks, verbs, now, given).read()
 
 
 class _Reader:
@@ -240,7 +246,12 @@ class _Reader:
         verb = self._verbs[named[0]]
         name = given.get("name", verb.name)
         if not schema.fits(name, schema.STEP_NAME) or not name or not name.isprintable():
-            self._say("not the name of a step", (*path, "name"), "write one line of up to 60 characters")
+            odd = odd_character(str(name))
+            self._say(
+                f"the name has {odd}" if odd else "not the name of a step",
+                (*path, "name"),
+                "write one line of up to 60 characters",
+            )
             return None
         values = self._values(verb, given[verb.name], (*path, verb.name))
         example = "write a duration like 10m"

@@ -3,12 +3,16 @@
 The functions for a single value raise `ValueError` or `TypeError` if it is invalid.
 
 Anchors, tags and repeated keys are not allowed. Plain values are read as in YAML 1.2, so
-`no`, `1:30` and dates are text. A no-break space, as in text that is copied from a web page, is a blank.
+`no`, `1:30` and dates are text.
+
+Text that is copied from a web page may have no-break spaces. If a file is not valid with them, those outside quotes and
+block texts are blanks.
 """
 
 from __future__ import annotations
 
 import codecs
+import contextlib
 import hashlib
 import re
 from collections.abc import Mapping
@@ -27,6 +31,7 @@ from zkprov.model.saved_text import decoded, odd_character, with_plain_blanks
 
 _INT = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
 _FLOAT = re.compile(r"[-+]?([0-9]+\.[0-9]*|\.[0-9]+)([eE][-+]?[0-9]{1,3})?")
+_AFTER_INDENTATION = re.compile(r"[^ \r\n][^\r\n]*")
 _PLAIN = {"": None, "~": None, "null": None, "true": True, "false": False}
 
 Path_ = tuple[str | int, ...]
@@ -40,6 +45,8 @@ class Text:
 
     def __init__(self, name: str, value: Any, lines: dict[Path_, int], digest: str = "") -> None:
         self.name, self.value, self._lines, self.digest = name, value, lines, digest
+        self.with_blanks: Text | None = None
+        """The other reading of a file with no-break spaces, in case this one is not a valid runbook."""
 
     def place(self, *path: str | int) -> str:
         """`file:line: step 2 (patch): restart` for the part at `path`. If its line is
@@ -76,9 +83,44 @@ def read(path: Path) -> Text:
 
 def parse(text: str, name: str) -> Text:
     """Like `read`, for text in memory."""
+    digest = hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
+    with_blanks = _with_blanks_outside_texts(text)
+    if with_blanks == text:
+        return _parse(text, name, digest)
+    try:
+        as_written = _parse(text, name, digest)
+    except BadInput:
+        return _parse(with_blanks, name, digest)
+    with contextlib.suppress(BadInput):
+        as_written.with_blanks = _parse(with_blanks, name, digest)
+    return as_written
+
+
+def _with_blanks_outside_texts(text: str) -> str:
+    """The text with a blank for each no-break space, except in quoted values and block texts."""
+    plain = with_plain_blanks(text)
+    if plain == text:
+        return text
+    characters = list(plain)
+    # `_parse` reports the errors
+    with contextlib.suppress(yaml.YAMLError):
+        depth = 0
+        for event in yaml.parse(plain, Loader=yaml.SafeLoader):
+            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+            if depth > RUNBOOK_DEPTH.most:
+                break
+            if isinstance(event, yaml.ScalarEvent) and event.style and event.start_mark and event.end_mark:
+                # the indentation of each line, and the header of a block text, are not part of the value
+                lines = list(_AFTER_INDENTATION.finditer(plain, event.start_mark.index, event.end_mark.index))
+                for line in lines[1:] if event.style in "|>" else lines:
+                    characters[line.start() : line.end()] = text[line.start() : line.end()]
+    return "".join(characters)
+
+
+def _parse(text: str, name: str, digest: str) -> Text:
     lines: dict[Path_, int] = {}
     try:
-        documents = list(_documents(with_plain_blanks(text), name))
+        documents = list(_documents(text, name))
     except yaml.YAMLError as wrong:
         mark = getattr(wrong, "problem_mark", None) or getattr(wrong, "context_mark", None)
         line = f":{mark.line + 1}" if mark else ""
@@ -94,7 +136,6 @@ def parse(text: str, name: str) -> Text:
             place=name,
             remedy="write one document; see runbooks/ for examples",
         )
-    digest = hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
     return Text(name, _value(documents[0], name, (), lines), lines, digest)
 
 

@@ -121,7 +121,7 @@ class _Smtp(socketserver.StreamRequestHandler):
                 self.wfile.write(b"354 go on\r\n")
                 text = b"".join(iter(self.rfile.readline, b".\r\n"))
                 self.server.mails.append(email.message_from_bytes(text, policy=email.policy.default))
-            refuses = verb == b"RCPT" and self.server.refuses
+            refuses = verb == b"RCPT" and (self.server.refuses or b"gone@" in line)
             self.wfile.write(b"550 unknown\r\n" if refuses else b"221 bye\r\n" if verb == b"QUIT" else b"250 ok\r\n")
 
 

@@ -13,6 +13,7 @@ import pytest
 from zkprov.cli import zkprov
 from zkprov.connect import dial
 from zkprov.connect.ssh import config as ssh_config
+from zkprov.engine.notify import sender
 from zkprov.ensemble import ledger
 from zkprov.model import durations, limits
 from zkprov.model.limits import Limit
@@ -61,6 +62,8 @@ DEFINED_ELSEWHERE = [
     Limit("the children of `/` that are searched for dependent systems", dependents.MOST_ROOTS, "znodes"),
     Limit("a list of children that `check --trees` compares", znode_stats.MOST_BYTES),
     Limit("the running ensemble as the kept side of `salvage`", live_tree.MOST, "znodes"),
+    Limit("the notifications that wait", sender.MOST, "notifications"),
+    Limit("the time that a notification waits", sender.KEPT_DAYS, "days"),
 ]
 
 

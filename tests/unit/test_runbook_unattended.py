@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shlex
@@ -27,9 +28,9 @@ from zkprov.model.errors import BadInput, StaleError
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.notify import REMIND_S, Scheduled
-from zkprov.runbooks.outbox import unsent
+from zkprov.runbooks.outbox import JournalOutbox, unsent
 from zkprov.runbooks.record import State
-from zkprov.runbooks.sealed_receiver import key_path
+from zkprov.runbooks.sealed_receiver import key_path, seal
 from zkprov.runbooks.select_run import changed_since
 from zkprov.runbooks.yaml_reader import parse
 
@@ -129,6 +130,54 @@ def test_after_the_key_is_lost_the_runbook_names_the_receiver_again(stand, hook)
     stand.clock.at += 60
     stand.go(text)
     assert len(hook.heard) == 2
+
+
+def test_without_the_key_a_blocked_timer_warns_and_notifies_once_the_key_is_back(stand, hook):
+    first = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+    first.book = stand.book(steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n"))
+    first.note_start(stand.records)
+    key = key_path(stand.records.journal.path)
+    moved = key.rename(stand.folder / "moved")
+    later = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+    assert later.notify_blocked(stand.records, BadInput("not YAML"))
+    assert f"  restore {key}" in stand.said
+    moved.rename(key)
+    later.notify_blocked(stand.records, BadInput("not YAML"))
+    assert [told["why"] for told in hook.heard] == ["blocked"]
+
+
+@pytest.mark.parametrize("other_process", ["goes on", "ends", "sends to another receiver"])
+def test_a_notify_step_waits_for_another_process_that_sends(stand, hook, other_process):
+    to = Receiver(("true",)) if other_process == "sends to another receiver" else Receiver(webhook=hook.url)
+    seal(to, stand.records.journal.path)
+    with contextlib.ExitStack() as lock:
+        lock.enter_context(JournalOutbox(stand.records.journal, print).exclusive(to))
+        if other_process == "ends":
+            stand.clock.at_each_wait.append(lambda _: lock.close())
+        [step] = stand.go(steps(f"notify: {{webhook: '{hook.url}'}}")).steps
+    if other_process == "goes on":
+        assert "another zkprov is sending" in step.said and not hook.heard
+    else:
+        assert not step.said and hook.heard
+
+
+@pytest.mark.parametrize("word", ["'a\u00a0b'", '"a\u00a0b"', "a\u00a0b", "|-\n          a\u00a0b"])
+def test_a_no_break_space_in_a_value_of_a_valid_runbook_stays(stand, word):
+    book = stand.book(steps(f"probe:\n      command:\n        - echo\n        - {word}"))
+    assert book.steps[0].values["command"] == ["echo", "a\u00a0b"]
+
+
+@pytest.mark.parametrize("colon", [": ", ":\u00a0", ":\u00a0 ", ": \u00a0"])
+def test_a_no_break_space_outside_quotes_is_a_blank_if_the_runbook_needs_that(stand, colon):
+    probe = "{name: healthy\u00a0after, probe: {command: [echo, 'a\u00a0b']}}"
+    book = stand.book(steps(probe, top=f"notify: {{webhook{colon}'https://h.example/x'}}\n"))
+    assert book.notify == Receiver(webhook="https://h.example/x")
+    assert (book.steps[0].name, book.steps[0].values["command"]) == ("healthy after", ["echo", "a\u00a0b"])
+
+
+def test_a_no_break_space_in_a_quoted_name_is_named(stand):
+    with pytest.raises(BadInput, match="the name has a no-break space"):
+        stand.book(steps("{name: 'a\u00a0b', check: {}}"))
 
 
 def test_a_notification_that_cannot_be_stored_is_sent(stand, hook, monkeypatch):

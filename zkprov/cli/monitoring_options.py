@@ -125,10 +125,14 @@ def notifying(to: Receiver) -> Iterator[Callable[[Message], None]]:
     from zkprov.ensemble.clock import SystemClock
 
     sender = Sender(Outbox(), SystemClock(), lambda text: warn(text.replace("\n", "\n  ")))
+
+    def tell(message: Message) -> None:
+        sender.add(to, message)
+
     try:
         with sender.in_background():
             try:
-                yield lambda message: sender.add(to, message)
+                yield tell
             finally:
                 sender.finish(threading.Event(), AT_EXIT_S)
     finally:

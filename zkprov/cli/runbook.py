@@ -281,7 +281,8 @@ def book_of(file: Path, values: tuple[str, ...]) -> Runbook:
     for one in values:
         name, equals, value = one.partition("=")
         if not equals:
-            raise click.UsageError(f"--set {one}: write NAME=VALUE")
+            # the value is not shown, because it may be the address of a receiver
+            raise click.UsageError("a value of --set has no name: write NAME=VALUE")
         parameters[name] = value
     return book(read(file), verbs(), datetime.now(UTC), parameters)
 

@@ -18,7 +18,7 @@ import msgspec
 
 from zkprov.engine.events import rfc3339
 from zkprov.engine.journal import Journal
-from zkprov.engine.notify.outbox import Outbox
+from zkprov.engine.notify.outbox import Outbox, Waiting
 from zkprov.engine.notify.receiver import Receiver, resolved
 from zkprov.engine.notify.sender import Sender
 from zkprov.ensemble.clock import Clock
@@ -31,12 +31,12 @@ from zkprov.runbooks.notification import RunbookNotification, default_headline, 
 from zkprov.runbooks.outbox import JournalOutbox
 from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import OPEN, Records, RunbookRecord, State, StepRecord
-from zkprov.runbooks.sealed_receiver import seal, unseal
+from zkprov.runbooks.sealed_receiver import key_path, seal, unseal
 
 AT_EXIT_S = 30.0
 """How long a process tries to deliver its own notifications before it ends."""
-EARLIER_S = 20.0
-"""How long it tries those of earlier processes, once. With less, a slow receiver would get them again at each call."""
+EARLIER_S = 40.0
+"""How long it tries those of earlier processes, once: two whole attempts, in case the oldest gets no answer."""
 
 
 def receivers_of(book: Runbook) -> list[Receiver]:
@@ -73,7 +73,7 @@ class Notifications:
         headline: str = "",
         following: Sequence[str] = (),
         own: bool = True,
-    ) -> None:
+    ) -> Waiting:
         """Store a notification. This does not wait for the receiver.
 
         `own`: whether it goes to the runbook's own `notify`, not to that of a step.
@@ -81,14 +81,13 @@ class Notifications:
         time = rfc3339(self._clock.now())
         notification = RunbookNotification(why, record, 1, time, headline or default_headline(record), tuple(following))
         owner = _owner(record.runbook, record.ensemble, record.inventory) if own else ""
-        self._sender.add(resolved(to, os.environ), message_of(msgspec.json.encode(notification)), owner)
         self._has_told = True
+        return self._sender.add(resolved(to, os.environ), message_of(msgspec.json.encode(notification)), owner)
 
-    def send_now(self, to: Receiver) -> str:
-        """Wait for one attempt. Returns why it failed at `to`, or an empty string."""
+    def send_now(self, one: Waiting) -> str:
+        """Wait for one attempt. Returns why the notification is not delivered, or an empty string."""
         with working("sending a notification", AT_EXIT_S):
-            self._sender.send_due(self._stop, self._clock.monotonic() + AT_EXIT_S)
-        return str(self._sender.failure_of(resolved(to, os.environ)) or "")
+            return str(self._sender.send_now(one, self._stop, AT_EXIT_S) or "")
 
     def readdress(self, to: Receiver | None, runbook: str, ensemble: str, inventory: str) -> None:
         """Let the stored notifications of a runbook go to the receiver that it names now."""
@@ -178,6 +177,11 @@ class Scheduled:
         known, said = self._update(stored), re.sub("[0-9]+", "#", str(wrong))
         if stored.said == said and now - stored.at < REMIND_S:
             return False
+        if known.notify is None and known.sealed:
+            # nothing is recorded, so that the first call with the key notifies
+            self._say("warning: no notification is sent: the stored receiver cannot be decrypted")
+            self._say(f"  restore {key_path(records.journal.path)}")
+            return True
         self._keep(records, msgspec.structs.replace(known, said=said, at=now))
         if known.notify is None:
             return True
@@ -220,7 +224,7 @@ class Scheduled:
         try:
             to = resolved(book.notify, os.environ) if book.notify else None
         except BadInput:
-            to = stored.notify
+            return ScheduledFile(stored.notify, book.name, *place, sealed=stored.sealed)
         return ScheduledFile(to, book.name, *place)
 
     def _record(self, known: ScheduledFile, wrong: Exception) -> RunbookRecord:
@@ -233,9 +237,10 @@ class Scheduled:
         )  # fmt: skip
 
     def _load(self, records: Records) -> ScheduledFile:
+        """`sealed` remains only if it cannot be decrypted."""
         stored = self._stored(records)
         to = unseal(stored.sealed, records.journal.path) if stored.sealed else stored.notify
-        return msgspec.structs.replace(stored, notify=to, sealed="")
+        return msgspec.structs.replace(stored, notify=to, sealed="" if to else stored.sealed)
 
     def _stored(self, records: Records) -> ScheduledFile:
         with contextlib.suppress(msgspec.MsgspecError, ValueError, IndexError):
@@ -247,7 +252,7 @@ class Scheduled:
             sealed = seal(known.notify, records.journal.path) if known.notify else ""
         except BadInput as wrong:
             self._say(f"warning: the receiver cannot be stored: {wrong.problem}")
-            sealed = ""
+            sealed = self._stored(records).sealed
         stored = msgspec.structs.replace(known, notify=None, sealed=sealed)
         records.journal.keep(SCHEDULED, self._key, msgspec.json.encode(stored))
 

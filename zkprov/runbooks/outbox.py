@@ -14,7 +14,7 @@ from zkprov.engine.notify.outbox import Outbox, Waiting
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.errors import ZkprovError
 from zkprov.runbooks.notification import message_of
-from zkprov.runbooks.sealed_receiver import seal, unseal
+from zkprov.runbooks.sealed_receiver import fingerprint, seal, unseal
 
 KIND = "notification"
 
@@ -44,7 +44,7 @@ def unsent(journal: Journal) -> list[Unsent]:
 
 
 class JournalOutbox(Outbox):
-    """Several processes may use it, but only one sends at a time.
+    """Several processes may use it, but only one at a time sends to a receiver.
 
     If the journal cannot be written, for example on a full disk, there is even more reason to notify. The notification
     then waits in memory.
@@ -87,9 +87,10 @@ class JournalOutbox(Outbox):
                     self._store(msgspec.structs.replace(one, to=to))
 
     @contextlib.contextmanager
-    def exclusive(self) -> Iterator[bool]:
+    def exclusive(self, to: Receiver) -> Iterator[bool]:
+        lock = f"{self._journal.path}.sending-{fingerprint(to, self._journal.path)}"
         try:
-            descriptor = os.open(f"{self._journal.path}.sending", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            descriptor = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError:
             # a notification that arrives twice is better than none
             yield True

@@ -254,8 +254,8 @@ class RunbookRunner:
                 return self._probe(step)
             case "notify":
                 to = receiver_in(step.values)
-                self.notifications.tell(to, record, "notify", own=False)
-                return StepOutcome(Outcome.DONE, said=self.notifications.send_now(to))
+                told = self.notifications.tell(to, record, "notify", own=False)
+                return StepOutcome(Outcome.DONE, said=self.notifications.send_now(told))
             case "plan":
                 return self._changes.plan(step, number, kind=str(step.values["kind"]))
             case "apply":

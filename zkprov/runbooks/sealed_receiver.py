@@ -6,6 +6,7 @@ The key is a file next to the journal. A copy of the journal alone, as in a tick
 from __future__ import annotations
 
 import contextlib
+import hmac
 import os
 import tempfile
 from pathlib import Path
@@ -45,6 +46,15 @@ def unseal(sealed: str, journal: Path) -> Receiver | None:
         return msgspec.json.decode(Fernet(_read_key(key_path(journal))).decrypt(sealed), type=Receiver)
     except (OSError, ValueError, InvalidToken, msgspec.MsgspecError):
         return None
+
+
+def fingerprint(to: Receiver, journal: Path) -> str:
+    """A short name for the receiver. Without the key, it does not help to guess the address."""
+    try:
+        key = _read_key(key_path(journal))
+    except OSError:
+        return "any"
+    return hmac.new(key, msgspec.json.encode(to), "sha256").hexdigest()[:12]
 
 
 def _read_key(path: Path) -> bytes:

@@ -7,7 +7,7 @@ import threading
 
 import msgspec
 
-from zkprov.engine.notify.failure import NO_ANSWER, Failure
+from zkprov.engine.notify.failure import NO_ANSWER, Failure, Kind
 from zkprov.engine.notify.message import Message, Summary
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.engine.subprocesses import run
@@ -30,25 +30,25 @@ def deliver(to: Receiver, message: Message, stop: threading.Event, timeout_s: fl
 def _to_command(command: tuple[str, ...], body: bytes, stop: threading.Event, timeout_s: float) -> Failure | None:
     ended = run(command, stop=stop, timeout_s=timeout_s, given=body.decode(), whole=True)
     if ended.late:
-        return Failure("the command did not end in time")
+        return Failure("the command did not end in time", Kind.UNANSWERED)
     if ended.exit_code:
-        return Failure(f"exit code {ended.exit_code} {ended.said[-200:]}".strip(), refused=ended.exit_code > 0)
+        kind = Kind.REFUSED if ended.exit_code > 0 else Kind.OTHER
+        return Failure(f"exit code {ended.exit_code} {ended.said[-200:]}".strip(), kind)
     return None
 
 
 def _to_service(address: str, summary: Summary, stop: threading.Event, timeout_s: float) -> Failure | None:
     from zkprov.engine.notify import service
-    from zkprov.engine.notify.authorities import trusted_authorities
     from zkprov.engine.zkprov_process import this_zkprov
 
     # credentials in ~/.netrc would replace those of the address
-    for_requests = {"NETRC": os.devnull, "REQUESTS_CA_BUNDLE": str(trusted_authorities(os.environ))}
+    environment = for_others(os.environ, {"NETRC": os.devnull})
     ended = run(
         this_zkprov((), module=service.__name__),
         stop=stop,
         timeout_s=timeout_s,
         given=msgspec.json.encode(service.Order(address, summary)).decode(),
-        environment=for_others(os.environ, for_requests),
+        environment={name: value for name, value in environment.items() if name.lower() != "all_proxy"},
         show=False,  # a traceback may quote the address
     )
     try:

@@ -1,29 +1,49 @@
-"""Finds the CA certificates with which receivers are verified."""
+"""Decides with which CA certificates receivers are verified.
+
+A bundle that a variable names comes first. Otherwise they are those of `ssl.create_default_context()`: a file and a list
+of folders. requests alone would ignore these, although they may include those of a company.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import os
 import ssl
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
-VARIABLES = ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE", "SSL_CERT_DIR")
+from requests.adapters import HTTPAdapter
+
+BUNDLE_VARIABLES = ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
+OPENSSL_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
+VARIABLES = (*BUNDLE_VARIABLES, *OPENSSL_VARIABLES)
 
 
-def trusted_authorities(environment: Mapping[str, str]) -> Path:
-    """A file or a folder: the first that `VARIABLES` name, else that of this machine, else that of requests.
+def named_bundle(environment: Mapping[str, str]) -> str:
+    """The file or folder that replaces the CAs of this machine; empty if no variable names one."""
+    return next((environment[name] for name in BUNDLE_VARIABLES if environment.get(name)), "")
 
-    requests alone would ignore the machine's certificates, which may include those of a company.
-    """
-    for name in VARIABLES:
-        if environment.get(name):
-            return Path(environment[name])
+
+class MachineAdapter(HTTPAdapter):
+    """With `verify=True`, it trusts the CAs of this machine. Only on a machine without any, those of requests remain."""
+
+    def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> Any:
+        host, pool = super().build_connection_pool_key_attributes(request, verify, cert)
+        if verify is True and host["scheme"] == "https" and _machine_has_authorities():
+            return host, {**pool, "ssl_context": ssl.create_default_context()}
+        return host, pool
+
+    def cert_verify(self, conn: Any, url: str, verify: Any, cert: Any) -> None:
+        super().cert_verify(conn, url, verify, cert)
+        if verify is True and _machine_has_authorities():
+            conn.ca_certs = None
+
+
+def _machine_has_authorities() -> bool:
     machine = ssl.get_default_verify_paths()
-    if machine.cafile:
-        return Path(machine.cafile)
+    if machine.cafile or any(os.environ.get(name) for name in OPENSSL_VARIABLES):
+        return True
     with contextlib.suppress(OSError):
-        if machine.capath and any(Path(machine.capath).iterdir()):
-            return Path(machine.capath)
-    from requests.utils import DEFAULT_CA_BUNDLE_PATH
-
-    return Path(DEFAULT_CA_BUNDLE_PATH)
+        return bool(machine.capath) and any(Path(machine.capath).iterdir())
+    return False

@@ -5,31 +5,48 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Iterator
+from enum import StrEnum
 from http import HTTPStatus
 
 import msgspec
 
-REFUSING = (400, 413, 422, 500)
-"""HTTP statuses that a receiver may give to one notification, while it accepts others."""
+ABOUT_THE_RECEIVER = (401, 404, 407, 408, 429)
+"""HTTP statuses below 500 that say nothing about one notification."""
+
+
+class Kind(StrEnum):
+    """What a failure says about the receiver and the notification."""
+
+    UNREACHABLE = "unreachable"
+    """Nothing was sent, so another notification would fail too."""
+    REFUSED = "refused"
+    """The receiver works, and may accept other notifications."""
+    UNANSWERED = "unanswered"
+    """The notification may have arrived."""
+    PARTIAL = "partial"
+    """Some of the address's recipients or channels have got it."""
+    OTHER = "other"
 
 
 class Failure(msgspec.Struct, frozen=True):
-    """`refused`: the receiver works, and may accept other notifications. `pause_s`: how long it asks zkprov to wait."""
+    """`pause_s`: how long the receiver asks zkprov to wait."""
 
     cause: str
-    refused: bool = False
+    kind: Kind = Kind.OTHER
     pause_s: float = 0.0
 
     def __str__(self) -> str:
         return f"the notification failed: {self.cause}"
 
 
-NO_ANSWER = Failure("no answer")
+NO_ANSWER = Failure("no answer", Kind.UNANSWERED)
+NO_CONNECTION = Failure("no answer", Kind.UNREACHABLE)
 
 
 def status_failure(status: int) -> Failure:
     phrase = next((known.phrase for known in HTTPStatus if known == status), "")
-    return Failure(f"HTTP {status} {phrase}".strip(), refused=status in REFUSING)
+    is_refusal = 400 <= status <= 500 and status not in ABOUT_THE_RECEIVER
+    return Failure(f"HTTP {status} {phrase}".strip(), Kind.REFUSED if is_refusal else Kind.OTHER)
 
 
 def network_failure(wrong: BaseException) -> Failure:
@@ -38,7 +55,31 @@ def network_failure(wrong: BaseException) -> Failure:
 
     causes = filter(None, map(_cause, reversed(list(_chain(wrong)))))
     cause = next(causes, type(wrong).__name__)
-    return Failure(f"the proxy: {cause}" if isinstance(wrong, ProxyError) else cause)
+    return Failure(f"the proxy: {cause}" if isinstance(wrong, ProxyError) else cause, _kind(wrong))
+
+
+def _kind(wrong: BaseException) -> Kind:
+    import smtplib
+    import ssl
+
+    from urllib3.exceptions import ConnectTimeoutError, NewConnectionError
+
+    before_sending = (
+        ConnectTimeoutError,
+        NewConnectionError,
+        ConnectionRefusedError,
+        socket.gaierror,
+        ssl.SSLCertVerificationError,
+        smtplib.SMTPAuthenticationError,
+    )
+    chain = list(_chain(wrong))
+    if any(isinstance(one, before_sending) for one in chain):
+        return Kind.UNREACHABLE
+    if any(isinstance(one, smtplib.SMTPDataError) for one in chain):
+        return Kind.REFUSED
+    if any(isinstance(one, TimeoutError) for one in chain):
+        return Kind.UNANSWERED
+    return Kind.OTHER
 
 
 def _chain(wrong: BaseException | None) -> Iterator[BaseException]:

@@ -26,7 +26,7 @@ class Waiting(msgspec.Struct, frozen=True):
 
 
 class Outbox:
-    """Keeps notifications in memory. Two threads may use it. No method raises, also in a subclass."""
+    """Keeps notifications in memory. Several threads may use it. No method raises, also in a subclass."""
 
     def __init__(self) -> None:
         self._in_memory: dict[str, Waiting] = {}
@@ -45,6 +45,6 @@ class Outbox:
         """Those that no later process can send."""
         return Outbox.waiting(self)
 
-    def exclusive(self) -> AbstractContextManager[bool]:
-        """Yields False if another process is sending these notifications."""
+    def exclusive(self, to: Receiver) -> AbstractContextManager[bool]:
+        """Yields False if another process is sending to this receiver."""
         return contextlib.nullcontext(True)

@@ -16,6 +16,9 @@ _SCHEME = re.compile(r"([a-z][a-z0-9+.-]{0,31})://", re.IGNORECASE)
 _PROGRAM = re.compile(r"[\w.+-]+|(~|\.{0,2})/[\w./+ -]+")
 """A name that cannot be a mistyped address, and may therefore be shown."""
 _ENCODE = "in a user or password, write / as %2F, ? as %3F, # as %23, @ as %40"
+_ENCODE_EITHER = "in a password, write / ? # as %2F %3F %23; in a path, write @ as %40"
+_REST_OF_CREDENTIALS = re.compile(r"/[^/?#@]+@|[?#][^=@]*@|/[^?@]*@[\w-]+[.:]")
+"""After the host: an @ in the first part of the path, or before a host name. Teams has it between two ids, later."""
 
 
 class Receiver(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -102,6 +105,11 @@ def webhook_problem(address: str) -> str:
     has_late_at = "@" in parts.path + parts.query + parts.fragment
     if has_late_at and ("@" in parts.netloc or parts.netloc.endswith(":")):
         return _ENCODE
+    # a user or a token looks like a host name without a domain
+    may_be_user = re.fullmatch(rb"[^.:]+", host) and host != b"localhost"
+    after_host = address.partition("://")[2].removeprefix(parts.netloc)
+    if may_be_user and _REST_OF_CREDENTIALS.match(after_host):
+        return _ENCODE_EITHER
     return ""
 
 

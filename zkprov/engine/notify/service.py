@@ -18,7 +18,7 @@ from urllib.parse import parse_qs
 
 import msgspec
 
-from zkprov.engine.notify.failure import Failure, network_failure, status_failure
+from zkprov.engine.notify.failure import Failure, Kind, network_failure, status_failure
 from zkprov.engine.notify.message import Level, Summary
 from zkprov.limited_read import read_stream
 from zkprov.model.errors import BadInput
@@ -41,6 +41,8 @@ _LOG = logging.getLogger("apprise")
 """This log quotes tokens, so only `_Causes` may get it."""
 _STATUS = re.compile(r"\berror=([1-5][0-9][0-9])\b")
 """apprise names the HTTP status of a failure only in its log."""
+_SOME_RECIPIENTS = "SMTP recipient %s was refused"
+"""apprise logs this if a mail with `cc` or `bcc` went to only some of its recipients."""
 
 
 class Order(msgspec.Struct, frozen=True):
@@ -68,7 +70,17 @@ def main() -> None:
     with contextlib.suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_DATA, (MOST_MEMORY, MOST_MEMORY))
     order = msgspec.json.decode(read_stream(sys.stdin.buffer, CHILD_OUTPUT, "stdin"), type=Order)
+    _trust_this_machine()
     sys.stdout.buffer.write(msgspec.json.encode(_send(order)))
+
+
+def _trust_this_machine() -> None:
+    """Let all sessions of requests in this process use the machine's CAs. apprise has no option for an adapter."""
+    import requests.sessions
+
+    from zkprov.engine.notify.authorities import MachineAdapter
+
+    vars(requests.sessions)["HTTPAdapter"] = MachineAdapter
 
 
 def _plugin(address: str) -> Any:
@@ -146,6 +158,8 @@ def _notify(plugin: Any, title: str, text: str, level: Level) -> Failure | None:
     import apprise
 
     causes = _Causes()
+    # apprise calls this for each recipient or channel that has accepted the message
+    plugin.mark_delivered = causes.note_delivery
     _LOG.addHandler(causes)
     _LOG.setLevel(logging.DEBUG)
     _LOG.disabled = False
@@ -156,7 +170,10 @@ def _notify(plugin: Any, title: str, text: str, level: Level) -> Failure | None:
     finally:
         _LOG.disabled = True
         _LOG.removeHandler(causes)
-    return causes.first or Failure("the service did not accept it")
+    failure = causes.first or Failure("the service did not accept it")
+    if causes.has_delivered:
+        return Failure(f"only some recipients got it: {failure.cause}", Kind.PARTIAL)
+    return failure
 
 
 class _Causes(logging.Handler):
@@ -165,8 +182,15 @@ class _Causes(logging.Handler):
     def __init__(self) -> None:
         super().__init__()
         self.first: Failure | None = None
+        self.has_delivered = False
+
+    def note_delivery(self, *_: object, **__: object) -> None:
+        self.has_delivered = True
 
     def emit(self, record: logging.LogRecord) -> None:
+        if str(record.msg).startswith(_SOME_RECIPIENTS):
+            self.has_delivered = True
+            self.first = self.first or Failure("the mail server refuses the recipients")
         if self.first is not None:
             return
         if record.levelno >= logging.WARNING and (status := _STATUS.search(record.getMessage())):

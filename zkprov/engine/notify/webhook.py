@@ -12,9 +12,11 @@ import re
 import socket
 import threading
 import time
+from pathlib import Path
 from typing import Any
 from urllib.parse import unquote_to_bytes, urljoin, urlsplit
 
+import msgspec
 import requests
 from requests.adapters import HTTPAdapter
 from requests.auth import HTTPBasicAuth
@@ -23,8 +25,8 @@ from urllib3.exceptions import InvalidHeader
 from urllib3.util import Retry
 
 from zkprov import __version__
-from zkprov.engine.notify.authorities import trusted_authorities
-from zkprov.engine.notify.failure import NO_ANSWER, Failure, network_failure, status_failure
+from zkprov.engine.notify.authorities import MachineAdapter, named_bundle
+from zkprov.engine.notify.failure import NO_ANSWER, NO_CONNECTION, Failure, Kind, network_failure, status_failure
 from zkprov.engine.notify.receiver import shown_host, webhook_problem
 
 HEADERS = {"Content-Type": "application/json", "User-Agent": f"zkprov/{__version__}"}
@@ -35,11 +37,30 @@ def post(address: str, body: bytes, stop: threading.Event, timeout_s: float) -> 
     """Returns None if the webhook has accepted `body`. Returns after `timeout_s` or `stop` at the latest."""
     if remedy := webhook_problem(address):
         return Failure(f"its address is not valid: {remedy}")
+    proxy = _proxy_for(_split_credentials(address)[0])
+    failure = _post_in_time(address, body, proxy, stop, timeout_s)
+    if failure is None or not proxy:
+        return failure
+    return msgspec.structs.replace(failure, cause=f"{failure.cause} (proxy {_shown_proxy(proxy)})")
+
+
+def _proxy_for(url: str) -> str:
+    """The proxy in `http_proxy` or `https_proxy`; empty if none applies. `all_proxy` is often a SOCKS proxy for other tools."""
+    return str(get_environ_proxies(url).get(urlsplit(url).scheme, ""))
+
+
+def _shown_proxy(proxy: str) -> str:
+    """Its host and port. The scheme is optional, and the password may have any character."""
+    host = proxy.rpartition("@")[2].rpartition("://")[2].partition("/")[0]
+    return host if _HOST.fullmatch(host) else "with an invalid address"
+
+
+def _post_in_time(address: str, body: bytes, proxy: str, stop: threading.Event, timeout_s: float) -> Failure | None:
     adapter = _AbortableAdapter()
     results: list[Failure | None] = []
 
     def work() -> None:
-        results.append(_post(adapter, address, body, timeout_s))
+        results.append(_post(adapter, address, body, proxy, timeout_s))
 
     # in a thread, because the time limit of requests covers neither a name lookup nor an answer that comes byte by byte
     thread = threading.Thread(target=work, daemon=True, name="zkprov-webhook")
@@ -49,20 +70,21 @@ def post(address: str, body: bytes, stop: threading.Event, timeout_s: float) -> 
         thread.join(0.1)
     if results:
         return results[0]
+    failure = NO_ANSWER if adapter.has_connected else NO_CONNECTION
     adapter.abort()
-    return NO_ANSWER
+    return failure
 
 
-def _post(adapter: HTTPAdapter, address: str, body: bytes, timeout_s: float) -> Failure | None:
-    authorities = trusted_authorities(os.environ)
-    if urlsplit(address).scheme == "https" and not authorities.exists():
-        return Failure(f"the CA certificates are missing: {authorities}")
+def _post(adapter: HTTPAdapter, address: str, body: bytes, proxy: str, timeout_s: float) -> Failure | None:
+    scheme, bundle = urlsplit(address).scheme, named_bundle(os.environ)
+    if scheme == "https" and bundle and not Path(bundle).exists():
+        return Failure(f"the CA certificates are missing: {bundle}", Kind.UNREACHABLE)
     # without a session, which would take credentials from ~/.netrc, and read the whole body of a redirect
     try:
         url, credentials = _split_credentials(address)
         request = requests.Request("POST", url, HEADERS, data=body, auth=credentials).prepare()
-        proxies = get_environ_proxies(url)
-        with adapter.send(request, stream=True, timeout=timeout_s, verify=str(authorities), proxies=proxies) as answer:
+        proxies = {scheme: proxy} if proxy else {}
+        with adapter.send(request, stream=True, timeout=timeout_s, verify=bundle or True, proxies=proxies) as answer:
             return _judge(answer, url)
     except Exception as wrong:  # the traceback of a thread would print the address
         return network_failure(wrong)
@@ -107,20 +129,29 @@ def _redirect_target(url: str, location: str) -> str:
     return f"{new.scheme}://{shown_host(target)}{port}/…"
 
 
-class _AbortableAdapter(HTTPAdapter):
+class _AbortableAdapter(MachineAdapter):
     """Lets another thread end a request. Otherwise each attempt at a slow receiver would leave a thread and a socket."""
 
     def __init__(self) -> None:
         super().__init__()
         self._connections: list[Any] = []
+        self.has_connected = False
 
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
         connection_class = pool.ConnectionCls
 
         def remembered(**options: Any) -> Any:
-            self._connections.append(connection_class(**options))
-            return self._connections[-1]
+            connection = connection_class(**options)
+            connect = connection.connect
+
+            def connect_and_note() -> None:
+                connect()
+                self.has_connected = True
+
+            connection.connect = connect_and_note
+            self._connections.append(connection)
+            return connection
 
         pool.ConnectionCls = remembered
         return pool

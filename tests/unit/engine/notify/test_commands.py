@@ -11,7 +11,7 @@ from tests.unit.receivers import MESSAGE, wait_for
 from zkprov.cli import zkprov
 from zkprov.cli.monitoring_options import Outlets, notifying
 from zkprov.cli.notified_commands import from_any_folder
-from zkprov.engine.notify import sender
+from zkprov.engine.notify import lane
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.reports.documents import status_document
 
@@ -48,7 +48,7 @@ def test_a_watch_sends_in_order_also_just_before_its_exit(tmp_path, monkeypatch)
 
 
 def test_a_watch_repeats_a_failed_notification(hook, monkeypatch, capsys):
-    monkeypatch.setattr(sender, "FIRST_PAUSE_S", 0.01)
+    monkeypatch.setattr(lane, "FIRST_PAUSE_S", 0.01)
     hook.status = 503
     with notifying(Receiver(webhook=hook.url)) as tell:
         tell(MESSAGE)
@@ -83,3 +83,8 @@ def test_the_commands_for_people_work_from_any_folder(tmp_path, monkeypatch):
         assert from_any_folder("or else: zkprov resume") == f"or else: {prefix}zkprov resume"
         assert from_any_folder("zkprov follows no link") == "zkprov follows no link"
     assert f"{prefix}zkprov heal --plan" in told[0].summary.lines
+
+
+def test_a_value_of_set_without_a_name_is_not_shown():
+    done = invoke("notify", "test", "--runbook", "r.yml", "--set", "https://hooks.example/secret")
+    assert "write NAME=VALUE" in done.stderr and "secret" not in done.output

@@ -6,16 +6,18 @@ import threading
 
 import pytest
 
+from tests.unit.receivers import wait_for
 from tests.unit.test_runbook_runs import Hand
-from zkprov.engine.notify import sender as policy
-from zkprov.engine.notify.failure import Failure
+from zkprov.engine.notify import lane as policy
+from zkprov.engine.notify.failure import NO_ANSWER, Failure, Kind
+from zkprov.engine.notify.lane import pause_after
 from zkprov.engine.notify.message import Message, Summary
 from zkprov.engine.notify.outbox import Outbox
 from zkprov.engine.notify.receiver import Receiver
-from zkprov.engine.notify.sender import KEPT_S, MOST, Sender, pause_after
+from zkprov.engine.notify.sender import KEPT_S, MOST, Sender
 
 TO, OTHER = Receiver(("page",)), Receiver(("mail",))
-DOWN, REFUSED = Failure("down"), Failure("refused", refused=True)
+DOWN, REFUSED = Failure("down", Kind.UNREACHABLE), Failure("refused", Kind.REFUSED)
 
 
 class Scene:
@@ -98,7 +100,7 @@ def test_a_receiver_that_is_down_holds_up_no_other(scene):
     for body, to in (("1", TO), ("2", TO), ("3", OTHER)):
         scene.add(body, to)
     scene.send()
-    assert scene.tried == ["3", "1"]
+    assert sorted(scene.tried) == ["1", "3"]
 
 
 def test_what_is_given_up_is_reported(scene):
@@ -119,3 +121,66 @@ def test_at_exit_it_tries_again_and_names_what_is_lost(scene):
     scene.sender.report_lost()
     assert len(scene.tried) == 4
     assert scene.warned[-2:] == ["page: the notification failed\ndown", "a notification was lost\ntitle unsafe"]
+
+
+@pytest.mark.parametrize("failure", [Failure("503"), NO_ANSWER, REFUSED])
+def test_a_notification_that_always_fails_holds_up_no_later_one_and_never_follows_it(scene, failure):
+    scene.fails = lambda _, body: failure if body == "degraded" else None
+    scene.add("degraded")
+    scene.add("safe")
+    scene.send()
+    scene.send(2)
+    assert scene.heard == ["safe"]
+    scene.fails = lambda *_: None
+    scene.send(60)
+    assert scene.tried[-1] == "safe" and not scene.outbox.waiting()
+
+
+def test_a_single_error_of_the_receiver_costs_no_notification(scene):
+    scene.fails = lambda *_: Failure("503") if len(scene.tried) == 1 else None
+    scene.add("unsafe")
+    scene.add("safe")
+    scene.send()
+    scene.send(2)
+    assert scene.heard == ["unsafe", "safe"]
+
+
+def test_a_receiver_that_answers_late_gets_only_the_newest_state_again(scene):
+    scene.fails = lambda *_: NO_ANSWER
+    for body in ("degraded", "unsafe", "safe"):
+        scene.add(body)
+    for _ in range(3):
+        scene.send(60)
+    assert scene.tried == ["degraded", "safe", "safe", "safe"]
+
+
+def test_a_later_process_gets_past_old_notifications_in_one_round(scene):
+    scene.fails = lambda _, body: None if body == "new" else Failure("503")
+    for body in ("1", "2", "3", "new"):
+        scene.add(body, subject=body)
+    Sender(scene.outbox, scene.clock, scene.warned.append).finish(scene.stop, 40, repeat=False)
+    assert scene.heard == ["new"]
+
+
+def test_a_partial_delivery_is_reported_and_not_repeated(scene):
+    scene.fails = lambda *_: Failure("only some", Kind.PARTIAL)
+    scene.add("degraded")
+    scene.add("unsafe")
+    scene.send()
+    scene.send(60)
+    assert scene.tried == ["degraded", "unsafe"]
+    assert scene.warned == ["page: the notification is not repeated\nonly some"] * 2
+
+
+def test_a_receiver_that_hangs_delays_no_other(scene):
+    released = threading.Event()
+    scene.fails = lambda to, _: DOWN if to == TO and released.wait() else None
+    scene.add("older", OTHER)
+    scene.add("hangs")
+    with scene.sender.in_background():
+        try:
+            wait_for(lambda: "hangs" in scene.tried and scene.heard)
+            scene.add("newer", OTHER)
+            wait_for(lambda: scene.heard == ["older", "newer"])
+        finally:
+            released.set()

@@ -12,6 +12,7 @@ from tests.unit.facts_made import healthy, outage
 from tests.unit.receivers import MailServer, serving
 from zkprov.engine.notify import service
 from zkprov.engine.notify.attempt import deliver
+from zkprov.engine.notify.failure import Kind
 from zkprov.engine.notify.message import Level, Message, Summary
 from zkprov.engine.notify.receiver import receiver_of
 from zkprov.model.errors import BadInput
@@ -99,6 +100,25 @@ def test_a_mail_is_plain_text_so_that_commands_can_be_copied():
         assert mail.get_content().splitlines() == ["two leaders", COMMAND]
         server.refuses = True
         assert send(server.address).cause == "the mail server refuses the recipients"
+
+
+@pytest.mark.parametrize("more", [",gone@example.com", "&cc=gone@example.com"])
+def test_a_mail_that_one_recipient_gets_is_a_partial_delivery(more):
+    with serving(MailServer()) as server:
+        assert send(server.address + more).kind is Kind.PARTIAL
+        assert len(server.mails) == 1
+        server.refuses = True
+        assert send(server.address + more).kind is not Kind.PARTIAL
+
+
+def test_a_message_that_one_channel_gets_is_a_partial_delivery(hook):
+    def answer(out):
+        status = b"200 OK" if len(hook.requests) == 1 else b"404 Not Found"
+        out.write(b"HTTP/1.0 " + status + b"\r\nContent-Length: 2\r\n\r\nok")
+
+    hook.answer = answer
+    failure = send(f"{SLACK}/ops/gone")
+    assert (failure.kind, failure.cause) == (Kind.PARTIAL, "only some recipients got it: HTTP 404 Not Found")
 
 
 @pytest.mark.parametrize("address", [SLACK, PAGERDUTY, TEAMS])

@@ -5,16 +5,19 @@ from __future__ import annotations
 import ast
 import base64
 import socket
+import subprocess
 import threading
 import time
 from pathlib import Path
 
 import pytest
+import trustme
 
 import zkprov
 from tests.unit.receivers import MESSAGE, wait_for
 from zkprov.engine.notify.attempt import deliver
-from zkprov.engine.notify.authorities import trusted_authorities
+from zkprov.engine.notify.authorities import named_bundle
+from zkprov.engine.notify.failure import Kind
 from zkprov.engine.notify.receiver import Receiver, receiver_of
 from zkprov.model.errors import BadInput
 
@@ -53,12 +56,15 @@ def test_a_redirect_names_only_the_host(hook, location, shown):
     assert f"redirects to {shown};" in post(hook.url).cause
 
 
-@pytest.mark.parametrize(("status", "refused"), [(304, False), (400, True), (401, False), (500, True), (503, False)])
+@pytest.mark.parametrize(
+    ("status", "refused"),
+    [(304, False), (400, True), (401, False), (403, True), (409, True), (500, True), (503, False)],
+)
 def test_any_other_status_is_a_failure(hook, status, refused):
     hook.status = status
     failure = post(hook.url)
     assert failure.cause.startswith(f"HTTP {status} ")
-    assert failure.refused is refused
+    assert (failure.kind is Kind.REFUSED) is refused
 
 
 @pytest.mark.parametrize(("header", "pause_s"), [("120", 120), ("Wed, 21 Oct 2015 07:28:00 GMT", 0), ("soon", 0)])
@@ -100,12 +106,31 @@ def test_a_proxy_gets_the_address_without_credentials(hook, monkeypatch, tmp_pat
 def test_https_is_verified_with_the_authorities_of_the_machine(hook, monkeypatch, tmp_path):
     hook.be_proxy(monkeypatch, tmp_path)
     assert post("https://hooks.example/secret") is None
-    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "none.pem"))
+    monkeypatch.setenv("CURL_CA_BUNDLE", str(tmp_path / "none.pem"))
     assert "CA certificates are missing" in post("https://hooks.example/secret").cause
+    monkeypatch.delenv("CURL_CA_BUNDLE")
     monkeypatch.delenv("SSL_CERT_FILE")
     assert "its certificate is not trusted" in post("https://hooks.example/secret").cause
     assert len(hook.requests) == 1
-    assert trusted_authorities({"SSL_CERT_FILE": "a", "REQUESTS_CA_BUNDLE": "b"}) == Path("b")
+    assert named_bundle({"SSL_CERT_FILE": "a", "REQUESTS_CA_BUNDLE": "b"}) == "b"
+
+
+def test_the_file_and_all_folders_of_authorities_are_trusted_together(hook, monkeypatch, tmp_path):
+    hook.be_proxy(monkeypatch, tmp_path)
+    subprocess.run(["openssl", "rehash", str(tmp_path)], check=True)
+    trustme.CA().cert_pem.write_to_path(tmp_path / "other.pem")
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "other.pem"))
+    monkeypatch.setenv("SSL_CERT_DIR", f"{tmp_path / 'none'}:{tmp_path}")
+    assert post("https://hooks.example/secret") is None
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(tmp_path / "other.pem"))
+    assert "its certificate is not trusted" in post("https://hooks.example/secret").cause
+
+
+def test_all_proxy_is_ignored(hook, monkeypatch):
+    for name in ("no_proxy", "NO_PROXY", "http_proxy", "HTTP_PROXY", "all_proxy"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("ALL_PROXY", hook.origin.replace("http", "socks5"))
+    assert post(hook.url) is None
 
 
 def test_the_cause_is_named_without_the_address(hook, monkeypatch):
@@ -113,10 +138,12 @@ def test_the_cause_is_named_without_the_address(hook, monkeypatch):
         closed.bind(("127.0.0.1", 0))
         address = f"http://me:secret@127.0.0.1:{closed.getsockname()[1]}"
         assert post(f"{address}/secret").cause == "connection refused"
+        assert post(address).kind is Kind.UNREACHABLE
         hook.answer = lambda out: out.write(b"secret\r\n\r\n")
         assert post(hook.url).cause == "the answer is not HTTP"
         monkeypatch.setenv("http_proxy", address)
-        assert post("http://hooks.example/secret").cause == "the proxy: connection refused"
+        shown = address.rpartition("@")[2]
+        assert post("http://hooks.example/secret").cause == f"the proxy: connection refused (proxy {shown})"
 
 
 def without_end(start, piece, ended):
@@ -145,7 +172,7 @@ def test_headers_that_trickle_are_cut_off(hook):
     ended, stop = threading.Event(), threading.Event()
     trickle = without_end(b"HTTP/1.1 200 OK\r\nX: ", b"x", ended)
     hook.answer = lambda out: stop.set() or trickle(out)
-    assert deliver(Receiver(webhook=hook.url), MESSAGE, stop).cause == "no answer"
+    assert deliver(Receiver(webhook=hook.url), MESSAGE, stop).kind is Kind.UNANSWERED
     wait_for(ended.is_set)
     assert post(hook.url, timeout_s=0.2).cause == "no answer"
 
@@ -156,6 +183,8 @@ def test_headers_that_trickle_are_cut_off(hook):
         "", "no-such-program-here secret", "a 'secret", "https://", "http://[::1/secret", "https://a b/secret",
         "https://h:nan/secret", "https://a..b/secret", "https://me:secret/x@host/", "https://me:x@secret/y@host/",
         "https://me:#secret@host/", "hooks.example/secret", "me:secret@host", "https:/host/secret", "no-such://secret",
+        "https://secret/en@h.example/x", "https://secret:123/abc@h.example/x", "https://secret?x@h.example/x",
+        "https://secret/a/b@h.example/x", "https://secret#x@host/x",
     ],
 )  # fmt: skip
 def test_an_invalid_receiver_is_refused_without_its_secrets(text):
@@ -169,6 +198,9 @@ def test_an_invalid_receiver_is_refused_without_its_secrets(text):
     [
         ("HTTPS://me:secret@hooks.example/secret?secret", "https://hooks.example/…"),
         ("https://[::1]:8443/to/secret@example.com", "https://[::1]/…"),
+        ("https://a.webhook.office.com/webhookb2/1-a@2-b/IncomingWebhook/secret", "https://a.webhook.office.com/…"),
+        ("http://relay:8080/webhookb2/1-a@2-b/IncomingWebhook/secret", "http://relay/…"),
+        ("http://relay/mail?to=secret@example.com", "http://relay/…"),
         ("sh -c secret", "sh"),
     ],
 )
@@ -186,7 +218,7 @@ def test_no_other_module_contacts_a_receiver():
         "apprise": ("engine/notify/service.py",),
         "smtplib": ("engine/notify/failure.py",),
         "zkprov.engine.notify.webhook": ("engine/notify/attempt.py",),
-        "zkprov.engine.notify.attempt": ("engine/notify/sender.py", "cli/notify.py"),
+        "zkprov.engine.notify.attempt": ("engine/notify/lane.py", "cli/notify.py"),
     }
     root = Path(zkprov.__file__).parent
     for path in root.rglob("*.py"):

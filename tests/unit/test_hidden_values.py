@@ -78,11 +78,31 @@ def test_a_joiner_with_another_hidden_value_is_noted() -> None:
     assert f"{PIN} {HIDDEN} (members: {HIDDEN})" in settings_unlike_members(topology, "zk4", {PIN: "other"})
 
 
+MEMBERS = {"zk1", "zk2", "zk3"}
+
+
 def test_kept_settings_come_from_the_server_itself_or_from_members_that_agree() -> None:
     keeper = host(4, kept_settings=(PIN, "absent"))
-    assert kept_settings(keeper, disk_with("own"), survey_with("a", "a", "a")) == {PIN: "own"}
-    assert kept_settings(keeper, None, survey_with("a", "a", "a")) == {PIN: "a"}
-    assert kept_settings(keeper, None, survey_with("a", "a", "b")) == {}
+    assert kept_settings(keeper, disk_with("own"), survey_with("a", "a", "a"), MEMBERS) == {PIN: "own"}
+    assert kept_settings(keeper, None, survey_with("a", "a", "a"), MEMBERS) == {PIN: "a"}
+    assert kept_settings(keeper, None, survey_with("a", "a", "b"), MEMBERS) == {}
+
+
+def test_a_server_that_is_no_member_has_no_say_in_kept_settings() -> None:
+    keeper = host(4, kept_settings=(PIN,))
+    assert kept_settings(keeper, None, survey_with("a", "a", "old"), {"zk1", "zk2"}) == {PIN: "a"}
+
+
+def test_a_member_with_a_new_disk_keeps_a_value_of_its_own() -> None:
+    keeper = host(3, kept_settings=(PIN,))
+    assert kept_settings(keeper, None, survey_with("a", "b", "c"), MEMBERS) == {PIN: "c"}
+
+
+def test_kept_settings_without_any_zoo_cfg_are_an_error() -> None:
+    bare = msgspec.structs.replace(survey_with("a", "a", "a"), servers=())
+    with pytest.raises(BadInput, match=f"no server has a zoo.cfg with the value of {PIN}"):
+        kept_settings(host(1, kept_settings=(PIN,)), None, bare, set())
+    assert kept_settings(host(1, kept_settings=(PIN,), settings={PIN: "set"}), None, bare, set()) == {}
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.rendered_config import Violation, check_rendered_files, joiner_list
+from zkprov.checks.topology import topology_of
 from zkprov.inventory.sasl_users import jaas_of
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.config.jaas import NAME
@@ -73,7 +74,9 @@ def render_checked(
 
     host = with_super_user(ensemble.inventory, host).able_to_read(wish)
     if host.kept_settings:
-        kept = kept_settings(host, live, ensemble.last or ensemble.survey(clients=False))
+        survey = ensemble.last or ensemble.survey(clients=False)
+        members = {facts.name for facts in topology_of(survey).members}
+        kept = kept_settings(host, live, survey, members)
         host = msgspec.structs.replace(host, settings={**kept, **host.settings})
     files = render_host(host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id)
     if passwords := jaas_of(ensemble.inventory, host):

@@ -50,7 +50,8 @@ def take_from_members(
         if starts_itself and (needs_flag or host.further_addresses):
             yield f"{name} must have the flag {MULTI_ADDRESS_FLAG}, like the members: check its own start command"
         files = _settings(render())
-        if lacking := [key for key in host.kept_settings if key not in files and any(key in own for own in settings)]:
+        kept = [key for key in host.kept_settings if any(key in disk.settings for disk in disks)]
+        if lacking := [key for key in kept if key not in files]:
             yield f"{name} will lack {', '.join(lacking)}, in which the members differ: set that in zkprov_settings of {name}"
         yield from unequal(host, files, settings, tuple(seen.values()), own)
         told = {key: value for key, value in common_settings(settings).items() if key in EQUAL}

@@ -32,9 +32,11 @@ _WITH_EQUALS = ("superUser", "auth_to_local")
 """Settings whose values have `=`, such as the subject of a certificate."""
 
 _NAME_IN_VALUE = re.compile(r"""(?<![^\s=:,;"'])([^\s=:,;"']+)(?:\s*([=:])\s*|(?<=\.superDigest)\s+)(?=\S)""")
+_WORD_AFTER_BLANK = re.compile(r"(?<=\s)(?<!,\s)#?([A-Za-z][\w.-]*)[\s=:]+(?=[^\s=:])")
 _NAME_IN_TEXT = re.compile(r"""(?<![\w.-])([\w.-]+)(["']?\s*[=:]\s*|\s+)(?=\S)""")
 _VALUE_IN_TEXT = re.compile(r"""(?:"(?:\\.|[^"\\])*"?|'[^']*'?|\S)+""")
 """Quoted parts may have blanks, and may be cut off."""
+_USER_AND_PASSWORD = re.compile(r"[^\s:]{1,200}:\S")
 _LOGGED_NUMBER = re.compile(r"(-?\d+|0x[0-9a-f]+)[]),;.]*")
 
 _URL_IN_TEXT = re.compile(r"""(?<![\w+.-])[\w+.-]+://[^\s"<>`]*""")
@@ -44,8 +46,11 @@ _URL_SEGMENT = re.compile(
 )
 
 _JAVA_AGENT = re.compile(r"-(javaagent|agentlib|agentpath):")
+_METRICS_AGENT = re.compile(r"-javaagent:[^=]+=([\w.-]+:)?\d+:/[\w./-]+")
+"""Prometheus' JMX exporter, with its port and its configuration file."""
 _JAVA_OPTION = re.compile(
-    r"-X(?!X:On|run)|-XX:On\w+='?kill\b|-verbose|-(server|client|cp|classpath|jar|ea|da|d64)\Z"
+    r"-X(?!X:On|run)|-XX:On\w+='?kill( -9)?( %p)?'?\Z|-verbose|-(ea|da):"
+    r"|-(server|client|cp|classpath|jar|ea|da|esa|dsa|d64|noverify|showversion|(en|dis)ableassertions)\Z"
     r"|--(add-(opens|exports|modules)|class-path|enable-native-access|illegal-access)\b"
 )
 """Options of Java itself. `-XX:OnError` and its like have a command, and `-Xrun` has the options of an agent."""
@@ -100,8 +105,20 @@ def hidden_in_value(name: str, value: str) -> "Optional[int]":
         return None if says_nothing else 0
     if name.startswith(("server.", "group.", "weight.")) and "=" not in value:
         return None  # a host may be called `secret`
-    may_have_equals = value.startswith("/") or any(part in name for part in _WITH_EQUALS)
-    return hidden_in_known_value(value, may_have_equals)
+    if any(part in name for part in _WITH_EQUALS):
+        return hidden_in_known_value(value)
+    places = (hidden_in_known_value(value, may_have_equals=value.startswith("/")), _hidden_after_blank(value))
+    return min((at for at in places if at is not None), default=None)
+
+
+def _hidden_after_blank(value: str) -> "Optional[int]":
+    """Where a secret may begin in text that follows the real value: a comment, or a line that a backslash has joined."""
+    for found in _WORD_AFTER_BLANK.finditer(value):
+        word = found.group(1)
+        is_unknown_setting = "." in word.strip(".") and not is_harmless(word)
+        if hints_at_secret(word) or is_unknown_setting:
+            return found.end()
+    return None
 
 
 def hidden_in_known_value(value: str, may_have_equals: bool = True) -> "Optional[int]":
@@ -128,6 +145,8 @@ def hidden_in_flag(flag: str) -> "Optional[int]":
     name, equals, value = flag.partition("=")
     if flag.startswith("-D"):
         at = hidden_in_value(name[2:], value) if equals else None
+    elif _METRICS_AGENT.fullmatch(flag):
+        at = None
     elif flag.startswith("@") or _JAVA_OPTION.match(flag):
         at = hidden_in_known_value(value)
     elif equals:
@@ -180,9 +199,10 @@ def _hides_next_word(text: str, name: str, separator: str, at: int) -> bool:
     """Whether the word at `at` is hidden. `name` and `separator` stand before it."""
     name = name[2:] if name.startswith("-D") else name
     if not separator.strip():
-        return (name.startswith("-") and hints_at_secret(name)) or name == "Bearer"
+        is_login = name in ("-u", "--user") and _USER_AND_PASSWORD.match(text, at) is not None
+        return is_login or (name.startswith("-") and hints_at_secret(name)) or name == "Bearer"
     if hints_at_secret(name):
-        return not name.endswith(("Exception", "Error"))
+        return not name.endswith(("Exception", "Error", "DIGEST-MD5"))
     if "=" not in separator or _is_known_in_text(name):
         return False
     # a longer word is neither a number nor `true`

@@ -25,6 +25,7 @@ _PLAIN_WORD = re.compile(
     r"|\w*Main|java|exec|start|start-foreground|stop"
 )
 """A word of a command that is no flag: a path, a variable, a main class; or a section of a unit."""
+_WITH_PLAIN_ARGUMENT = ("-cp", "-classpath", "--add-opens", "--add-exports", "--add-modules")
 _COMMAND_DIRECTIVE = re.compile(r"Environment|Exec[A-Za-z]+")
 _MARKUP_PART = re.compile(
     r"""(?s)(?P<comment><!--.*?(?:-->|\Z))|(?P<data><!\[CDATA\[.*?(?:\]\]>|\Z))"""
@@ -49,7 +50,10 @@ def masked_lines(text: str, mask: "Callable[[str], str]" = hide) -> str:
             at = hidden_in_comment(written)
         else:
             at = _hidden_in_line(written)
-        lines.append(masked_from(written, at, lambda part: mask(part.strip())) + line[len(written) :])
+        # the backslash stays, so that the result has the same settings
+        continues = at is not None and written.endswith("\\") and not is_comment
+        shown = written[:-1].rstrip() if continues else written
+        lines.append(masked_from(shown, at, lambda part: mask(part.strip())) + line[len(shown) :])
         # systemd skips comments between continued lines
         continues_hidden = at is not None and (written.endswith("\\") or (continues_hidden and is_comment))
     return "".join(lines)
@@ -81,7 +85,7 @@ def hidden_in_words(words: str) -> "Optional[int]":
         start = found.end() - len(found.group().lstrip("\"'"))
         if _is_unknown_option(before):
             return found.start()
-        at = None if before in ("-cp", "-classpath") else _hidden_in_word(word)
+        at = None if before in _WITH_PLAIN_ARGUMENT else _hidden_in_word(word)
         if at is not None:
             return start + at
         before = word

@@ -92,6 +92,7 @@ SETTING_FAMILIES = re.compile(
       ( (key|trust)Store\.(location|type|passwordPath) | allowReverseDnsLookup | authProvider | ciphersuites | clientAuth
       | clientHostnameVerification | context\.supplier\.class | crl | enabledProtocols | handshakeDetectionTimeoutMillis
       | hostnameVerification | (need|want)\.client\.auth | ocsp | protocol | sslProvider )
+    | sun\.(net\.(client|inetaddr)|rmi\.(dgc|transport))\.[\w.]+
     | javax\.net\.ssl\.(key|trust)Store(Type)?
     | com\.sun\.management\.jmxremote(\.(port|rmi\.port|host|access\.file|password\.file))?
     | log4j\.(rootLogger|threshold|(logger|additivity)\.[\w.$]+)

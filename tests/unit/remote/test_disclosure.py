@@ -179,3 +179,34 @@ def _lists_secret_words(path: Path) -> bool:
             if words & {"secret", b"secret"}:
                 return True
     return False
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        "-javaagent:/opt/jmx_prometheus_javaagent.jar=7071:/etc/zk.yml",
+        "-Dsun.rmi.dgc.client.gcInterval=3600000 -Dsun.net.client.defaultReadTimeout=5",
+        "--add-opens java.base/java.lang=ALL-UNNAMED -noverify -ea:org.apache...",
+    ],
+)
+def test_ordinary_flags_of_a_start_script_are_public(flags):
+    assert is_public_variable("SERVER_JVMFLAGS", flags)
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("dataLogDir", "/var/zk vendor.pin=S3CR"),
+        ("maxClientCnxns", "60 vendor.token: S3CR"),
+        ("maxClientCnxns", "60 vendor.pin S3CR"),
+        ("maxClientCnxns", "60 # admin password is S3CR"),
+    ],
+)
+def test_text_after_a_harmless_value_is_hidden(name, value):
+    assert "S3CR" not in public_value(name, value)
+
+
+def test_a_login_in_a_command_is_hidden():
+    assert "S3CR" not in public_text("`curl -u bob:S3CR host` failed")
+    assert "S3CR" not in public_flag("-XX:OnOutOfMemoryError=kill -9 %p; curl -u bob:S3CR host")
+    assert public_text("runuser -u zookeeper -- start") == "runuser -u zookeeper -- start"

@@ -19,8 +19,8 @@ Mask = Callable[[str], str]
 """Returns the text to write in place of a secret."""
 NOT_SHOWN = "(not shown: it cannot be read)\n"
 _SEALED = re.compile(r"\(hidden:[0-9a-f]{32}\)")
-_WORD = re.compile(r"(?<![^\s<=\"'])[\w.-]+(?=[=:>\"'])")
-"""The name of a property, an element or an attribute. A part of a path is none."""
+_WORD = re.compile(r"(?<![^\s<=\"'])(?:--[\w.-]+|[\w.-]+(?=[=:>\"']|\s+[=>]))")
+"""The name of a property, an option, an element or an attribute. A part of a path is none."""
 ANOTHER = "(hidden, another)"
 """Stands for a hidden value that differs from the one that it is compared with."""
 

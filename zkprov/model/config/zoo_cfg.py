@@ -14,7 +14,7 @@ import msgspec
 
 from zkprov.model.config.dynamic_config import is_list_key, read_list
 from zkprov.model.config.java_properties import PropertyLine, entry, last_wins, notes_of_twice, scan, trimmed
-from zkprov.model.disclosure import hidden_in_comment, hide, public_value
+from zkprov.model.disclosure import hidden_in_comment, hide, is_harmless, public_value
 from zkprov.model.errors import BadInput
 from zkprov.model.members import Members
 
@@ -190,6 +190,7 @@ def _redacted(line: PropertyLine, mask: Callable[[str], str], tail: bool) -> tup
         if not written[at:].strip():
             return line.source, False
         return f"{written[:at]}{mask('')}{end}", assigned and _is_continued(written)
+    tail = tail and not is_harmless(line.key)
     if tail and not line.value:
         return f"#{mask('')}{end}", False
     if tail:

@@ -200,16 +200,17 @@ def _differences(there: Mapping[str, str], wanted: Mapping[str, str]) -> Iterato
             continue
         public = [None if value is None else unsealed(value) for value in (before, after)]
         if names_password(key) or HIDDEN in public or public[0] == public[1]:
-            yield SettingDrift(key, None if before is None else HIDDEN, None if after is None else HIDDEN, True)
+            hidden = [None if value is None else HIDDEN for value in (before, after)]
+            yield SettingDrift(unsealed(key), hidden[0], hidden[1], True)
         else:
-            yield SettingDrift(key, public[0], public[1])
+            yield SettingDrift(unsealed(key), public[0], public[1])
 
 
 def _by_setting(name: str, there: Mapping[str, str], wanted: Mapping[str, str]) -> tuple[str, ...]:
     """A diff of settings, each with its own line; a secret that changes is seen to change."""
 
     def line(key: str, value: str, hidden: str) -> str:
-        return f"{key}={hidden if names_password(key) else unsealed(value).replace(HIDDEN, hidden)}"
+        return f"{unsealed(key)}={hidden if names_password(key) else unsealed(value).replace(HIDDEN, hidden)}"
 
     before = tuple(line(key, there[key], HIDDEN) for key in sorted(there))
     after = tuple(

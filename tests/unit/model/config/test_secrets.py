@@ -12,7 +12,7 @@ from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import BadInput
 from zkprov.model.installed import Installed
-from zkprov.operations.configure.diff import WantedFiles, drift_of
+from zkprov.operations.configure.diff import WantedFiles, drift_of, unit_settings
 
 SEAL = Seal(b"k")
 CANARY = "c4nary"
@@ -147,3 +147,18 @@ def test_a_secret_that_another_setting_took_in_is_in_no_document() -> None:
     there = Installed(files={"zoo.cfg": SEAL.text("zoo.cfg", text)})
     for wanted in ("tickTime=2000\n", "4lw.commands.whitelist=srvr\n"):
         assert CANARY not in str(drift_of(WantedFiles({"zoo.cfg": SEAL.text("zoo.cfg", wanted)}), there))
+
+
+def test_a_comment_with_a_backslash_hides_no_harmless_setting():
+    text = "#vendor.list=a,\\\nmaxClientCnxns=60\n"
+    assert Seal(b"k").text("zoo.cfg", text).endswith("\nmaxClientCnxns=60\n")
+
+
+def test_a_continued_line_of_a_unit_stays_one_setting():
+    unit = "[Service]\nExecStart=/usr/bin/java -Dvendor.pin=1 \\\n  -Xmx1g Main\n"
+    assert list(unit_settings(Seal(b"k").text("zookeeper.service", unit))) == ["Service.ExecStart"]
+
+
+@pytest.mark.parametrize(("name", "text"), [("logback.xml", "<password >x</password>"), ("jvm_flags", "--password x")])
+def test_a_file_with_a_password_in_any_form_is_closed(name, text):
+    assert holds_secret(name, text)

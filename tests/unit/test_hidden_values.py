@@ -18,7 +18,7 @@ from zkprov.inventory.ansible import Listing
 from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import inventory_of
 from zkprov.model.config.secrets import Seal
-from zkprov.model.disclosure import HIDDEN, Withheld, public_value
+from zkprov.model.disclosure import HIDDEN, Withheld, public_value, without_passwords
 from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
 from zkprov.model.facts import Survey
@@ -183,3 +183,14 @@ def test_a_refused_variable_is_not_quoted(variables: dict[str, str]) -> None:
 def test_a_flag_with_a_folder_called_secrets_is_not_refused() -> None:
     flag = "-Djava.security.properties=/run/secrets/java.security"
     assert host_of("zk1", {"zkprov_jvm_flags": [flag]}, "hosts.yml").jvm_flags == (flag,)
+
+
+def test_a_joiner_gets_no_password_unless_it_is_kept() -> None:
+    password = "ssl.keyStore.password"
+    on_members = {password: CANARY, PIN: "1234"}
+    joiner, _ = with_defaults(host(4), {}, [without_passwords(on_members)] * 2, [], Jvm())
+    assert joiner.settings == {PIN: "1234"}
+
+    disk = msgspec.structs.replace(disk_with("1234"), **as_read(on_members))
+    survey = healthy(1).having(1, disk=found("zk1", disk)).survey
+    assert kept_settings(host(4, kept_settings=(password,)), None, survey, {"zk1"}) == {password: CANARY}

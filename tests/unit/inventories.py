@@ -49,7 +49,7 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
     asked: list[Path] = []
     ask = ansible_inventory._ask
 
-    def counted(path: str) -> bytes:
+    def counted(path: str) -> object:
         asked.append(Path(path))
         return ask(path)
 

@@ -7,7 +7,8 @@ import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+import time
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -16,7 +17,9 @@ import msgspec
 
 from zkprov import limited_read
 from zkprov.inventory.cache import CacheEntry, remove_clear_cache
+from zkprov.inventory.findings import Finding
 from zkprov.inventory.process_limits import wait_within_limits
+from zkprov.inventory.search_settings import search_settings, settings_files
 from zkprov.inventory.source_files import absolute_sources, source_files
 from zkprov.inventory.ssh_access import OPTIONS
 from zkprov.inventory.ssh_access import VARIABLES as ACCESS
@@ -28,6 +31,7 @@ from zkprov.resources import resource_folder
 
 TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
+_FRESH_S = 10.0  # a vars plugin may give other values although no file has changed
 PASSWORD = "zkprov_super_password"  # noqa: S105 — the variable's name
 QUORUM_SASL, SASL, SASL_USERS = "zkprov_quorum_sasl_password", "zkprov_sasl_password", "zkprov_sasl_users"
 BECOME_PASSWORDS = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
@@ -47,7 +51,7 @@ class Listing(msgspec.Struct, frozen=True):
     that zkprov reads. In place of the passwords of the super user and of sudo there is True. In place of SASL
     passwords there are numbers, which are equal for equal passwords; users with passwords are a
     list of (name, number). `children`: group → the groups in it, in the inventory's order.
-    `settings`: see `ssh_access.effective`.
+    `settings`: see `ssh_access.effective`. `findings`: the faults in files, which may concern an ensemble.
     """
 
     groups: dict[str, tuple[str, ...]]
@@ -55,11 +59,24 @@ class Listing(msgspec.Struct, frozen=True):
     children: dict[str, tuple[str, ...]] = {}
     settings: dict[str, Any] = {}
     format: int = 1
+    findings: tuple[Finding, ...] = ()
 
 
-def listing(path: str) -> Listing:
+class _Remembered(NamedTuple):
+    """An answer in the memory of this process. `entry`: the name of its `CacheEntry`. `at`: monotonic seconds."""
+
+    entry: str
+    at: float
+    answer: Listing
+
+
+_latest: dict[str, _Remembered] = {}
+
+
+def listing(path: str, *, as_last_read: bool = False) -> Listing:
     """What Ansible reads from the sources in `path`; see `model/inventory_sources.py`.
 
+    `as_last_read`: if no file has changed, the last answer will do, even an old one or that of a program.
     Raises `BadInput` if a source is missing, or if Ansible cannot read one.
     """
     remove_clear_cache()
@@ -69,15 +86,20 @@ def listing(path: str) -> Listing:
     with contextlib.suppress(msgspec.MsgspecError):
         if kept := entry.recall():
             return msgspec.json.decode(kept, type=Listing)
+    if (latest := _latest.get(path)) and latest.entry == entry.name:
+        is_fresh = time.monotonic() - latest.at < _FRESH_S and not any(file.is_dynamic for file in files)
+        if as_last_read or is_fresh:
+            return latest.answer
 
-    from zkprov.inventory.file_faults import check_suffixes
+    from zkprov.inventory.file_faults import ignored_variables
 
     with ThreadPoolExecutor(1) as pool:
         settings = pool.submit(_settings, path)
-        found = _parse(_ask(path), path)
-    check_suffixes(files, {*found.groups, *found.groups.get("all", ())}, settings_text)
-    found = msgspec.structs.replace(found, settings=settings.result())
+        answer, findings = _ask(path)
+    findings += ignored_variables(files, settings_text)
+    found = msgspec.structs.replace(_parse(answer, path), settings=settings.result(), findings=tuple(findings))
     entry.keep(msgspec.json.encode(found), [_written(values) for values in found.variables.values()])
+    _latest[path] = _Remembered(entry.name, time.monotonic(), found)
     return found
 
 
@@ -116,7 +138,7 @@ class _HostVars:
 
     def __init__(self, path: str, host: str) -> None:
         self._path, self._host = path, host
-        self._answer = _ask(path)
+        self._answer, _ = _ask(path)
         self.values: dict[str, Any] = _document(self._answer, path).get("_meta", {}).get("hostvars", {}).get(host, {})
 
     def rendered(self, variable: str, value: Any) -> Any:
@@ -144,17 +166,29 @@ class _HostVars:
         return value
 
 
-def _ask(path: str) -> bytes:
-    """Ansible's answer, if it could read every file. Raises `BadInput`."""
-    from zkprov.inventory.ansible_messages import failure, skipped_file
+def _ask(path: str) -> tuple[bytes, list[Finding]]:
+    """Ansible's answer, and the files that it has skipped or misread. Raises `BadInput`."""
+    from zkprov.inventory.ansible_messages import failure, skipped_findings
     from zkprov.inventory.file_faults import check_files
 
     files = source_files(path)
-    check_files(files)
+    misread = check_files(files)
     ended = _attempt("ansible-inventory", [*inventory_arguments(path), "--list"], path)
-    if ended.code != 0 or skipped_file(ended.said, files):
+    if ended.code != 0:
         raise failure(ended.said, files, path)
-    return ended.answer
+    groups = _document(ended.answer, path)
+    children = {child for group in groups.values() for child in group.get("children", ())}
+    return ended.answer, misread + skipped_findings(ended.said, files, path, sorted({*groups, *children}))
+
+
+def known_connections(names: Sequence[str], path: str) -> list[str]:
+    """Those of the connection plugins that Ansible finds, also in `connection_plugins` beside the inventory."""
+    sources = [Path(source) for source in absolute_sources(path)]
+    folders = [search_settings().playbook_folder.absolute(), *sources, *(source.parent for source in sources)]
+    script = resource_folder("inventory/render_values") / "known_connections.py"
+    given = msgspec.json.encode([str(folder) for folder in folders])
+    answer = _run(Path(sys.executable).name, ["-P", str(script), *names], path, given)
+    return msgspec.json.decode(answer, type=list[str])
 
 
 def inventory_arguments(path: str) -> list[str]:
@@ -188,20 +222,14 @@ def configured_become_password() -> str:
 
 
 def _has_settings() -> bool:
-    return any(file.exists() for file in _settings_files()) or any(v.startswith("ANSIBLE_") for v in os.environ)
-
-
-def _settings_files() -> list[Path]:
-    named = Path(os.environ.get("ANSIBLE_CONFIG") or "ansible.cfg").expanduser().absolute()
-    named = named / "ansible.cfg" if named.is_dir() else named
-    return [named, Path("ansible.cfg").absolute(), Path.home() / ".ansible.cfg", Path("/etc/ansible/ansible.cfg")]
+    return any(file.exists() for file in settings_files()) or any(v.startswith("ANSIBLE_") for v in os.environ)
 
 
 def _settings_text() -> str:
     """All that may configure Ansible: its variables in the environment, and its files. Raises `BadInput`."""
     texts = [f"{name}={value}" for name, value in sorted(os.environ.items()) if name.startswith("ANSIBLE_")]
     try:
-        for file in _settings_files():
+        for file in settings_files():
             if file.exists():
                 texts += [str(file), limited_read.read_text(file, ANSIBLE_CFG, errors="surrogateescape")]
     except OSError as error:

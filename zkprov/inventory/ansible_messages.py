@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from zkprov.inventory.file_faults import fault_of, is_yaml
+from zkprov.inventory.findings import Finding, looks_like_inventory, skipped
 from zkprov.inventory.source_files import Kind, SourceFile
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory_sources import inventory_options
+from zkprov.model.saved_text import is_utf16
 
 _LABEL = re.compile(r"^\[?(?:ERROR|WARNING)\]?[:!]?\s*", re.MULTILINE)
 _TELLING = re.compile(r"(?i)\b(error|failed|unable|invalid|expected|could not)\b")
+_UNPARSED = re.compile(r"Unabletoparse(.{1,4096}?)asaninventory")
+_NOTHING_PARSED = "Noinventorywasparsed"
 # Ansible's INI parser ends its messages with the word or the line that it does not understand.
 _QUOTED_LINE = re.compile(r"(, got|(?<=host definition)|(?<=Invalid host pattern)):? .*")
 
@@ -21,17 +25,38 @@ def see_message(path: str) -> str:
     return f"for the whole message, run: ansible-inventory {inventory_options(path)} --list"
 
 
-def skipped_file(said: str, files: Sequence[SourceFile]) -> SourceFile | None:
-    """The first source that Ansible could not parse. If it can parse another one, it only warns."""
-    squeezed = _squeezed(said)
-    return next((file for file in files if f"Unabletoparse{_printed_path(file)}asaninventory" in squeezed), None)
+def skipped_findings(said: str, files: Sequence[SourceFile], path: str, groups: Collection[str]) -> list[Finding]:
+    """The inventories in folders that Ansible could not parse. If it can parse another source, it only warns.
+
+    Raises `BadInput` if it could not parse a file that is named as a source.
+    """
+    unparsed = _unparsed(said, files)
+    if named := [file for file in unparsed if file.is_named]:
+        raise _why_unparsed(named[0], said, path)
+    return [skipped(file, _why_unparsed(file, said, path), groups) for file in unparsed if looks_like_inventory(file)]
+
+
+def _unparsed(said: str, files: Sequence[SourceFile]) -> list[SourceFile]:
+    printed = set(_UNPARSED.findall(_squeezed(said)))
+    sources = (file for file in files if file.kind in (Kind.HOSTS, Kind.PROGRAM, Kind.UNREAD))
+    return [file for file in sources if _printed_path(file) in printed or is_utf16(file.content)]
+
+
+def _why_unparsed(file: SourceFile, said: str, path: str) -> BadInput:
+    return fault_of(file) or _unreadable(_about(file, said), str(file.path), path)
 
 
 def failure(said: str, files: Sequence[SourceFile], path: str) -> BadInput:
-    """Why Ansible could not read the inventory at `path`, or one of its files."""
-    if file := skipped_file(said, files):
-        fault = fault_of(file)
-        return fault or _unreadable(_about(file, said), str(file.path), path)
+    """Why Ansible has failed to read the inventory at `path`."""
+    unparsed = _unparsed(said, files)
+    if named_sources := [file for file in unparsed if file.is_named]:
+        return _why_unparsed(named_sources[0], said, path)
+    if unparsed and _NOTHING_PARSED in _squeezed(said):
+        file = max(unparsed, key=lambda one: (looks_like_inventory(one), "zkprov_" in one.text))
+        return skipped(file, _why_unparsed(file, said, path), ()).error
+    if unparsed:
+        # the warnings about skipped files come first, and are not the cause
+        said = said[max(said.rfind("[ERROR]"), said.rfind("ERROR!"), 0) :]
     variables = [file for file in files if file.kind is Kind.VARIABLES]
     squeezed = _squeezed(said)
     named = [file for file in variables if _printed_path(file) in squeezed or _real_path(file) in squeezed]
@@ -50,6 +75,7 @@ def _unreadable(said: str, place: str, path: str) -> BadInput:
 
 def _about(file: SourceFile, said: str) -> str:
     """The message of the plugin that is meant to read the file. Ansible tries several, and reports each."""
+    said = _messages_before_skipping(file, said)
     if file.kind is Kind.PROGRAM:
         plugin = "script"
     elif file.is_vaulted or file.path.suffix == ".toml" or re.search(r"(?m)^plugin *:", file.text):
@@ -58,6 +84,17 @@ def _about(file: SourceFile, said: str) -> str:
         plugin = "yaml" if is_yaml(file) else "ini"
     messages = (" ".join(message.partition("\n\n")[0].split()) for message in _LABEL.split(said))
     return next((message for message in messages if re.search(f"with '?{plugin}'? plugin", message)), said)
+
+
+def _messages_before_skipping(file: SourceFile, said: str) -> str:
+    """The messages about one file: those since the warning that Ansible has skipped the previous one."""
+    start = 0
+    for end in re.finditer(r"as\s+an\s+inventory\s+source", said):
+        part = said[start : end.end()]
+        if _printed_path(file) in _UNPARSED.findall(_squeezed(part)):
+            return part
+        start = end.end()
+    return said
 
 
 def _with_line(file: SourceFile, squeezed: str) -> str:

@@ -26,15 +26,14 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from zkprov import limited_read
-from zkprov.inventory.source_files import Kind, SourceFile
+from zkprov.inventory.source_files import SourceFile
 from zkprov.model.limits import INVENTORY_TOTAL, TooLarge
 
 KEPT = 64
 """How many answers the cache keeps, the newest ones. Each edit of an inventory adds another."""
-_FORMAT = 7
+_FORMAT = 8
 _NONCE_BYTES = 12
 _WORD = re.compile(r"[^\W_]+")
-_PLUGIN = re.compile(rb"(?m)^[ \t]*[\"']?plugin[\"']?[ \t]*:")
 
 
 class CacheEntry:
@@ -42,10 +41,11 @@ class CacheEntry:
 
     def __init__(self, sources: Sequence[str], files: Sequence[SourceFile], settings: str) -> None:
         self._files = files
-        self._is_static = all(_is_static(file) for file in files)
+        self._is_static = not any(file.is_dynamic or file.is_vaulted for file in files)
         key = _key(sources, files, settings)
         self._cipher = AESGCM(key)
-        self._file = _cache_home() / "sealed-inventories" / hashlib.sha256(key).hexdigest()
+        self.name = hashlib.sha256(key).hexdigest()
+        self._file = _cache_home() / "sealed-inventories" / self.name
 
     def recall(self) -> bytes | None:
         """The kept answer; None if there is none, or if it is damaged."""
@@ -72,12 +72,6 @@ def remove_clear_cache() -> None:
     shutil.rmtree(_cache_home() / "inventories", ignore_errors=True)
 
 
-def _is_static(file: SourceFile) -> bool:
-    if file.kind is Kind.PROGRAM or file.is_vaulted:
-        return False
-    return file.kind is not Kind.HOSTS or not _PLUGIN.search(file.content)
-
-
 def _key(sources: Sequence[str], files: Sequence[SourceFile], settings: str) -> bytes:
     """A hash of everything that the answer depends on.
 
@@ -86,7 +80,8 @@ def _key(sources: Sequence[str], files: Sequence[SourceFile], settings: str) -> 
     """
     digest = hashlib.sha256(ascii((_FORMAT, version("ansible-core"), sources, settings)).encode())
     for file in files:
-        identity = (str(file.path.absolute()), file.status.st_ino, file.status.st_ctime_ns, len(file.content))
+        # the path as it was given, because the remedies in the answer have it
+        identity = (str(file.path), file.status.st_ino, file.status.st_ctime_ns, len(file.content))
         digest.update(ascii(identity).encode())
         digest.update(file.content)
     return digest.digest()

@@ -11,12 +11,14 @@ import contextlib
 import math
 import re
 import string
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 import yaml
 
-from zkprov.inventory.source_files import VARIABLE_FOLDERS, VAULT_HEADER, YAML_SUFFIXES, Kind, SourceFile
-from zkprov.inventory.yaml_limits import Node, nodes_of
+from zkprov.inventory.findings import Finding, looks_like_inventory, misread
+from zkprov.inventory.odd_blanks import OddBlank, odd_blanks_in_ini, odd_blanks_in_yaml
+from zkprov.inventory.source_files import VAULT_HEADER, YAML_SUFFIXES, Kind, SourceFile
+from zkprov.inventory.yaml_limits import Node, load_yaml, nodes_of
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import HOSTS_IN_RANGES
 from zkprov.model.saved_text import ODD, SAVE_AS_UTF8, decoded, is_utf16, odd_character
@@ -24,43 +26,39 @@ from zkprov.model.shell import shell_command
 
 _OURS = re.compile(r"\b(zkprov|ansible)_")
 _RANGE = re.compile(r"\[([0-9]{0,100}|[A-Za-z]):([0-9]{1,100}|[A-Za-z])(?::([0-9]{1,100}))?\]")
-_YAML_START = re.compile(r"---|\{|[\w.-]+:(\s|$)")
+_YAML_START = re.compile(r"---(\s|$)|\{|[\w.-]+:(\s|$)")
 _YAML_TAGS = ("!", "!vault", "!vault-encrypted", "!unsafe")
-_ODD_IN_KEY = re.compile(f"^{ODD.pattern}|{ODD.pattern}$|:{ODD.pattern}")
-_ODD_IN_VALUE = re.compile(rf"^(-|{ODD.pattern}*[\w.-]+:){ODD.pattern}")
-_ODD_IN_HOST_LINE = re.compile(f"{ODD.pattern}(zkprov|ansible)_")
 
 
-def check_files(files: Sequence[SourceFile]) -> None:
-    """Raise `BadInput` for a file that would keep Ansible busy for minutes, or that it would misread without an error."""
+def check_files(files: Sequence[SourceFile]) -> list[Finding]:
+    """The lines that Ansible would misread without an error.
+
+    Raises `BadInput` for a file that would keep Ansible busy for minutes, and for a named source in UTF-16.
+    """
+    findings = []
     for file in files:
         if file.kind not in (Kind.HOSTS, Kind.VARIABLES) or file.is_vaulted:
             continue
-        if file.kind is Kind.HOSTS and is_utf16(file.content):
+        if file.is_named and is_utf16(file.content):
             raise _utf16(file)
-        if file.kind is Kind.VARIABLES or file.path.suffix.lower() in ("", *YAML_SUFFIXES):
-            # Ansible decides whether the file is YAML: it tries JSON first, and INI afterwards
-            with contextlib.suppress(yaml.YAMLError):
-                _check_yaml(file)
-        if not is_yaml(file):
-            _check_ini(file)
+        blanks = _odd_blanks(file)
+        if blanks and (file.is_named or file.kind is Kind.VARIABLES or looks_like_inventory(file)):
+            findings += [misread(_odd(file, blank.line, blank.text), blank.owners) for blank in blanks]
+    return findings
 
 
-def check_suffixes(files: Sequence[SourceFile], names: Collection[str], settings: str) -> None:
-    """Raise `BadInput` for a file such as group_vars/zk.YML, which Ansible ignores without a word.
+def ignored_variables(files: Sequence[SourceFile], settings: str) -> Iterator[Finding]:
+    """Files such as group_vars/zk.YML, which Ansible ignores without a word.
 
-    `names`: of all groups and hosts. `settings`: the text of Ansible's settings, which may allow more extensions.
+    `settings`: the text of Ansible's settings, which may allow more extensions.
     """
     for file in files:
         suffix = file.path.suffix
         if file.kind is not Kind.VARIABLES or not _has_capitals(suffix) or suffix in settings:
             continue
-        parts = file.path.with_suffix("").parts
-        below = max(n for n, part in enumerate(parts) if part in VARIABLE_FOLDERS)
-        is_used = any(name in names for name in parts[below + 1 : below + 2])
-        if is_used and (file.is_vaulted or _OURS.search(file.text)):
+        if file.is_vaulted or _OURS.search(file.text):
             what = f"Ansible ignores this file, because its extension {suffix} has capitals"
-            raise BadInput(what, place=str(file.path), remedy=_renaming(file))
+            yield misread(BadInput(what, place=str(file.path), remedy=_renaming(file)), [file.owner])
 
 
 def fault_of(file: SourceFile) -> BadInput | None:
@@ -78,6 +76,8 @@ def fault_of(file: SourceFile) -> BadInput | None:
         odd = (_odd(file, number, line) for number, line in _ini_lines(file) if ODD.search(line))
         return next(odd, None)
     if file.kind is Kind.HOSTS and file.path.suffix not in ("", *YAML_SUFFIXES):
+        if not _has_groups(file):
+            return None
         what = f"the file is YAML, but Ansible reads a file with the extension {file.path.suffix} as INI"
         return BadInput(what, place=str(file.path), remedy=_renaming(file))
     return _yaml_fault(file)
@@ -91,27 +91,48 @@ def is_yaml(file: SourceFile) -> bool:
     return _YAML_START.match(first) is not None
 
 
-def _check_yaml(file: SourceFile) -> None:
-    concerns_us = file.kind is Kind.HOSTS or _OURS.search(file.text) is not None
+def _has_groups(file: SourceFile) -> bool:
+    """Whether the text is a mapping of groups in YAML."""
+    try:
+        # Ansible's own tags are unknown to the loader
+        groups = load_yaml(re.sub(r"!(vault(-encrypted)?|unsafe)\b", "", file.text), str(file.path))
+    except (yaml.YAMLError, ValueError, BadInput):
+        return False
+    if not isinstance(groups, dict):
+        return False
+    return any(isinstance(group, dict) and group.keys() & {"hosts", "children", "vars"} for group in groups.values())
+
+
+def _odd_blanks(file: SourceFile) -> list[OddBlank]:
+    """Reads the whole file. Raises `TooLarge`."""
+    blanks: list[OddBlank] = []
+    has_odd = ODD.search(file.text) is not None
+    if file.kind is Kind.VARIABLES or file.path.suffix.lower() in ("", *YAML_SUFFIXES):
+        # Ansible decides whether the file is YAML: it tries JSON first, and INI afterwards
+        with contextlib.suppress(yaml.YAMLError):
+            nodes = _nodes_within_limits(file)
+            if has_odd and is_yaml(file):
+                blanks.extend(odd_blanks_in_yaml(nodes, file.owner))
+            for _ in nodes:
+                pass
+    if not is_yaml(file):
+        _check_ini_ranges(file)
+        if has_odd:
+            blanks.extend(odd_blanks_in_ini(_ini_lines(file)))
+    return blanks
+
+
+def _nodes_within_limits(file: SourceFile) -> Iterator[Node]:
     ranges = _Ranges(file)
     for node in nodes_of(file.text, str(file.path)):
-        if concerns_us and _has_odd_syntax(node) and is_yaml(file):
-            raise _odd(file, node.line, node.text)
         if file.kind is Kind.HOSTS and node.is_key:
             ranges.add(node.text, node.line)
+        yield node
 
 
-def _has_odd_syntax(node: Node) -> bool:
-    """Whether a false blank stands where YAML needs a real one: in the indentation, or after `:` or `-`."""
-    pattern = _ODD_IN_KEY if node.is_key else _ODD_IN_VALUE
-    return node.is_plain and pattern.search(node.text) is not None
-
-
-def _check_ini(file: SourceFile) -> None:
+def _check_ini_ranges(file: SourceFile) -> None:
     ranges = _Ranges(file)
     for number, line in _ini_lines(file):
-        if found := _ODD_IN_HOST_LINE.search(line):
-            raise _odd(file, number, found[0])
         first_word = line.split(maxsplit=1)[0]
         if "=" not in first_word:
             ranges.add(first_word, number)

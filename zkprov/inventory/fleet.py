@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.inventory.ansible import Listing, listing
+from zkprov.inventory.findings import possible_cause
 from zkprov.inventory.host_variables import PREFIX, flag_of
 from zkprov.inventory.read import inventory_of
 from zkprov.inventory.templated_values import holds_template, with_values
@@ -47,6 +48,10 @@ def read_fleet(path: str, limit: str | None = None) -> Fleet:
 def fleet_of(found: Listing, path: str, limit: str | None = None) -> Fleet:
     """Like `read_fleet`, from Ansible's answer."""
     ours = frozenset(h for h, values in found.variables.items() if any(v.startswith(PREFIX) for v in values))
+    # a whole ensemble may be missing
+    cause = possible_cause(found.findings, None)
+    if cause and (cause.is_ours or not ours):
+        raise cause.error
     known = ensembles_in(found.groups, found.children, _ensemble_by_host(found, path), ours, path)
     chosen = known
     if limit is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from zkprov.inventory.ssh_access import access_of
@@ -17,6 +17,7 @@ from zkprov.model.inventory import InventoryHost
 from zkprov.model.saved_text import odd_character
 from zkprov.model.tls_mode import TlsMode
 
+_CONNECTION_NAME = re.compile(r"[A-Za-z0-9_.]{1,100}")
 MAX_TOLD = 50
 PREFIX = "zkprov_"
 DECRYPTED = "decrypted by Ansible"
@@ -77,8 +78,18 @@ def flag_of(variables: Mapping[str, Any], variable: str, place: str) -> bool:
         raise BadInput(f"{variable}: {error}", place=place, remedy="write true or false") from None
 
 
-def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost:
-    """The host, with defaults for variables that are not set. Raises `BadInput`."""
+def unknown_connections(hosts: Iterable[Mapping[str, Any]]) -> list[str]:
+    """The connections in these variables for which only Ansible can tell whether they exist."""
+    given = (variables.get("ansible_connection") for variables in hosts)
+    names = {name for name in given if isinstance(name, str) and _CONNECTION_NAME.fullmatch(name)}
+    return sorted(name for name in names if connection_kind(name) is ConnectionKind.UNKNOWN)
+
+
+def host_of(name: str, variables: Mapping[str, Any], path: str, plugins: Collection[str] = ()) -> InventoryHost:
+    """The host, with defaults for variables that are not set. Raises `BadInput`.
+
+    `plugins`: those of the `unknown_connections` that exist.
+    """
     place = f"{path}: {checked_name(name) or repr(name.partition('=')[0])[:80]}"
     if not is_host_name(name):
         what = f"not a host name: it has {odd}" if (odd := odd_character(name)) else "not a host name"
@@ -107,7 +118,7 @@ def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost
         remedy = "set all of zkprov_start_command, zkprov_stop_command and zkprov_is_active_command, or none"
         wrong.append(BadInput(what, place=place, remedy=remedy))
     try:
-        connection = _connection(variables.get("ansible_connection", "ssh"), place)
+        connection = _connection(variables.get("ansible_connection", "ssh"), place, plugins)
     except BadInput as unknown:
         # what else is right depends on the connection
         raise_all([*wrong, unknown])
@@ -131,14 +142,14 @@ def host_of(name: str, variables: Mapping[str, Any], path: str) -> InventoryHost
     return host
 
 
-def _connection(value: object, place: str) -> str:
+def _connection(value: object, place: str, plugins: Collection[str]) -> str:
     """The name of the connection; `local` for each name of that one. Raises `BadInput`."""
-    if not isinstance(value, str) or not re.fullmatch(r"[A-Za-z0-9_.]{1,100}", value):
+    if not isinstance(value, str) or not _CONNECTION_NAME.fullmatch(value):
         raise BadInput("ansible_connection is not the name of a connection", place=place, remedy="write local or ssh")
     kind = connection_kind(value)
-    if kind is ConnectionKind.UNKNOWN:
+    if kind is ConnectionKind.UNKNOWN and value not in plugins:
         near = difflib.get_close_matches(value.lower(), sorted(KNOWN_NAMES), n=1)
-        own = f"write local or ssh; for a plugin of your own, write ansible.legacy.{value.rpartition('.')[2]}"
+        own = "write local or ssh, or add its folder to connection_plugins in ansible.cfg"
         remedy = f"did you mean {near[0]}?" if near else own
         raise BadInput(f"ansible_connection: there is no connection {value!r}", place=place, remedy=remedy)
     return "local" if kind is ConnectionKind.LOCAL else value

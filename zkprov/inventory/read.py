@@ -11,10 +11,11 @@ from typing import Any
 import msgspec
 
 from zkprov import limited_read
-from zkprov.inventory.ansible import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, Listing, listing
+from zkprov.inventory.ansible import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, Listing, known_connections, listing
 from zkprov.inventory.dependents import dependents_of
-from zkprov.inventory.host_variables import PREFIX, VARIABLES, flag_of, host_of, raise_all
-from zkprov.inventory.ssh_access import digested
+from zkprov.inventory.findings import blocking, possible_cause, warn_of_skipped
+from zkprov.inventory.host_variables import PREFIX, VARIABLES, flag_of, host_of, raise_all, unknown_connections
+from zkprov.inventory.ssh_access import access_of, digested
 from zkprov.inventory.templated_values import with_values
 from zkprov.inventory.text_values import unquoted
 from zkprov.inventory.validators import checked_name
@@ -45,17 +46,20 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
     group = _group(found, path, ensemble)
     names = found.groups[group]
     variables = {name: found.variables.get(name, {}) for name in names}
+    unknown = unknown_connections(variables.values())
+    plugins = known_connections(unknown, path) if unknown else []
     hosts: list[InventoryHost] = []
     wrong: list[BadInput] = []
     for name in names:
         wrong += _unknown(path, name, variables[name])
         try:
-            hosts.append(host_of(name, variables[name], path))
+            hosts.append(host_of(name, variables[name], path, plugins))
         except BadInputs as several:
             wrong += several.each
         except BadInput as one:
             wrong.append(one)
     config_files = _config_files(found)
+    digested_hosts = [_with_neighbours(_as_written(host, variables[host.name]), config_files) for host in hosts]
     hosts = [_with_neighbours(host, config_files) for host in hosts]
     wrong += _clashes(path, hosts)
     wrong += _postures(path, hosts)
@@ -73,8 +77,8 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
         ensemble=group,
         path=path,
         hosts=tuple(hosts),
-        digest=_digest(group, hosts, variables),
-        public_digest=_digest(group, [host.public for host in hosts], variables),
+        digest=_digest(group, digested_hosts, variables),
+        public_digest=_digest(group, [host.public for host in digested_hosts], variables),
         auth_file=_group_file(path, variables, "zkprov_auth_file", lambda file, _: read_auth(file)),
         client_files=tls_files if any(host.posture.clients for host in hosts) else None,
         admin_files=tls_files,
@@ -85,6 +89,17 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
         unwatched=tuple(system for system in systems if system.watch is Watch.OFF),
         lab=bool(names) and all(flag_of(variables[name], "zkprov_lab", f"{path}: {name}") for name in names),
     )
+
+
+def _as_written(host: InventoryHost, variables: Mapping[str, Any]) -> InventoryHost:
+    """The host for the digest. In saved plans, another name of `local` counts like that of a remote connection."""
+    written = variables.get("ansible_connection", host.connection)
+    if written == host.connection:
+        return host
+    try:
+        return msgspec.structs.replace(host, connection=written, access=access_of(host.name, variables))
+    except ValueError:
+        return host
 
 
 def _digest(group: str, hosts: Sequence[InventoryHost], variables: Mapping[str, Mapping[str, Any]]) -> str:
@@ -136,6 +151,21 @@ def _read_private(path: str, name: str, unreadable: str, variable: str) -> str:
 
 
 def _group(found: Listing, path: str, ensemble: str | None) -> str:
+    """The ensemble's group. Raises `BadInput` without it, and if Ansible has skipped or misread one of its files."""
+    try:
+        group = _chosen_group(found, path, ensemble)
+    except BadInput as missing:
+        is_ambiguous = ensemble is None and any(found.groups.values())
+        if not is_ambiguous and (cause := possible_cause(found.findings, ensemble)):
+            raise_all([cause.error, missing])
+        raise
+    if finding := blocking(found.findings, group, found.groups, found.children):
+        raise finding.error
+    warn_of_skipped(found.findings)
+    return group
+
+
+def _chosen_group(found: Listing, path: str, ensemble: str | None) -> str:
     filled = {group: hosts for group, hosts in found.groups.items() if hosts}
     named = [group for group in filled if group not in ("all", "ungrouped")]
     if ensemble is None:

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
-from collections.abc import Iterator
-from dataclasses import dataclass
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
 
 from zkprov import limited_read
+from zkprov.inventory.search_settings import SearchSettings, search_settings
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory_sources import SEPARATOR, sources_of
 from zkprov.model.limits import INVENTORY_FILE, INVENTORY_FILES, INVENTORY_TOTAL, TooLarge
+from zkprov.model.saved_text import is_utf16
 
 YAML_SUFFIXES = (".yml", ".yaml", ".json")
 VARIABLE_FOLDERS = ("group_vars", "host_vars")
 VAULT_HEADER = b"$ANSIBLE_VAULT"
-# The default of Ansible's INVENTORY_IGNORE_EXTS. Before ansible-core 2.19, it also has `.ini`.
-_IGNORED_ENDS = (".pyc", ".pyo", ".swp", ".bak", "~", ".rpm", ".md", ".txt", ".rst", ".orig", ".cfg", ".retry")
+_PLUGIN = re.compile(rb"(?m)^[ \t]*[\"']?plugin[\"']?[ \t]*:")
 _PROGRAM_HEADERS = (b"#!", b"\x7fELF")
 
 
@@ -25,17 +28,28 @@ class Kind(Enum):
     HOSTS = auto()  # an inventory in INI, YAML or TOML
     VARIABLES = auto()  # a file below group_vars or host_vars
     PROGRAM = auto()  # prints an inventory
-    IGNORED = auto()  # Ansible reads it only if ansible.cfg says so
+    UNREAD = auto()  # in an inventory folder, but too large, not text, or not readable
+    IGNORED = auto()  # a folder, or a file that Ansible is not expected to read
 
 
 @dataclass(frozen=True)
 class SourceFile:
-    """`path` is relative if its source is. `content` is empty for a program and for an ignored file."""
+    """`path` is relative if its source is. `content` is empty if zkprov has not read the file.
+
+    `is_named`: the file is a source itself. `owner`: the group or host of a file with variables.
+    """
 
     path: Path
     kind: Kind
     status: os.stat_result
     content: bytes = b""
+    is_named: bool = False
+    owner: str = ""
+
+    @property
+    def is_dynamic(self) -> bool:
+        """Whether the file is a program, or configures a plugin."""
+        return self.kind is Kind.PROGRAM or (self.kind is Kind.HOSTS and _PLUGIN.search(self.content) is not None)
 
     @property
     def is_vaulted(self) -> bool:
@@ -43,7 +57,7 @@ class SourceFile:
 
     @property
     def text(self) -> str:
-        return self.content.decode(errors="replace")
+        return self.content.decode("utf-16" if is_utf16(self.content) else "utf-8", errors="replace")
 
 
 def absolute_sources(path: str) -> list[str]:
@@ -53,24 +67,25 @@ def absolute_sources(path: str) -> list[str]:
 def source_files(path: str) -> list[SourceFile]:
     """The files of all sources, always in the same order.
 
-    Raises `BadInput` for a source that is missing, and for files that cannot be read or are beyond a limit.
+    Raises `BadInput` for a source that is missing or cannot be read, and for files that are beyond a limit.
     """
     _check_sources(path)
     files: dict[Path, SourceFile] = {}
     size = 0
     try:
-        for source in sources_of(path):
-            for file, kind in _files_of(Path(source)):
-                if file in files:
-                    continue
-                files[file] = _read(file, kind)
-                size += len(files[file].content)
-                if len(files) > INVENTORY_FILES.most:
-                    raise TooLarge(INVENTORY_FILES, source)
-                if size > INVENTORY_TOTAL.most:
-                    raise TooLarge(INVENTORY_TOTAL, source)
+        for found in _files_of([Path(source) for source in sources_of(path)], search_settings()):
+            place = found.path.absolute()
+            if place in files and not found.is_named:
+                continue
+            files[place] = _with_content(found)
+            size += len(files[place].content)
+            if len(files) > INVENTORY_FILES.most:
+                raise TooLarge(INVENTORY_FILES, path)
+            if size > INVENTORY_TOTAL.most:
+                raise TooLarge(INVENTORY_TOTAL, path)
     except OSError as error:
         raise BadInput(f"cannot read the inventory: {error.strerror}", place=str(error.filename or path)) from None
+    _check_large_variables(list(files.values()))
     return list(files.values())
 
 
@@ -86,46 +101,78 @@ def _check_sources(path: str) -> None:
             raise BadInput(comma, place=str(Path(source).absolute()), remedy="rename it")
 
 
-def _files_of(source: Path) -> Iterator[tuple[Path, Kind]]:
-    if source.is_dir():
-        for file in _files_below(source, set(), skipped=(*VARIABLE_FOLDERS, "vars_plugins")):
-            yield file, Kind.IGNORED if file.name.endswith(_IGNORED_ENDS) else Kind.HOSTS
-    else:
-        yield source, Kind.HOSTS
-    folder = source if source.is_dir() else source.parent
-    for name in VARIABLE_FOLDERS:
-        for file in _files_below(folder / name, set()):
-            # the file of a host may be named like the host, with dots
-            is_read = file.suffix.lower() in ("", *YAML_SUFFIXES) or file.parent == folder / name
-            yield file, Kind.VARIABLES if is_read and not file.name.endswith(_IGNORED_ENDS) else Kind.IGNORED
+def _files_of(sources: Sequence[Path], settings: SearchSettings) -> Iterator[SourceFile]:
+    """The files without their content."""
+    for source in sources:
+        if not source.is_dir():
+            yield SourceFile(source, Kind.HOSTS, source.stat(), is_named=True)
+            continue
+        for file, status in _entries_below(source, skipped=(*VARIABLE_FOLDERS, "vars_plugins")):
+            is_ignored = file.is_dir() or any(settings.ignores(part) for part in file.relative_to(source).parts)
+            yield SourceFile(file, Kind.IGNORED if is_ignored else Kind.HOSTS, status)
+    for source in sources:
+        yield from _variable_files(source if source.is_dir() else source.parent)
+    with contextlib.suppress(OSError):
+        yield from _variable_files(settings.playbook_folder)
 
 
-def _files_below(folder: Path, seen: set[Path], skipped: tuple[str, ...] = ()) -> Iterator[Path]:
-    """The files that are not hidden. Like Ansible, this follows links. `seen`: the folders so far."""
-    if not folder.is_dir() or folder.resolve() in seen:
+def _variable_files(beside: Path) -> Iterator[SourceFile]:
+    for folder in (beside / name for name in VARIABLE_FOLDERS):
+        for file, status in _entries_below(folder) if folder.is_dir() else ():
+            has_extension = file.suffix.lower() in YAML_SUFFIXES
+            if file.parent == folder:
+                # the file of a host may be named like the host, with dots
+                is_read, owner = True, file.stem if has_extension else file.name
+            else:
+                is_read, owner = has_extension or not file.suffix, file.relative_to(folder).parts[0]
+            if is_read and not file.is_dir() and not file.name.endswith("~"):
+                yield SourceFile(file, Kind.VARIABLES, status, owner=owner)
+            else:
+                yield SourceFile(file, Kind.IGNORED, status)
+
+
+def _entries_below(
+    folder: Path, skipped: tuple[str, ...] = (), above: tuple[Path, ...] = ()
+) -> Iterator[tuple[Path, os.stat_result]]:
+    """The files and folders that are not hidden. Like Ansible, this follows links. `above`: the folders around it."""
+    if folder.resolve() in above:
         return
-    seen.add(folder.resolve())
     for entry in sorted(folder.iterdir()):
         if entry.name.startswith(".") or entry.name in skipped:
             continue
-        if entry.is_dir():
-            yield from _files_below(entry, seen, skipped)
-        elif entry.exists():
-            yield entry
+        # it may be another team's; if Ansible needs it, Ansible fails
+        with contextlib.suppress(OSError):
+            yield entry, entry.stat()
+            if entry.is_dir():
+                yield from _entries_below(entry, skipped, (*above, folder.resolve()))
 
 
-def _read(file: Path, kind: Kind) -> SourceFile:
-    status = file.stat()
-    if kind is Kind.IGNORED:
-        return SourceFile(file, kind, status)
-    if kind is Kind.HOSTS and _is_program(file):
-        return SourceFile(file, Kind.PROGRAM, status)
-    return SourceFile(file, kind, status, limited_read.read_bytes(file, INVENTORY_FILE))
+def _with_content(file: SourceFile) -> SourceFile:
+    """Raises `OSError` and `TooLarge` only for a file that is named as a source."""
+    if file.kind is Kind.IGNORED:
+        return file
+    try:
+        with limited_read.open_file(file.path) as opened:
+            start = opened.read(1024)
+        is_binary = b"\0" in start and not is_utf16(start)
+        # the mode alone does not tell: on a disk of Windows, every file is executable
+        if file.kind is Kind.HOSTS and start.startswith(_PROGRAM_HEADERS) and os.access(file.path, os.X_OK):
+            file = replace(file, kind=Kind.PROGRAM)
+            if is_binary or file.status.st_size > INVENTORY_FILE.most:
+                return file
+        if file.is_named or not is_binary:
+            return replace(file, content=limited_read.read_bytes(file.path, INVENTORY_FILE))
+    except (OSError, TooLarge):
+        if file.is_named:
+            raise
+    return replace(file, kind=Kind.IGNORED if file.kind is Kind.VARIABLES else Kind.UNREAD)
 
 
-def _is_program(file: Path) -> bool:
-    """The mode alone does not tell: on a disk of Windows, every file is executable."""
-    if not os.access(file, os.X_OK):
-        return False
-    with limited_read.open_file(file) as opened:
-        return opened.read(4).startswith(_PROGRAM_HEADERS)
+def _check_large_variables(files: Sequence[SourceFile]) -> None:
+    """Raise `TooLarge` for the variables of a group or host that the inventory names. Ansible loads no others."""
+    for file in files:
+        if not file.owner or file.status.st_size <= INVENTORY_FILE.most:
+            continue
+        name = re.compile(rf"(?<![\w.-]){re.escape(file.owner)}(?![\w.-])")
+        if file.owner == "all" or any(name.search(other.text) for other in files if other.kind is Kind.HOSTS):
+            INVENTORY_FILE.check(file.status.st_size, str(file.path))

@@ -49,7 +49,7 @@ def _typed() -> SudoPassword | None:
 
 def _read_variables(inventory: Inventory) -> dict[str, SudoPassword]:
     """Host → its password, for the hosts that have one of the variables."""
-    found = listing(inventory.path)
+    found = listing(inventory.path, as_last_read=True)
     asked = {}
     for host in inventory.hosts:
         variables = found.variables.get(host.name, {})

@@ -17,6 +17,7 @@ class Node(NamedTuple):
     """A text, the start of a list or dictionary, or an alias.
 
     `is_plain`: a text without quotes. `is_undefined`: an alias without an anchor.
+    `depth`: how many lists and dictionaries are around the node.
     """
 
     line: int
@@ -25,20 +26,25 @@ class Node(NamedTuple):
     is_plain: bool
     tag: str
     is_undefined: bool
+    depth: int
 
 
 class _Size(NamedTuple):
+    """`aliased`: how many of the values come from aliases."""
+
     values: int
     depth: int
+    aliased: int = 0
 
 
 @dataclass
 class _Open:
-    """A list or dictionary whose end has not been read yet. `values_before`: of the whole text."""
+    """A list or dictionary whose end has not been read yet. `values_before`, `aliased_before`: of the whole text."""
 
     anchor: str | None
     is_mapping: bool
     values_before: int
+    aliased_before: int = 0
     entries: int = 0
     depth_inside: int = 0
 
@@ -47,11 +53,12 @@ def nodes_of(text: str, place: str) -> Iterator[Node]:
     """The nodes in the order of the text. Raises `TooLarge` at the line that exceeds a limit, and `yaml.YAMLError`."""
     anchors: dict[str | None, _Size] = {}
     around = [_Open(None, is_mapping=False, values_before=0)]
-    values = 0
+    values = aliased = 0
     for event in yaml.parse(text, Loader=_LOADER):
         if isinstance(event, yaml.CollectionEndEvent):
             ended = around.pop()
-            anchors[ended.anchor] = size = _Size(values - ended.values_before, ended.depth_inside + 1)
+            size = _Size(values - ended.values_before, ended.depth_inside + 1, aliased - ended.aliased_before)
+            anchors[ended.anchor] = size
             around[-1].depth_inside = max(around[-1].depth_inside, size.depth)
             continue
         if not isinstance(event, yaml.NodeEvent):
@@ -59,21 +66,22 @@ def nodes_of(text: str, place: str) -> Iterator[Node]:
 
         parent = around[-1]
         is_alias = isinstance(event, yaml.AliasEvent)
-        node = _node(event, parent, is_undefined=is_alias and event.anchor not in anchors)
+        node = _node(event, parent, len(around) - 1, is_undefined=is_alias and event.anchor not in anchors)
         parent.entries += 1
         size = _Size(values=1, depth=0)
         if is_alias:
             size = anchors.get(event.anchor, size)
+            aliased += size.values
         elif isinstance(event, yaml.CollectionStartEvent):
-            around.append(_Open(event.anchor, isinstance(event, yaml.MappingStartEvent), values))
+            around.append(_Open(event.anchor, isinstance(event, yaml.MappingStartEvent), values, aliased))
             # an alias within its own anchor has no end
-            anchors[event.anchor] = _Size(values=ALIAS_VALUES.most + 1, depth=0)
+            anchors[event.anchor] = _Size(values=1, depth=0, aliased=ALIAS_VALUES.most + 1)
         else:
             anchors[event.anchor] = size
         parent.depth_inside = max(parent.depth_inside, size.depth)
         values += size.values
 
-        if size.values > ALIAS_VALUES.most:
+        if size.aliased > ALIAS_VALUES.most:
             raise TooLarge(ALIAS_VALUES, f"{place}:{node.line}")
         if values > YAML_VALUES.most:
             raise TooLarge(YAML_VALUES, f"{place}:{node.line}")
@@ -82,7 +90,7 @@ def nodes_of(text: str, place: str) -> Iterator[Node]:
         yield node
 
 
-def _node(event: Any, parent: _Open, *, is_undefined: bool) -> Node:
+def _node(event: Any, parent: _Open, depth: int, *, is_undefined: bool) -> Node:
     is_text = isinstance(event, yaml.ScalarEvent)
     return Node(
         line=event.start_mark.line + 1,
@@ -91,6 +99,7 @@ def _node(event: Any, parent: _Open, *, is_undefined: bool) -> Node:
         is_plain=is_text and not event.style,
         tag=getattr(event, "tag", None) or "",
         is_undefined=is_undefined,
+        depth=depth,
     )
 
 

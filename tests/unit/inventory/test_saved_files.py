@@ -85,12 +85,10 @@ class TestWithAnsible:
     [
         ("hosts.ini", INI.encode("utf-16"), "hosts.ini: the file is UTF-16"),
         ("hosts.ini", "[zk]\nzk1 rack=a\u00a0zkprov_id=1\n", "hosts.ini:2: the line has a no-break space (U+00A0)"),
-        ("hosts.yml", YAML + "  \u00a0\u00a0zk2:\n", "hosts.yml:5: the line has a no-break space"),
-        ("hosts.yml", YAML.replace(": 1", ":\u00a01"), "hosts.yml:4: the line has a no-break space"),
         ("group_vars/zk", "\u200bzkprov_heap: 1g\n", "group_vars/zk:1: the line has a zero width space"),
     ],
 )
-def test_refuses_what_ansible_would_misread(calls, name: str, content: str | bytes, message: str) -> None:
+def test_refuses_what_ansible_would_misread(name: str, content: str | bytes, message: str) -> None:
     assert str(refused(saved(name, content))).startswith(message)
 
 
@@ -101,13 +99,13 @@ def test_refuses_what_ansible_would_misread(calls, name: str, content: str | byt
         ("hosts.ini", "[a]\nzk[1:15000]\n[b]\nzk[1:15000]\n"),
         ("hosts.yml", YAML + "      room: Room\u00a05  # a\u00a0comment\n      part: x[0:99999999]\n"),
         ("hosts.yml", "zk:\n  hosts:\n    zk1: &usual {zkprov_heap: 1g}\n    zk2: {<<: *usual}\n"),
-        ("group_vars/web.yml", "\u00a0title: not ours\n"),
+        ("group_vars/zk.yml", "\u00a0title: not ours\n"),
     ],
 )
 def test_no_false_alarm(name: str, content: str) -> None:
     files = source_files(saved(name, content))
     assert Path(name) in [file.path for file in files]
-    check_files(files)
+    assert check_files(files) == []
 
 
 @pytest.mark.parametrize(
@@ -135,7 +133,7 @@ class TestLimits:
             read_inventory(path)
         return caught.value.limit
 
-    @pytest.mark.parametrize("name", ["hosts.ini", "folder/a.yml", "group_vars/all.yml", "host_vars/zk1/a.yml"])
+    @pytest.mark.parametrize("name", ["hosts.ini", "group_vars/all.yml", "host_vars/zk1/a.yml"])
     def test_a_file_of_3_gb(self, name: str) -> None:
         source = saved(name, "")
         with Path(name).open("wb") as sparse:

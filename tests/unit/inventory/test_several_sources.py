@@ -57,7 +57,7 @@ def test_a_playbook_gets_all_sources(sources: str, write, tmp_path: Path) -> Non
 
 
 def test_a_source_that_ansible_skips_is_an_error(sources: str, write) -> None:
-    write("other:\n  hosts: [\n", "b/more.yml")
+    write("zk:\n  hosts: [\n", "b/more.yml")
     assert str(refused("a/hosts.ini,b")).startswith("b/more.yml:2: not YAML")
 
 

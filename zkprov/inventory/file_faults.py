@@ -80,7 +80,7 @@ def fault_of(file: SourceFile) -> BadInput | None:
             return None
         what = f"the file is YAML, but Ansible reads a file with the extension {file.path.suffix} as INI"
         return BadInput(what, place=str(file.path), remedy=_renaming(file))
-    return _yaml_fault(file)
+    return _yaml_fault(file) or next((_odd(file, blank.line, blank.text) for blank in _odd_blanks(file)), None)
 
 
 def is_yaml(file: SourceFile) -> bool:

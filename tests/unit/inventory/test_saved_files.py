@@ -114,6 +114,7 @@ def test_no_false_alarm(name: str, content: str) -> None:
         (YAML + "\tx: 1\n", "hosts.yml:5: not YAML: the line is indented with a tab"),
         (YAML + "      pw: 'c4nary\n\n", "that starts in line 5"),
         (YAML + "      a:\u00a0c4nary\n      b: 1\n", "hosts.yml:5: the line has a no-break space"),
+        (YAML.replace(": 1", ":\u00a01"), "hosts.yml:4: the line has a no-break space"),
         (YAML + "      pw: c4nary\x1b\n", "hosts.yml:5: not YAML: the line has a control character"),
     ],
 )

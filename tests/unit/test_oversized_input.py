@@ -167,6 +167,11 @@ def test_the_file_of_a_canary_that_ran_for_long_is_read_to_its_end(tmp_path: Pat
     ("template", "limit"),
     [
         ("{{ 'a' * 10000000000 }}", limits.RENDERED_FILE),
+        ("{{ 'a' | center(10000000) | length }}", limits.RENDERED_FILE),
+        ("{{ 'a' | indent(width=10000000) }}", limits.RENDERED_FILE),
+        ("{{ 'a'.ljust(10000000) | length }}", limits.RENDERED_FILE),
+        ("{{ ('%10000000s' % 'a') | length }}", limits.RENDERED_FILE),
+        ("{{ '%-10000000s' | format('a') | length }}", limits.RENDERED_FILE),
         ("{{ 9 ** (9 ** 9) }}", limits.RENDERED_FILE),
         ("{% for i in range(99999) %}{{ 'a' * 99999 }}{% endfor %}", limits.RENDERED_FILE),
         ("{% for i in range(99999) %}{% for j in range(99999) %}{% endfor %}{% endfor %}", limits.TEMPLATE_LOOPS),
@@ -184,6 +189,14 @@ def test_a_template_stops_at_its_limits(tmp_path: Path, template: str, limit: Li
 def test_a_template_may_compute(tmp_path: Path) -> None:
     (tmp_path / "myid.j2").write_text("{{ '#' * 3 }} {{ 2 * 1024 ** 2 }} {{ 1.5 * 2 }} {{ range(1, 3) | list }}")
     assert templates._render(templates._environment(tmp_path), "myid.j2", {}) == "### 2097152 3.0 [1, 2]"
+
+
+def test_a_template_may_pad_and_format(tmp_path: Path) -> None:
+    text = (
+        "{{ 'a' | center(3) }}|{{ '7'.zfill(2) }}|{{ '%03d %d' | format(7, 10**9) }}|{{ 10**9 % 7 }}|{{ '%s' % 10**9 }}"
+    )
+    (tmp_path / "myid.j2").write_text(text)
+    assert templates._render(templates._environment(tmp_path), "myid.j2", {}) == " a |07|007 1000000000|6|1000000000"
 
 
 def test_a_huge_file_of_certificates_is_refused(tmp_path: Path) -> None:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sized
 from pathlib import Path
 from typing import Any
 
-from jinja2 import Environment, FileSystemLoader, Template
+from jinja2 import Environment, FileSystemLoader, Template, pass_context
 from jinja2.loaders import split_template_path
 from jinja2.runtime import Context
 from jinja2.sandbox import ImmutableSandboxedEnvironment, safe_range
 
 from zkprov.model.limits import RENDERED_FILE, TEMPLATE, TEMPLATE_LOOPS, TooLarge
+
+_FILTERS_WITH_WIDTH = ("center", "indent", "batch")
+_METHODS_WITH_WIDTH = ("center", "ljust", "rjust", "zfill", "expandtabs")
+_WIDTH_IN_FORMAT = re.compile(r"%[-+ #0.]{0,6}([0-9]{1,20})")
 
 
 class LimitedLoader(FileSystemLoader):
@@ -24,14 +29,55 @@ class LimitedLoader(FileSystemLoader):
 
 
 class Sandbox(ImmutableSandboxedEnvironment):
-    """Refuses `*` and `**` before they compute a result that no rendered file could hold."""
+    """Refuses an operator or a width before it computes a result that no rendered file could hold."""
 
-    intercepted_binops = frozenset(("*", "**"))
+    intercepted_binops = frozenset(("*", "**", "%"))
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        for name in _FILTERS_WITH_WIDTH:
+            self.filters[name] = _with_limited_width(self.filters[name])
+        self.filters["format"] = _with_limited_format(self.filters["format"])
+
+    def call(self, context: Context, function: Any, /, *arguments: Any, **named: Any) -> Any:
+        if isinstance(getattr(function, "__self__", None), str) and function.__name__ in _METHODS_WITH_WIDTH:
+            _check_widths(context, *arguments, *named.values())
+        return super().call(context, function, *arguments, **named)
 
     def call_binop(self, context: Context, operator: str, left: Any, right: Any) -> Any:
-        if _result_size(operator, left, right) > RENDERED_FILE.most:
+        if operator == "%":
+            _check_format(context, left)
+        elif _result_size(operator, left, right) > RENDERED_FILE.most:
             raise TooLarge(RENDERED_FILE, context.name or "")
         return super().call_binop(context, operator, left, right)
+
+
+def _check_widths(context: Context, *arguments: object) -> None:
+    if any(isinstance(width, int) and width > RENDERED_FILE.most for width in arguments):
+        raise TooLarge(RENDERED_FILE, context.name or "")
+
+
+def _check_format(context: Context, form: object) -> None:
+    if isinstance(form, str):
+        _check_widths(context, *map(int, _WIDTH_IN_FORMAT.findall(form.replace("%%", ""))))
+
+
+def _with_limited_width(original: Callable[..., Any]) -> Callable[..., Any]:
+    @pass_context
+    def limited(context: Context, value: object, /, *arguments: object, **named: object) -> Any:
+        _check_widths(context, *arguments, *named.values())
+        return original(value, *arguments, **named)
+
+    return limited
+
+
+def _with_limited_format(original: Callable[..., Any]) -> Callable[..., Any]:
+    @pass_context
+    def limited(context: Context, form: object, /, *arguments: object, **named: object) -> Any:
+        _check_format(context, form)
+        return original(form, *arguments, **named)
+
+    return limited
 
 
 def _result_size(operator: str, left: object, right: object) -> int:

@@ -217,6 +217,8 @@ def _reason(error: Exception) -> str:
 
     if isinstance(error, SecurityError):
         return f"not allowed in a template: {error}"
+    if isinstance(error, MemoryError):
+        return "it computes a value that is too large for the memory"
     if isinstance(error, TemplateNotFound):
         return f"no such template: {error}"
     return f"{error}" or type(error).__name__

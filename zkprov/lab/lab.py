@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import fcntl
 import itertools
 import os
@@ -30,7 +31,7 @@ from zkprov.lab.writers import LOAD_MODULE, stop_writers
 from zkprov.limited_read import read_bytes, read_text
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory import STOPPED, InventoryHost, ReleaseSource
-from zkprov.model.limits import PASSWORD_FILE, STATE_FILE, TooLarge
+from zkprov.model.limits import PASSWORD_FILE, STATE_FILE
 from zkprov.model.members import Seat
 from zkprov.model.tls_mode import TlsMode
 
@@ -341,10 +342,11 @@ class Lab:
             raise NotHealthyError(f"process {left[0].pid} does not end, even with SIGKILL", place=self.name)
 
     def read(self) -> State | None:
-        """None if there is no lab, or if its creation was interrupted before it was recorded."""
+        """None if there is no lab, or if its creation was interrupted before it was recorded. Raises `TooLarge`."""
+        limit = dataclasses.replace(STATE_FILE, remedy=f"zkprov lab down --name {self.name}")
         try:
-            return msgspec.json.decode(read_bytes(self.folder / "lab.json", STATE_FILE), type=State)
-        except (OSError, msgspec.MsgspecError, TooLarge):
+            return msgspec.json.decode(read_bytes(self.folder / "lab.json", limit), type=State)
+        except (OSError, msgspec.MsgspecError):
             return None
 
     def _state(self) -> State:

@@ -203,7 +203,9 @@ def content(path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":
             data = file.read(MOST + 1)
     except (OSError, ValueError) as error:
         return None, "%s: %s" % (path, getattr(error, "strerror", None) or error)
-    return (data.decode("latin-1"), "") if len(data) <= MOST else (None, "%s: too large" % path)
+    if len(data) > MOST:
+        return None, "%s: too large: more than %d MB" % (path, MOST // 1000000)
+    return data.decode("latin-1"), ""
 
 
 def dynamic_file(pid: "int", path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":

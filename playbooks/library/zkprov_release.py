@@ -65,7 +65,8 @@ def fetched(url: str, folder: str, name: str) -> str:
             for part in iter(lambda: response.read(1 << 20), b""):
                 size += len(part)
                 if size > MOST:
-                    raise Problem("unhealthy", f"the download of {url} does not end", "correct zkprov_archive")
+                    text = f"the download of {url} is too large: more than {MOST // 1_000_000} MB"
+                    raise Problem("unhealthy", text, "correct zkprov_archive")
                 needs_room(folder, len(part))
                 out.write(part)
     except (ValueError, http.client.InvalidURL):
@@ -123,9 +124,8 @@ def members_of(archive: "tarfile.TarFile", top: str) -> "list[tarfile.TarInfo]":
             raise Problem("unhealthy", text, "use the archive that Apache publishes; nothing was unpacked")
         size += member.size
         if size > MOST:
-            raise Problem(
-                "unhealthy", "the archive is too large when unpacked", "use the archive that Apache publishes"
-            )
+            text = f"the archive is too large when unpacked: more than {MOST // 1_000_000} MB"
+            raise Problem("unhealthy", text, "use the archive that Apache publishes")
         member.uid = member.gid = 0
         member.uname = member.gname = "root"
         member.mode = 0o755 if member.isdir() or member.mode & 0o100 else 0o644

@@ -10,13 +10,14 @@ import select
 import socket
 import ssl
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from kazoo.handlers.threading import SequentialThreadingHandler
 
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.model.errors import UnreachableError
+from zkprov.model.limits import CLIENT_ANSWER
 from zkprov.model.server import HostPort
 
 if TYPE_CHECKING:
@@ -32,6 +33,29 @@ def _same(opened: str, named: str) -> bool:
         found = socket.getaddrinfo(host.strip("[]"), int(port), type=socket.SOCK_STREAM)
         return any("{!s}:{}".format(*at[4][:2]) == opened for at in found)
     return False
+
+
+class LimitedSocket:
+    """A socket that refuses a frame beyond `CLIENT_ANSWER`, and gives its size to `refused`.
+
+    kazoo accepts any length at the start of a frame, and then asks `recv` for the whole frame.
+    """
+
+    def __init__(self, opened: socket.socket, refused: Callable[[int], None]) -> None:
+        self._opened = opened
+        self._refused = refused
+
+    def recv(self, size: int) -> bytes:
+        if size > CLIENT_ANSWER.most:
+            self._refused(size)
+            raise ConnectionError(f"a frame of {size} bytes")
+        return self._opened.recv(size)
+
+    def has_decrypted_data(self) -> bool:
+        return isinstance(self._opened, ssl.SSLSocket) and self._opened.pending() > 0
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._opened, name)
 
 
 class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
@@ -56,6 +80,8 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
         self._tls, self._tunnels = tls, tunnels
         self._numbered: dict[tuple[str, int], HostPort] = {}
         self._opened: tuple[str, socket.socket] | None = None
+        self.refused_bytes = 0
+        """The size of the last answer that was too large; 0 if there was none."""
         self.hosts = self.named(servers)
         """The host list that the client gets. It requests connections by these names."""
 
@@ -74,7 +100,7 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
 
     def create_connection(
         self, address: tuple[str, int], hostname: str | None = None, timeout: float | None = None, **_: Any
-    ) -> socket.socket:
+    ) -> LimitedSocket:
         limit_s = timeout or 10.0
         deadline = time.monotonic() + limit_s
         numbered = self._numbered.get((address[0], address[1]))
@@ -96,7 +122,10 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
                 plain.close()
                 raise
         self._opened = f"{address[0]}:{address[1]}", made
-        return made
+        return LimitedSocket(made, self._note_refused)
+
+    def _note_refused(self, size: int) -> None:
+        self.refused_bytes = size
 
     def is_at(self, servers: Sequence[HostPort]) -> bool:
         """Whether the connection that was opened last is to one of `servers`."""
@@ -112,7 +141,7 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
 
     def select(self, *args: Any, **kwargs: Any) -> tuple[list[Any], list[Any], list[Any]]:
         """Count TLS sockets with decrypted data as ready, because `select` does not notice them."""
-        ready = [s for s in args[0] if isinstance(s, ssl.SSLSocket) and s.pending()]
+        ready = [s for s in args[0] if isinstance(s, LimitedSocket) and s.has_decrypted_data()]
         if not ready:
             waited: tuple[list[Any], list[Any], list[Any]] = super().select(*args, **kwargs)
             return waited

@@ -114,7 +114,7 @@ class Child:
                     more = [x.strip() for x in rest[:at] if x.startswith("  ")]
                     steps = [x.removeprefix("next").strip() for x in rest[at:] if x.startswith(("next ", "  "))]
                     return "; ".join([line.removeprefix(word), *more])[:2000], _suggestions(steps)
-        return (lines[-1] if lines else "it printed no message"), ()
+        return (lines[-1][:2000] if lines else "it printed no message"), ()
 
     def events(self) -> list[Event]:
         """Its events since the last call."""

@@ -16,7 +16,7 @@ import requests
 from jgo.maven import PythonResolver
 
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.limits import DOWNLOAD, TooLarge
+from zkprov.model.limits import CHECKSUM_FILE, DOWNLOAD, TooLarge
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
@@ -56,10 +56,9 @@ class CheckedResolver(PythonResolver):
     def _fetch(self, url: str, artifact: Artifact) -> tuple[Path, bool] | None:
         timeout = artifact.context.timeout
         session = self._session()
-        published = session.get(f"{url}.sha1", timeout=timeout)
-        if published.status_code == 404:
+        published = self._published_sha1(url, artifact)
+        if published is None:
             return None
-        published.raise_for_status()
         target = artifact.cached_path
         assert target is not None  # noqa: S101 — the context has a repo_cache
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -76,12 +75,26 @@ class CheckedResolver(PythonResolver):
                         raise TooLarge(DOWNLOAD, artifact.filename)
                     digest.update(chunk)
                     self._advance(artifact.filename, len(chunk))
-            whole = digest.hexdigest() == published.text.split()[0].strip().lower()
+            whole = digest.hexdigest() == published
             if whole:
                 unfinished.replace(target)
             return target, whole
         finally:
             unfinished.unlink(missing_ok=True)
+
+    def _published_sha1(self, url: str, artifact: Artifact) -> str | None:
+        """The first word of the checksum file; None if the repository has no such file."""
+        content = b""
+        with self._session().get(f"{url}.sha1", stream=True, timeout=artifact.context.timeout) as response:
+            if response.status_code == 404:
+                return None
+            response.raise_for_status()
+            for chunk in response.iter_content(chunk_size=1 << 16):
+                content += chunk
+                if len(content) > CHECKSUM_FILE.most:
+                    raise TooLarge(CHECKSUM_FILE, f"{artifact.filename}.sha1")
+        words = content.decode(errors="replace").split()
+        return words[0].lower() if words else ""
 
     def _session(self) -> requests.Session:
         """One connection for each thread. New ones for 200 small files would take 10 s of TLS handshakes."""

@@ -97,6 +97,9 @@ SETTINGS = Limit("the settings of `zoo.cfg`", 10_000, "settings", remedy="check 
 SERVER_LINES = Limit(
     "the `server`, `group` and `weight` lines of a configuration", 3000, "lines", remedy="check what wrote these lines"
 )
+CLIENT_ANSWER = Limit(
+    "an answer to a change, or to `salvage`", 100 * MB, remedy="name a copy of a member's data: --kept DIR"
+)
 DIFF_LINES = Limit("a file whose changes are shown line by line", 2000, "lines")
 
 # What zkprov stores. Journals, files of stranded writes and canary files grow with use, so only their records have limits.
@@ -111,4 +114,6 @@ CHILD_OUTPUT = Limit("the output of zkprov within a runbook or `--all`", 256 * M
 PROGRAM_OUTPUT = Limit("the output of a hook or a probe", 8 * 1024 * 1024)
 LOG_TAIL = Limit("the end of a log on this machine", 16 * MB)
 SYSTEM_FILE = Limit("a file of `/proc`, or of an installed package", 64 * MB)
-DOWNLOAD = Limit("a jar that a lab downloads", 1 * GB, remedy="check the address of the Maven repository")
+_CHECK_MAVEN = "check your proxy, and run the command again"
+CHECKSUM_FILE = Limit("the checksum file of a jar", 64 * KB, remedy=_CHECK_MAVEN)
+DOWNLOAD = Limit("a jar that a lab downloads", 1 * GB, remedy=_CHECK_MAVEN)

@@ -268,13 +268,18 @@ class _Conversation:
             raise Unanswered(Outcome.DENIED, "it did not prove that it knows the SASL password") from None
 
     async def _exchange(self, request: Any) -> Any:
-        from kafka.errors import KafkaError
+        from kafka.errors import InvalidReceiveError, KafkaError
 
         self._protocol.send_request(request)
         self._writer.write(bytes(self._protocol.send_bytes()))
         while part := await self._reader.read(1 << 20):
             try:
                 answers = self._protocol.receive_bytes(part)
+            except InvalidReceiveError:
+                # before the first answer, the length may be the text of another protocol
+                if not self._versions:
+                    raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
+                raise Unanswered(Outcome.TOO_LARGE, f"an answer of more than {MAX_ANSWER} bytes") from None
             except (KafkaError, ValueError, TypeError, LookupError, struct.error):
                 raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
             if answers:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from zkprov.model.acls import Identity, Right
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.limits import CLIENT_ANSWER
 from zkprov.storage.acls import vector_of
 from zkprov.storage.data_tree import NO_ACL, STAT, Tree
 
@@ -50,6 +51,7 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
                     remedy="name a copy of one of its members' data: --kept DIR (zkprov backup create, then fetch)",
                 )
     except (KazooException, KazooTimeoutError) as wrong:
+        CLIENT_ANSWER.check(client.handler.refused_bytes, "--kept")
         what = f"the ensemble could not be read: {type(wrong).__name__} {wrong}".rstrip()
         raise NotHealthyError(what, place="--kept", remedy="zkprov status") from None
     return tree, unread

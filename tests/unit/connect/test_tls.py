@@ -168,7 +168,9 @@ def test_kazoo_trusts_whom_we_trust(made: Path, files: ClientFiles, tmp_path: Pa
     certificates.make(tmp_path)
     with serving(server_context(made), b"one" + b"two") as at:
         handler = Handler([at], tls=context_of(files))
-        with handler.create_connection((at.host, at.port), hostname=at.host, timeout=patient(5)) as peer:
+        with contextlib.closing(
+            handler.create_connection((at.host, at.port), hostname=at.host, timeout=patient(5))
+        ) as peer:
             peer.sendall(b"srvr")
             assert peer.recv(3) == b"one"
             assert peer.pending() == 3

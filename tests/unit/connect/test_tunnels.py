@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -176,7 +177,7 @@ def test_kazoo_goes_through_by_a_number_and_names_stay_where_they_mean_something
     both = Handler([host.client], tunnels=Tunnels([host, another], lambda: connections))
     assert both.named([another.client, served, host.client]) == f"0.0.0.0:2,{served},0.0.0.0:1", "a number stays"
     for address in ((HERE, served.port), ("0.0.0.0", 1)):
-        with handler.create_connection(address, hostname=address[0], timeout=patient(5)) as peer:
+        with contextlib.closing(handler.create_connection(address, hostname=address[0], timeout=patient(5))) as peer:
             peer.sendall(b"open")
             assert peer.recv(4)
     gone = msgspec.structs.replace(host, client_port=1)

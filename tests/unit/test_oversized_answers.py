@@ -7,11 +7,14 @@ import struct
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from tests.unit.facts_made import healthy
 from tests.unit.observe.test_kafka import ask, broker
 from tests.unit.peers import AMPLE_S, Handler, Stubs, opened, request, says, stubs, tree  # noqa: F401
+from zkprov.checks import topology
 from zkprov.connect.kazoo_client import close, connect
 from zkprov.lab import download
 from zkprov.model import limits
@@ -50,6 +53,15 @@ def test_kazoo_reads_a_znode_of_a_raised_jute_maxbuffer(stubs: Stubs) -> None:  
 def test_a_broker_with_a_huge_answer_is_still_a_broker(stubs: Stubs, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
     monkeypatch.setattr(kafka, "MAX_ANSWER", 60)  # enough for its versions, but not for its metadata
     assert ask(stubs.listen(broker())).outcome is Outcome.TOO_LARGE
+
+
+def test_each_member_is_searched_once_for_all_questions(monkeypatch: pytest.MonkeyPatch) -> None:
+    found = topology.topology_of(healthy(9).survey)
+    assert found.member(1)
+    search = Mock(wraps=topology.member_at)
+    monkeypatch.setattr(topology, "member_at", search)
+    assert [found.name_of(number) for number in range(1, 10)] == [f"zk{number}" for number in range(1, 10)]
+    search.assert_not_called()
 
 
 def repository(checksum: bytes, jar: bytes) -> Handler:

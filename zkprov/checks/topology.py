@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Set
 from enum import StrEnum
+from functools import cached_property
 
 import msgspec
 
@@ -57,7 +58,7 @@ class ServerStanding(StrEnum):
     DOWN = "down"  # known, not a member, and serves no clients
 
 
-class Topology(msgspec.Struct, frozen=True):
+class Topology(msgspec.Struct, frozen=True, dict=True):
     """A survey with the standing of every server.
 
     `live`: the live configuration; None if none could be read
@@ -78,7 +79,7 @@ class Topology(msgspec.Struct, frozen=True):
     def with_standing(self, *standings: ServerStanding) -> tuple[ServerFacts, ...]:
         return tuple(s for s in self.survey.servers if self.standing[s.name] in standings)
 
-    @property
+    @cached_property
     def members(self) -> tuple[ServerFacts, ...]:
         """The surveyed members in the order of their ids."""
         return tuple(sorted(self.with_standing(ServerStanding.MEMBER), key=self.member_id))
@@ -96,7 +97,12 @@ class Topology(msgspec.Struct, frozen=True):
         return server.id if server else (facts.id if facts.id is not None else -1)
 
     def member(self, server_id: int) -> ServerFacts | None:
-        return next((s for s in self.members if self.member_id(s) == server_id), None)
+        return self._members_by_id.get(server_id)
+
+    @cached_property
+    def _members_by_id(self) -> dict[int, ServerFacts]:
+        """Of two members with one id, the first. Cached, because each `member_id` searches the configuration."""
+        return {self.member_id(facts): facts for facts in reversed(self.members)}
 
     def member_on(self, host: InventoryHost) -> Server | None:
         """The member on the host: by its server line, otherwise by the server that answers there.

@@ -36,6 +36,8 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
     from kazoo.exceptions import KazooException
     from kazoo.handlers.threading import KazooTimeoutError
 
+    from zkprov.connect.kazoo_handler import Handler
+
     tree, unread, todo = Tree(), list[str](), ["/"]
     try:
         client.sync_async("/").get(timeout=ANSWER_S)
@@ -51,7 +53,8 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
                     remedy="name a copy of one of its members' data: --kept DIR (zkprov backup create, then fetch)",
                 )
     except (KazooException, KazooTimeoutError) as wrong:
-        CLIENT_ANSWER.check(client.handler.refused_bytes, "--kept")
+        if isinstance(client.handler, Handler):
+            CLIENT_ANSWER.check(client.handler.refused_bytes, "--kept")
         what = f"the ensemble could not be read: {type(wrong).__name__} {wrong}".rstrip()
         raise NotHealthyError(what, place="--kept", remedy="zkprov status") from None
     return tree, unread

@@ -230,7 +230,7 @@ def test_an_entry_that_is_made_to_break_zkprov_is_a_problem_with_a_remedy(data: 
     tree.nodes[RUN] = (data, 0)
     with pytest.raises(ZkprovError, match="cannot be read") as caught:
         ledger(tree).read_run()
-    assert f"delete {RUN}" in caught.value.remedy
+    assert f"deleteall {RUN}" in caught.value.remedy
 
 
 def test_no_run() -> None:

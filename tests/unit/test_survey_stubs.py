@@ -361,3 +361,10 @@ def test_a_static_list_without_client_ports(stubs: Stubs) -> None:
     survey = take_survey([Target("zk1", first)], ensemble="e", timeout_s=paced(TIMEOUT_S), want_sessions=False)
     found = {s.name: s.srvr.outcome for s in survey.servers}
     assert found == {"zk1": Outcome.OK, str(second): Outcome.OK, "127.0.0.3:2888": Outcome.NOT_ASKED}
+
+
+def test_a_ledger_with_too_many_entries_is_not_taken_for_complete(stubs: Stubs, monkeypatch) -> None:
+    monkeypatch.setattr("zkprov.observe.znodes.MAX_ENTRIES", 2)
+    entries = {f"/zkprov/members/{number}": b'{"format":1}' for number in (1, 2, 3)}
+    ledger = one(client=stubs.listen(tree({"/zkprov": b"", **entries}))).ledger
+    assert "/zkprov/members has 3 entries; the limit is 2" in ledger.detail

@@ -286,9 +286,12 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
         return document.uuid, bare, Absent(document.down, found[1].czxid)
 
     async def entries(name: str) -> list[str]:
-        return [
-            f"{LEDGER}/{name}/{child}" for child in (await session.children(f"{LEDGER}/{name}") or [])[:MAX_ENTRIES]
-        ]
+        folder = f"{LEDGER}/{name}"
+        children = await session.children(folder) or []
+        if len(children) > MAX_ENTRIES:
+            # an entry that is not read may be a newcomer, or a removed server that can still vote
+            problems.append(ValueError(f"{folder} has {len(children):,} entries; the limit is {MAX_ENTRIES:,}"))
+        return [f"{folder}/{child}" for child in children[:MAX_ENTRIES]]
 
     async def member(path: str) -> tuple[int, LedgerMember] | None:
         found = clock.saw(await session.data(path))

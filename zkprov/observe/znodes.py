@@ -285,13 +285,7 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
         bare = document.founding and set(await session.children("/") or ()) <= OURS_ONLY
         return document.uuid, bare, Absent(document.down, found[1].czxid)
 
-    async def entries(name: str) -> list[str]:
-        folder = f"{LEDGER}/{name}"
-        children = await session.children(folder) or []
-        if len(children) > MAX_ENTRIES:
-            # an entry that is not read may be a newcomer, or a removed server that can still vote
-            problems.append(ValueError(f"{folder} has {len(children):,} entries; the limit is {MAX_ENTRIES:,}"))
-        return [f"{folder}/{child}" for child in children[:MAX_ENTRIES]]
+    entries = partial(_entry_paths, session, problems)
 
     async def member(path: str) -> tuple[int, LedgerMember] | None:
         found = clock.saw(await session.data(path))
@@ -355,6 +349,16 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
     return LedgerEntries(
         uuid, known, left, reason, locked, run, clock.now_ms, founding, opened, absent, brokers, invalid
     )
+
+
+async def _entry_paths(session: Session, problems: list[ValueError], name: str) -> list[str]:
+    """The znodes in a folder of the ledger. If there are too many to read, that is added to `problems`."""
+    folder = f"{LEDGER}/{name}"
+    children = await session.children(folder) or []
+    if len(children) > MAX_ENTRIES:
+        # an entry that is not read may be a newcomer, or a removed server that can still vote
+        problems.append(ValueError(f"{folder} has {len(children):,} entries; the limit is {MAX_ENTRIES:,}"))
+    return [f"{folder}/{child}" for child in children[:MAX_ENTRIES]]
 
 
 def _line_of(data: bytes) -> str:

@@ -60,8 +60,9 @@ def failure(said: str, files: Sequence[SourceFile], path: str) -> BadInput:
     variables = [file for file in files if file.kind is Kind.VARIABLES]
     squeezed = _squeezed(said)
     named = [file for file in variables if _printed_path(file) in squeezed or _real_path(file) in squeezed]
-    # Ansible does not name the file of every YAML error
-    for file in named or (variables if "YAML" in said else ()):
+    # Ansible does not name the file of every YAML error, nor, before 2.19, one with another encoding
+    is_about_a_file = "YAML" in said or "codec" in said
+    for file in named or (variables if is_about_a_file else ()):
         if fault := fault_of(file):
             return fault
     if named:

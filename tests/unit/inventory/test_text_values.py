@@ -55,6 +55,7 @@ CLEAN: dict[str, Any] = {
     "backup_keep": 7,
     "releases": {"3.9.4": {"archive": "/zk.tar.gz", "sha512": "b" * 128}},
     "foreign_config_manager": "stopped",
+    "kept_settings": ["vendor.token", "vendor.pin"],
     "quorum_group": 2,
     "quorum_weight": 0,
     "further_addresses": ["10.1.0.1", "b:2890:3890"],

@@ -20,6 +20,7 @@ from tests.pace import in_time, paced, patient
 from zkprov.hosts.ansible import playbooks as plays_module
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
+from zkprov.model.limits import OWN_FOLDER, TooLarge
 
 pytestmark = pytest.mark.matrix(keep=16, of="plays")
 
@@ -172,10 +173,10 @@ def test_a_playbook_or_folder_that_is_not_there(plays: Plays, inventory: Path, t
         Plays(str(inventory), playbooks=tmp_path / "none", artifacts=tmp_path)
 
 
-def test_too_much_in_a_folder_of_playbooks(plays: Plays, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.hosts.own_files._MOST_BYTES", 10**6)
-    (folder / "image.iso").write_bytes(bytes(2 * 10**6))
-    with pytest.raises(BadInput, match="more than"):
+def test_too_much_in_a_folder_of_playbooks(plays: Plays, folder: Path) -> None:
+    with (folder / "image.iso").open("wb") as image:
+        image.truncate(OWN_FOLDER.most + 1)
+    with pytest.raises(TooLarge):
         plays.play("stop", HOST)
 
 

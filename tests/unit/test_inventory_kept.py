@@ -18,6 +18,12 @@ pytestmark = pytest.mark.matrix(keep=7, of="inventory kept")
 __all__ = ["calls", "own_cache", "write"]
 
 
+@pytest.fixture(autouse=True)
+def nothing_remembered(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each reading stands for a new command, which has only the cache on disk."""
+    monkeypatch.setattr(ansible_inventory, "_FRESH_S", 0)
+
+
 class TestTheKeptAnswer:
     def test_ansible_is_asked_once(self, write, calls, own_cache: Path) -> None:
         path = write(THREE)

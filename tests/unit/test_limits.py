@@ -87,6 +87,7 @@ ALLOWED = {
     ("zkprov/observe/admin_server.py", "readline"): "asyncio limits a line to 64 KiB",
     ("zkprov/hosts/local/processes.py", "readall"): "the kernel limits a command line",
     ("zkprov/inventory/render_values/action_plugins/zkprov_values.py", "read_text"): "zkprov has just written it",
+    ("zkprov/inventory/render_values/known_connections.py", "json.load"): "zkprov itself sends it",
     ("playbooks/action_plugins/zkprov_files.py", "read_bytes"): "it checks the size first, and cannot import zkprov",
 }
 

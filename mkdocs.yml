@@ -16,7 +16,7 @@ theme:
       toggle: {icon: material/weather-sunny, name: Light}
 plugins:
   - search # its index lies beside the pages
-hooks: [manual/pages.py]
+hooks: [manual/navigation.py]
 extra:
   generator: false
 extra_css: [pages.css]
@@ -28,7 +28,6 @@ markdown_extensions:
   - toc: {permalink: true}
   - pymdownx.highlight: {use_pygments: true}
   - pymdownx.superfences
-  - pymdownx.snippets: {check_paths: true} # files of examples/
 nav:
   - Start:
       - index.md

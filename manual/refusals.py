@@ -85,11 +85,20 @@ def remedies() -> dict[str, str]:
     return tomllib.loads(REMEDIES.read_text(encoding="utf-8"))
 
 
-def with_tables(page: str) -> str:
-    """docs/refusals.md with a table in place of each of its two markers."""
-    of_templates = {told.words for told in refusals() if told.place.startswith(_TEMPLATES)}
-    page = page.replace("<!-- messages -->", _table(words for words in remedies() if words not in of_templates))
-    return page.replace("<!-- faults in files -->", _table(words for words in remedies() if words in of_templates))
+def messages() -> str:
+    """The table of all messages, except those about files made from templates."""
+    of_templates = _of_templates()
+    return _table(words for words in remedies() if words not in of_templates)
+
+
+def faults_in_files() -> str:
+    """The table of the messages about files made from templates."""
+    of_templates = _of_templates()
+    return _table(words for words in remedies() if words in of_templates)
+
+
+def _of_templates() -> set[str]:
+    return {told.words for told in refusals() if told.place.startswith(_TEMPLATES)}
 
 
 def _table(messages: Iterable[str]) -> str:

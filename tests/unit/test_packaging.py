@@ -97,7 +97,7 @@ def test_the_committed_manual_page_is_current() -> None:
     # in a process of its own: click keeps the help option of a command that another test has called alone
     code = "from manual.__main__ import text; print(text(), end='')"
     now = subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, capture_output=True, text=True).stdout
-    assert PAGE.read_text() == now, "to renew it, run: .venv/bin/python -m manual"
+    assert PAGE.read_text() == now, "to renew it, run: make pages"
 
 
 def test_the_manual_page_has_every_command_and_option() -> None:

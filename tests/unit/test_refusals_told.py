@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from manual.refusals import ANY, PAGE, gates, refusals, remedies, with_tables
+from manual.refusals import ANY, PAGE, gates, refusals, remedies
 from zkprov.cli import man_page
 from zkprov.inventory.host_variables import VARIABLES
 from zkprov.plan.options import OVERRIDABLE
@@ -38,11 +38,10 @@ def test_every_refusal_has_a_remedy_and_no_other() -> None:
 
 
 def test_the_page_has_every_refusal_once() -> None:
-    page = with_tables(TEXT).partition("## Messages")[2]
-    assert "<!--" not in page, "both tables are there"
+    page = TEXT.partition("## Messages")[2]
     rows = [line.split(" | ") for line in page.splitlines() if line.startswith("| ")]
     cells = [words for row in rows for words in row[1].split("<br>")]
-    assert not [words for words in remedies() if cells.count(words) != 1]
+    assert not [words for words in remedies() if cells.count(words) != 1], "run: make pages"
     row = next(line for line in page.splitlines() if "is down and cannot be started safely" in line)
     assert row.startswith("| R5, R8 |")
 

@@ -1,0 +1,97 @@
+"""Makes the pages about the commands from their help, in Markdown that mkdocs and git hosts show alike."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+from zkprov.cli import SECTIONS, man_page
+
+RULES = Path(__file__).resolve().parent.parent / "docs/rules.md"
+KEEPS_LINES = "\b"
+"""click's mark at the start of a paragraph that must not be wrapped."""
+
+
+def pages() -> dict[str, str]:
+    """File name → Markdown: the overview, then a page for each command with its subcommands."""
+    root, *commands = man_page.commands()
+    found = {"index.md": _overview(root)}
+    for command in commands:
+        name = f"{command.path[0]}.md"
+        found[name] = found.get(name, "") + "\n".join(_section(command)) + "\n"
+    return found
+
+
+def _overview(root: man_page.Command) -> str:
+    out = [
+        "# Commands",
+        "",
+        f"```\n{root.usage}\n```",
+        "",
+        *_prose(root.text),
+    ]
+    for heading, section in SECTIONS.items():
+        out += [f"## {heading}", "", "| command | what it does |", "|---|---|"]
+        out += [f"| [`zkprov {name}`]({name}.md) | {_plain(text)} |" for name, (_, text) in section.items()]
+        out.append("")
+    out += [
+        "`man zkprov` and the `--help` of each command say the same. See [Exit codes](../reference.md#exit-codes).",
+        "",
+    ]
+    out += [
+        "## Options of all commands",
+        "",
+        *_options(root),
+        "## Environment",
+        "",
+        "| variable | meaning |",
+        "|---|---|",
+    ]
+    out += [f"| `{name}` | {_plain(text)} |" for name, text in man_page.ENVIRONMENT.items()]
+    return "\n".join(out) + "\n"
+
+
+def _section(command: man_page.Command) -> Iterator[str]:
+    yield from (f"{'#' * min(len(command.path), 3)} {command.name}", "", f"```\n{command.usage}\n```", "")
+    yield from _prose(command.text)
+    yield from _options(command)
+
+
+def _prose(text: tuple[str, ...]) -> Iterator[str]:
+    for paragraph in text:
+        # Before Python 3.13, a docstring keeps its indentation.
+        lines = [line.strip() for line in paragraph.splitlines()]
+        if lines[0] == KEEPS_LINES:
+            yield from ("```", *lines[1:], "```", "")
+        else:
+            yield from (_plain(paragraph), "")
+
+
+def _options(command: man_page.Command) -> Iterator[str]:
+    """A list, because git hosts have no definition lists, and a table cannot hold `[text|json]` in both dialects."""
+    for option, text in command.options:
+        yield f"- `{option}`: {_plain(text)}" if text else f"- `{option}`"
+    yield ""
+
+
+def _plain(text: str) -> str:
+    """One line without Markdown of its own, in which each rule is a link to docs/rules.md."""
+    parts = re.split(r"(`[^`]+`)", " ".join(text.split()))
+    return "".join(part if part.startswith("`") else _link_rules(_escaped(part)) for part in parts)
+
+
+def _link_rules(text: str) -> str:
+    return re.sub(r"\bR\d+\b", lambda rule: f"[{rule[0]}](../rules.md#{_anchors()[rule[0]]})", text)
+
+
+@cache
+def _anchors() -> dict[str, str]:
+    """`R2` → its anchor in docs/rules.md."""
+    headings = re.findall(r"^## ((R\d+): .*)$", RULES.read_text(encoding="utf-8"), re.MULTILINE)
+    return {rule: re.sub(r"\W+", "-", heading.lower()) for heading, rule in headings}
+
+
+def _escaped(text: str) -> str:
+    return re.sub(r"([\\*_\[\]|])", r"\\\1", text.replace("<", "&lt;").replace(">", "&gt;"))

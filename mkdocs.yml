@@ -32,6 +32,7 @@ nav:
   - Start:
       - index.md
       - Quick start: first.md
+      - How zkprov keeps an ensemble safe: safety.md
   - Tasks:
       - Rehearse in a busy lab: rehearsing.md
       - Hosts and inventory: hosts.md

@@ -21,9 +21,7 @@ extra:
   generator: false
 extra_css: [pages.css]
 markdown_extensions:
-  - admonition
   - attr_list
-  - def_list
   - tables
   - toc: {permalink: true}
   - pymdownx.highlight: {use_pygments: true}
@@ -61,7 +59,7 @@ nav:
       - Limits of inputs: limits.md
       - ZooKeeper releases: releases.md
       - ZooKeeper's settings: settings.md
-      - Exit codes, JSON, reports: reference.md
+      - Exit codes, JSON, reports, formats: reference.md
       - Rules and evidence: rules.md
       - Design, for developers: design.md
 validation:

@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo test test-all soak series outcomes screens pages lint docs wheel bench lock clean
+.PHONY: setup demo test test-all soak series outcomes screens pages lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -55,6 +55,10 @@ docs: $(STAMP)
 # For machines that have no checkout: dist/zkprov-<version>-py3-none-any.whl
 wheel: $(STAMP)
 	@$(PY) -m hatchling build -t wheel
+
+# The files of a release: the wheel and the sdist, in dist/.
+dist: $(STAMP)
+	@$(PY) -m hatchling build -t wheel -t sdist
 
 bench: $(STAMP)
 	@$(PY) -m bench

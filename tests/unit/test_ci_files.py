@@ -1,4 +1,4 @@
-"""The CI files in examples/ against the schemas that GitHub and GitLab publish."""
+"""The CI files in examples/ and .github/ against the schemas that GitHub and GitLab publish."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ import yaml
 
 from tests.pace import patient
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLES = ROOT / "examples"
+WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())
 GITHUB, GITLAB = ((EXAMPLES / name).read_text() for name in ("github.yml", "gitlab.yml"))
 SCHEMAS = {"vendor.github-workflows": GITHUB, "vendor.gitlab-ci": GITLAB}
 
@@ -90,3 +92,37 @@ def test_no_script_hides_a_failure(name: str, script: str, tmp_path: Path) -> No
             (tmp_path / program).chmod(0o755)
         done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, env=environment, check=False)
         assert done.returncode == 3, f"{name} hides the failure of {failing}"
+
+
+def test_the_projects_workflows_fit_the_schema() -> None:
+    command = [sys.executable, "-m", "check_jsonschema", "--builtin-schema", "vendor.github-workflows", *WORKFLOWS]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=patient(60), check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_only_the_job_that_drafts_a_release_may_write() -> None:
+    own_permissions = {}
+    for path in WORKFLOWS:
+        workflow = yaml.safe_load(path.read_text())
+        assert workflow["permissions"] == {"contents": "read"}, path.name
+        for name, job in workflow["jobs"].items():
+            checkouts = [step for step in job["steps"] if step.get("uses", "").startswith("actions/checkout@")]
+            assert all(step["with"]["persist-credentials"] is False for step in checkouts), name
+            if "permissions" in job:
+                assert not checkouts, f"{name} could run the repository's code with its permissions"
+                own_permissions[name] = job["permissions"]
+    assert own_permissions == {"draft": {"contents": "write"}}
+
+
+@pytest.mark.parametrize(
+    ("wheel", "sdist", "passes"), [("1.2.3", "1.2.3", True), ("1.2.4.dev0", "1.2.3", False), ("1.2.3", "0.1.0", False)]
+)
+def test_a_release_must_have_the_version_of_its_tag(wheel: str, sdist: str, passes: bool, tmp_path: Path) -> None:
+    steps = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]["build"]["steps"]
+    (script,) = (step["run"] for step in steps if step.get("id") == "version")
+    (tmp_path / "dist").mkdir()
+    (tmp_path / f"dist/zkprov-{wheel}-py3-none-any.whl").touch()
+    (tmp_path / f"dist/zkprov-{sdist}.tar.gz").touch()
+    environment = {"PATH": os.defpath, "TAG": "v1.2.3"}
+    done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, env=environment, check=False)
+    assert (done.returncode == 0) is passes

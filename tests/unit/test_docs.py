@@ -17,6 +17,7 @@ from tests.unit.facts_made import healthy
 from zkprov.cli import man_page, zkprov
 from zkprov.inventory.host_variables import VARIABLES
 from zkprov.model.release import TABLE, Release
+from zkprov.plan.plan import FORMAT as PLAN_FORMAT
 from zkprov.reports.documents import status_document
 from zkprov.reports.monitoring import metrics
 
@@ -66,6 +67,17 @@ def test_the_page_about_adopting_names_the_oldest_releases_for_changes() -> None
     }
     sentence = (ROOT / "docs" / "adopting.md").read_text().partition("older than")[2].partition("also name")[0]
     assert all(one in sentence for one in oldest)
+
+
+def test_the_readme_names_the_oldest_releases_for_changes() -> None:
+    sentence = (ROOT / "README.md").read_text().partition("changes of members need")[2].partition("release line")[0]
+    assert re.findall(r"\d+\.\d+\.\d+", sentence) == [str(line.membership) for line in TABLE.lines if line.membership]
+
+
+def test_every_format_of_plans_has_its_first_commit() -> None:
+    table = (ROOT / "docs/reference.md").read_text().partition("## Stored formats")[2]
+    formats = re.findall(r"^\| [^|]*\bplans\b[^|]* \| (\d+) \| `[0-9a-f]{8}` \|$", table, re.MULTILINE)
+    assert [int(number) for number in formats] == list(range(1, PLAN_FORMAT + 1))
 
 
 def page(site: Path, name: str) -> Page:

@@ -5,6 +5,7 @@ the meanings are written here.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from enum import StrEnum
 from typing import NamedTuple
 
 import msgspec
@@ -12,6 +13,15 @@ import msgspec
 from zkprov.inventory import host_variables
 from zkprov.inventory.validators import READERS
 from zkprov.model.inventory import InventoryHost
+from zkprov.model.server import Role
+from zkprov.model.tls_mode import TlsMode
+
+
+def _choices(kind: type[StrEnum]) -> str:
+    """All values of an enumeration, as "`a`, `b` or `c`"."""
+    *others, last = (f"`{value}`" for value in kind)
+    return f"{', '.join(others)} or {last}"
+
 
 KINDS = {
     "address_of": "host name or address",
@@ -29,7 +39,7 @@ KINDS = {
     "_command": "command",
     "_archive": "URL or absolute path",
     "_sha512": "SHA-512, in hex",
-    "_unit": "name of a unit",
+    "_unit": "name of a systemd unit",
     "_heap": "size, like 512m or 4g",
     "_sasl_users": "dictionary of names and passwords",
     "_releases": "dictionary",
@@ -39,19 +49,18 @@ KINDS = {
 FIELD_KINDS = {
     "id": "[0 or more](members.md#server-ids), usually 1 to 255",
     "release": "release, like 3.9.5",
-    "role": "`participant` or `observer`",
+    "role": _choices(Role),
     "user": "name of a user",
-    "posture": "`plain`, `quorum-tls`, `tls` or `tls-only`",
+    "posture": _choices(TlsMode),
     "super_dn": "subject (RFC 2253)",
     "quorum_sasl_user": "name",
     "sasl_user": "name",
     "backup_keep": "1 to 1000",
-    "quorum_group": "whole number",
-    "quorum_weight": "whole number",
+    "quorum_group": "0 to 1000000",
+    "quorum_weight": "0 to 1000000",
     **dict.fromkeys(("client_port", "quorum_port", "election_port", "secure_client_port"), "port"),
 }
 """What the other variables may be, by the field of the host."""
-"""Function that reads a value → what the value may be."""
 
 OTHERS = {
     "zkprov_archive_keyring": ("absolute path", "none"),
@@ -60,118 +69,315 @@ OTHERS = {
         "`default-jre-headless` (Debian), `java-17-openjdk-headless` (RHEL), `java-17-amazon-corretto-headless` (Amazon Linux)",
     ),
     "zkprov_stop_timeout": ("seconds", "`30`"),
-    "zkprov_auth_file": ("path", "none"),
-    "zkprov_super_password": ("text, vaulted", "none"),
+    "zkprov_auth_file": ("absolute path", "none"),
+    "zkprov_super_password": ("text", "none"),
     "zkprov_lab": ("true or false", "`false`"),
     "zkprov_ensemble": ("name of a group", "none"),
     "zkprov_canary": ("true or false", "`false`"),
     "zkprov_dependents": ("list", "none"),
-    "zkprov_ca_file": ("path", "none"),
-    "zkprov_cert_file": ("path", "none"),
-    "zkprov_key_file": ("path", "none"),
-    "zkprov_quorum_sasl_password": ("text, vaulted", "none"),
-    "zkprov_quorum_sasl_password_file": ("path", "none"),
-    "zkprov_sasl_password": ("text, vaulted", "none"),
-    "zkprov_sasl_password_file": ("path", "none"),
+    "zkprov_ca_file": ("absolute path", "none"),
+    "zkprov_cert_file": ("absolute path", "none"),
+    "zkprov_key_file": ("absolute path", "none"),
+    "zkprov_quorum_sasl_password": ("text", "none"),
+    "zkprov_quorum_sasl_password_file": ("absolute path", "none"),
+    "zkprov_sasl_password": ("text", "none"),
+    "zkprov_sasl_password_file": ("absolute path", "none"),
 }
 """Variables without a field of `InventoryHost` → (kind, default)."""
 
 DEFAULTS = {
-    "zkprov_id": "the next id that was never used",
-    "zkprov_address": "`ansible_host`, else the host's name",
+    "zkprov_id": "the lowest id that was never used",
+    "zkprov_address": "`ansible_host`, otherwise the host's name",
     "zkprov_data_log_dir": "`zkprov_data_dir`",
     "zkprov_client_host": "all addresses",
-    "zkprov_release": "the archive's; of a joiner the members'",
+    "zkprov_release": "the release in the name of `zkprov_archive`",
+    "zkprov_config_file": "`zoo.cfg` in `zkprov_config_dir`",
     "zkprov_heap": "a third of the memory, at most 4 GB",
     "zkprov_backup_dir": "`zkprov_data_dir` + `.backups`",
     "zkprov_quorum_weight": "`1`",
 }
 """Defaults that the field itself does not have."""
 
-SECTIONS: dict[str, dict[str, str]] = {
-    "Who and where": {
-        "zkprov_id": "`myid`. Of a member the live list says it, whatever stands here (R10)",
-        "zkprov_address": "what stands in its server line, by which the others reach it",
-        "zkprov_further_addresses": "the [other addresses](members.md#several-addresses-for-each-server) in its server line",
-        "zkprov_role": "what it is to be when it comes in; `--role` goes before it",
-        "zkprov_ensemble": "the group that is its ensemble, for [`--all`](fleet.md#which-groups-are-ensembles)",
-        "zkprov_canary": "its ensemble goes first, alone, where [many](fleet.md#change) are changed",
-        "zkprov_dependents": "systems that keep their state in the ensemble, [such as Kafka](dependents.md)",
-        "zkprov_quorum_group": "where it votes in a [list with groups](members.md#groups-and-weights); never guessed",
-        "zkprov_quorum_weight": "what its vote counts for in its group",
-        "zkprov_client_port": "where clients are served in the clear",
-        "zkprov_client_host": "the address of that port; `127.0.0.1` is reached "
-        "[over SSH](hosts.md#ports-that-only-the-host-itself-reaches)",
-        "zkprov_quorum_port": "the first port of its server line: followers follow there",
-        "zkprov_election_port": "the second port: where leaders are elected",
-        "zkprov_admin_port": "AdminServer",
-        "zkprov_admin_address": "what the AdminServer listens on; empty: all addresses",
-        "zkprov_tunnel": "clients' port and AdminServer are reached over SSH whatever they listen on",
-    },
-    "Software": {
-        "zkprov_release": "what `bootstrap` installs, and `plan configure` expects; a joiner gets the members' release",
-        "zkprov_archive": "the official `apache-zookeeper-…-bin.tar.gz`",
-        "zkprov_archive_sha512": "checked before anything is unpacked; it or a key ring must be given",
-        "zkprov_archive_keyring": "a key ring on this machine: `<archive>.asc` must be a good signature by one of its keys",
-        "zkprov_releases": "for [`upgrade`](restarting.md#upgrade): `3.9.5: {archive: …, sha512: …}`, for hosts that are this machine "
-        "`{classpath: …, java: …}`",
-        "zkprov_install_dir": "releases side by side, and `current`, a link",
-        "zkprov_java": "what starts the server; 11 or later",
-        "zkprov_java_package": "installed where there is no such program",
-        "zkprov_classpath": "jars that lie elsewhere: no release is installed then",
-    },
-    "The server": {
-        "zkprov_settings": "more of `zoo.cfg`: whatever no rule and no other variable decides",
-        "zkprov_kept_settings": "names of `zoo.cfg` whose values stay as the members have them, such as a token",
-        "zkprov_jvm_flags": "`jvm_flags`; no secret may stand there",
-        "zkprov_heap": "as in `-Xmx`",
-        "zkprov_unit": "of systemd",
-        "zkprov_user": "who runs it",
-        "zkprov_start_command": "what starts a [server without a unit](hosts.md#servers-without-a-unit-of-their-own); all three or none",
-        "zkprov_stop_command": "what stops it",
-        "zkprov_is_active_command": "what tells whether it runs, by its exit code",
-        "zkprov_stop_timeout": "how long a server has to end by itself, in a playbook run by hand ([zkprov](design.md): 0.1 s)",
-    },
-    "Folders": {
-        "zkprov_config_dir": "`zoo.cfg`, the list, `jvm_flags`, `logback.xml`",
-        "zkprov_config_file": "the path of `zoo.cfg` if it has [another name](adopting.md#kafka-and-confluent)",
-        "zkprov_data_dir": "`dataDir`: `myid`, `version-2`, the disk's mark",
-        "zkprov_data_log_dir": "`dataLogDir`",
-        "zkprov_log_dir": "what the server writes about itself",
-        "zkprov_backup_dir": "where [backups](backup.md) lie; best another disk",
-        "zkprov_backup_keep": "how many of them are kept",
-        "zkprov_other_servers": "`zoo.cfg` of servers of other ensembles on the same host",
-    },
-    "TLS": {
-        "zkprov_posture": "[who speaks TLS](security.md#tls); the same everywhere",
-        "zkprov_secure_client_port": "where clients are served by TLS",
-        "zkprov_key_store": "PEM file on the host: private key (PKCS#8) and chain",
-        "zkprov_trust_store": "PEM file on the host: whom it trusts",
-        "zkprov_super_dn": "whose certificate makes a client the super user",
-        "zkprov_enforce_auth": "clients who say not who they are get nothing (ZooKeeper 3.7 and later)",
-        "zkprov_ca_file": "PEM file on *this* machine: whom zkprov trusts among the servers",
-        "zkprov_cert_file": "PEM file on this machine: who zkprov is",
-        "zkprov_key_file": "its key, readable by its owner alone",
-    },
-    "SASL": {
-        "zkprov_quorum_sasl": "[servers say to each other who they are](security.md#sasl)",
-        "zkprov_quorum_sasl_user": "the same on every server",
-        "zkprov_quorum_sasl_password": "its password; `$ZKPROV_QUORUM_SASL_PASSWORD` goes before it",
-        "zkprov_quorum_sasl_password_file": "a file on this machine with it, of mode 0600",
-        "zkprov_client_sasl": "clients may say who they are, and zkprov does",
-        "zkprov_sasl_user": "zkprov's own name",
-        "zkprov_sasl_password": "its password; `$ZKPROV_SASL_PASSWORD` goes before it",
-        "zkprov_sasl_password_file": "a file on this machine with it, of mode 0600",
-        "zkprov_sasl_super": "that user is the super user",
-        "zkprov_sasl_users": "your clients",
-    },
-    "The right to change, and leave to": {
-        "zkprov_super_password": "of ZooKeeper's super user; `$ZKPROV_SUPER_PASSWORD` goes before it ([Secrets](security.md#secrets))",
-        "zkprov_auth_file": "a file on this machine, of mode 0600: `digest:user:password` of who may reconfig",
-        "zkprov_foreign_config_manager": "said once no other program writes `zoo.cfg`: [adopt](adopting.md) asks for it",
-        "zkprov_lab": "allows a seasoning time that is too short for real data",
-    },
-}
+
+class Section(NamedTuple):
+    """The variables for one task. `meanings`: variable → whole sentences."""
+
+    title: str
+    introduction: str
+    meanings: dict[str, str]
+
+
+SECTIONS = (
+    Section(
+        "The essentials",
+        (
+            "`bootstrap` and `add-node` need these to install a server on an empty host. `status` and `check` need "
+            "none of them."
+        ),
+        {
+            "zkprov_release": (
+                "`bootstrap` installs this release, and `plan configure` expects it. A joiner gets the release that "
+                "the members run. Changing this value upgrades no server."
+            ),
+            "zkprov_archive": (
+                "zkprov installs the release from this official `apache-zookeeper-…-bin.tar.gz`. A path means a file "
+                "on this machine. A URL must be reachable from the host."
+            ),
+            "zkprov_archive_sha512": (
+                "zkprov checks the archive against this checksum before it unpacks anything. Set this variable or "
+                "`zkprov_archive_keyring`."
+            ),
+            "zkprov_super_password": (
+                "zkprov changes members as ZooKeeper's super user, with this password. `zkprov_auth_file` and "
+                "`$ZKPROV_SUPER_PASSWORD` override it. A certificate or SASL [can replace "
+                "it](security.md#who-may-change-the-ensemble)."
+            ),
+        },
+    ),
+    Section(
+        "Add a server",
+        (
+            "Set these for the new host. For a member, the running configuration decides, so editing them changes "
+            "neither its id nor its vote."
+        ),
+        {
+            "zkprov_id": (
+                "zkprov writes this id to `myid`. For a server that is already a member, zkprov uses the id from the "
+                "running configuration and ignores this value."
+            ),
+            "zkprov_role": (
+                "The server is added with this role. `--role` overrides it. To change the role of a member, use "
+                "[`set-role`](members.md#change-a-role)."
+            ),
+            "zkprov_quorum_group": (
+                "The server votes in this group. If the ensemble has [groups](members.md#groups-and-weights), a new "
+                "voter needs this variable."
+            ),
+            "zkprov_quorum_weight": "The server's vote has this weight in its group.",
+        },
+    ),
+    Section(
+        "Set addresses and ports",
+        (
+            "A server line is a member's entry in the configuration: "
+            "`server.ID=ADDRESS:QUORUM_PORT:ELECTION_PORT;CLIENT_PORT`. After you change one of its parts for a "
+            "member, run [`set-address`](members.md#change-ports-or-the-host-name)."
+        ),
+        {
+            "zkprov_address": "The other servers reach the server at this address.",
+            "zkprov_further_addresses": (
+                "The server line also has [these addresses](members.md#several-addresses-for-each-server), for "
+                "example in a second network."
+            ),
+            "zkprov_client_port": "Clients connect to this port without TLS.",
+            "zkprov_client_host": (
+                "The client port listens on this address. If it is `127.0.0.1`, zkprov reaches the port [over "
+                "SSH](hosts.md#ports-that-only-the-host-itself-reaches)."
+            ),
+            "zkprov_quorum_port": "Followers connect to this port when the server is the leader.",
+            "zkprov_election_port": "The servers elect their leader through this port.",
+            "zkprov_admin_port": "ZooKeeper's AdminServer listens on this port.",
+            "zkprov_admin_address": "The AdminServer listens on this address. An empty value means all addresses.",
+            "zkprov_tunnel": (
+                "If true, zkprov always reaches the client port and the AdminServer over SSH. Use it if a firewall "
+                "closes these ports to this machine."
+            ),
+        },
+    ),
+    Section(
+        "Choose folders",
+        "These paths are on the host. They must not contain blanks.",
+        {
+            "zkprov_config_dir": "This folder has `zoo.cfg`, the dynamic configuration, `jvm_flags` and `logback.xml`.",
+            "zkprov_data_dir": (
+                "This is ZooKeeper's `dataDir`. It has `myid`, the snapshots in `version-2`, and the mark by which "
+                "zkprov recognizes the disk."
+            ),
+            "zkprov_data_log_dir": "This is ZooKeeper's `dataLogDir`. It has the transaction logs.",
+            "zkprov_log_dir": "The server writes its log messages to this folder.",
+            "zkprov_install_dir": (
+                "zkprov installs releases side by side in this folder. The link `current` points to the one in use."
+            ),
+        },
+    ),
+    Section(
+        "Configure the server",
+        "To apply changed settings to running servers, use [`restart --config`](restarting.md#configuration-changes).",
+        {
+            "zkprov_settings": (
+                "zkprov adds these [settings](settings.md) to `zoo.cfg`. Server lines, and settings that a rule or "
+                "another variable decides, do not belong here."
+            ),
+            "zkprov_kept_settings": (
+                "These settings of `zoo.cfg` keep the values that the members have. Use it to [keep a secret out of "
+                "the inventory](security.md#which-values-are-shown)."
+            ),
+            "zkprov_heap": (
+                "The JVM gets a heap of this size, as with `-Xmx`. Without this variable, a joiner takes the heap "
+                "that all members have, if it fits."
+            ),
+            "zkprov_jvm_flags": (
+                "zkprov writes these flags to the file `jvm_flags`. It refuses a password here, because every user of "
+                "the host can read a command line."
+            ),
+            "zkprov_unit": "This unit runs the server.",
+            "zkprov_user": "The server runs as this user.",
+        },
+    ),
+    Section(
+        "Install and upgrade",
+        "These variables add to [the essentials](#the-essentials).",
+        {
+            "zkprov_releases": (
+                "[`upgrade`](restarting.md#upgrade) and `downgrade` choose from these releases. An entry looks like "
+                "`3.9.5: {archive: …, sha512: …}`. For a local host (`ansible_connection: local`), it has `classpath` "
+                "and optionally `java` instead."
+            ),
+            "zkprov_archive_keyring": (
+                "This key ring is on this machine. The archive's `.asc` file must be a valid signature by one of its "
+                "keys."
+            ),
+            "zkprov_java": "This program starts the server. To install a server, zkprov needs Java 11 or later.",
+            "zkprov_java_package": "zkprov installs this package if the host has no Java.",
+            "zkprov_classpath": (
+                "The server runs from these jars, and zkprov installs no release. An entry may end with `/*`."
+            ),
+        },
+    ),
+    Section(
+        "Describe servers that you set up yourself",
+        (
+            "[`zkprov discover`](hosts.md#hosts-that-you-set-up-yourself) finds most of these values. Set all three "
+            "commands or none."
+        ),
+        {
+            "zkprov_foreign_config_manager": (
+                "With this value you confirm that no other program, such as Puppet, writes `zoo.cfg` any more. "
+                "[`adopt`](adopting.md) requires it."
+            ),
+            "zkprov_config_file": (
+                "The server reads this file [instead of `zoo.cfg`](adopting.md#kafka-and-confluent). The file must be "
+                "outside `zkprov_config_dir`."
+            ),
+            "zkprov_start_command": (
+                "This command starts a [server without a unit of its "
+                "own](hosts.md#servers-without-a-unit-of-their-own)."
+            ),
+            "zkprov_stop_command": "This command stops such a server.",
+            "zkprov_is_active_command": "This command exits with 0 if such a server runs.",
+            "zkprov_other_servers": (
+                "These `zoo.cfg` files belong to servers of other ensembles on the same host. Without them, zkprov "
+                "refuses to add a server there, unless the inventory has those servers in another group."
+            ),
+            "zkprov_stop_timeout": (
+                "If you run [a playbook](hosts.md#playbooks-of-your-own-and-hooks) manually, the server has this long "
+                "to stop before it is killed. zkprov's commands do not use this value."
+            ),
+        },
+    ),
+    Section(
+        "Back up",
+        "See [Back up and restore](backup.md).",
+        {
+            "zkprov_backup_dir": (
+                "The host keeps its backups in this folder, preferably on another disk. It must be outside the "
+                "folders of configuration and data."
+            ),
+            "zkprov_backup_keep": "zkprov keeps this many backups, and deletes older ones.",
+        },
+    ),
+    Section(
+        "Use TLS",
+        (
+            "See [TLS](security.md#tls). Every mode except `plain` needs both stores. `tls` and `tls-only` also need "
+            "`zkprov_ca_file`."
+        ),
+        {
+            "zkprov_posture": (
+                "This TLS mode decides which connections are encrypted. With `quorum-tls`, only those between servers "
+                "are. With `tls-optional`, clients may use TLS too. With `tls`, clients on other hosts must use it, "
+                "and with `tls-only`, all clients must."
+            ),
+            "zkprov_secure_client_port": "Clients connect to this port with TLS.",
+            "zkprov_key_store": (
+                "This PEM file on the host has the server's private key (PKCS#8) and its certificate chain."
+            ),
+            "zkprov_trust_store": "This PEM file on the host has the CAs that the server trusts.",
+            "zkprov_ca_file": "This PEM file on this machine has the CAs that zkprov trusts.",
+            "zkprov_cert_file": (
+                "This PEM file on this machine has zkprov's own certificate. Set it together with `zkprov_key_file`."
+            ),
+            "zkprov_key_file": (
+                "This file on this machine has the private key of that certificate. It must have mode 0600."
+            ),
+        },
+    ),
+    Section(
+        "Use SASL",
+        (
+            "See [SASL](security.md#sasl). The environment overrides a password file, and a password file overrides "
+            "the inventory."
+        ),
+        {
+            "zkprov_quorum_sasl": "If true, the servers authenticate to each other.",
+            "zkprov_quorum_sasl_user": "All servers authenticate as this user. It needs `zkprov_quorum_sasl`.",
+            "zkprov_quorum_sasl_password": (
+                "The servers authenticate with this password. Its environment variable is "
+                "`ZKPROV_QUORUM_SASL_PASSWORD`."
+            ),
+            "zkprov_quorum_sasl_password_file": (
+                "This file on this machine has the servers' password. It must have mode 0600."
+            ),
+            "zkprov_client_sasl": "If true, clients may authenticate, and zkprov does. The variables below need it.",
+            "zkprov_sasl_user": "zkprov authenticates as this user.",
+            "zkprov_sasl_password": (
+                "zkprov authenticates with this password. Its environment variable is `ZKPROV_SASL_PASSWORD`."
+            ),
+            "zkprov_sasl_password_file": "This file on this machine has zkprov's password. It must have mode 0600.",
+            "zkprov_sasl_super": "If true, `zkprov_sasl_user` is ZooKeeper's super user.",
+            "zkprov_sasl_users": "Your applications authenticate as these users. Do not list `zkprov_sasl_user` here.",
+        },
+    ),
+    Section(
+        "Set credentials and permissions",
+        "See [Who may change the ensemble](security.md#who-may-change-the-ensemble).",
+        {
+            "zkprov_auth_file": (
+                "This file on this machine has one line, `digest:USER:PASSWORD`, for a user that may change the "
+                "members. It must have mode 0600. `$ZKPROV_SUPER_PASSWORD` overrides it."
+            ),
+            "zkprov_super_dn": (
+                "A client whose certificate has this subject is the super user. It needs the mode `tls-optional`, "
+                "`tls` or `tls-only`."
+            ),
+            "zkprov_enforce_auth": (
+                "If true, the servers refuse clients that do not authenticate. It needs ZooKeeper 3.7 or later, and "
+                "`tls`, `tls-only` or `zkprov_client_sasl`."
+            ),
+        },
+    ),
+    Section(
+        "Describe the ensemble",
+        "Set these for the whole group.",
+        {
+            "zkprov_dependents": (
+                "These systems, [such as Kafka](dependents.md), keep their state in the ensemble. zkprov watches them "
+                "during a change."
+            ),
+            "zkprov_ensemble": (
+                "The host belongs to this ensemble. [`--all` and `--limit`](fleet.md#which-groups-are-ensembles) need "
+                "it if groups are nested or overlap. It cannot be a template or a vaulted value."
+            ),
+            "zkprov_canary": (
+                "If true, this is a canary ensemble: a [change of many ensembles](fleet.md#change) begins with it."
+            ),
+            "zkprov_lab": (
+                "If true, this is a test ensemble, which may use a [newcomer period](safety.md#the-four-waits) that "
+                "is too short for real data."
+            ),
+        },
+    ),
+)
 
 
 class Variable(NamedTuple):
@@ -181,13 +387,13 @@ class Variable(NamedTuple):
     meaning: str
 
 
-def variables() -> Iterator[tuple[str, list[Variable]]]:
+def variables() -> Iterator[tuple[Section, list[Variable]]]:
     """(section, its variables). Raises KeyError if a variable of the code is missing here, or the reverse."""
-    told = {name for section in SECTIONS.values() for name in section}
+    told = {name for section in SECTIONS for name in section.meanings}
     if unlike := told ^ host_variables.VARIABLES:
         raise KeyError(f"manual/variables.py and the variables that zkprov reads differ: {', '.join(sorted(unlike))}")
-    for title, section in SECTIONS.items():
-        yield title, [Variable(name, *_told_of(name), meaning) for name, meaning in section.items()]
+    for section in SECTIONS:
+        yield section, [Variable(name, *_told_of(name), meaning) for name, meaning in section.meanings.items()]
 
 
 def _told_of(name: str) -> tuple[str, str]:
@@ -208,16 +414,45 @@ def _default(field: str) -> str:
 def page() -> str:
     """The page, in Markdown."""
     out = ["# Variables of the inventory", "", INTRODUCTION, ""]
-    for title, rows in variables():
-        out += [f"## {title}", "", "| variable | what it may be | default | meaning |", "|---|---|---|---|"]
-        out += [f"| `{v.name}` | {v.kind} | {v.default} | {v.meaning} |" for v in rows]
+    for section, rows in variables():
+        out += [f"## {section.title}", "", section.introduction, ""]
+        out += ["| variable | meaning | value | default |", "|---|---|---|---|"]
+        out += [f"| `{v.name}` | {v.meaning} | {v.kind} | {v.default} |" for v in rows]
         out.append("")
     return "\n".join(out)
 
 
-INTRODUCTION = """\
-Every variable that zkprov reads. Whatever else begins with `zkprov_` is refused, with the name that was probably meant. How a host
-is reached is said by Ansible's own variables, see [Hosts](hosts.md#inventory). This page is made from the code that reads them.
+EXAMPLE = """\
+all:
+  children:
+    kafka_zk: # the name of the ensemble
+      hosts:
+        zk1: {ansible_host: 10.0.0.11}
+        zk2: {ansible_host: 10.0.0.12}
+        zk3: {ansible_host: 10.0.0.13}
+      vars:
+        ansible_user: ops
+        ansible_become: true
+        zkprov_release: "3.9.5"
+        zkprov_archive: /srv/archives/apache-zookeeper-3.9.5-bin.tar.gz
+        zkprov_archive_sha512: "…" # from the .sha512 file that Apache publishes with the archive
+"""
 
-What is the group's (passwords, files on this machine, postures) must be the same for all its hosts. A secret belongs into a vault,
-a file of mode 0600, or the environment: [Secrets](security.md#secrets)."""
+INTRODUCTION = f"""\
+This page lists every variable that zkprov reads from an [Ansible inventory](hosts.md#inventory). Most have a default,
+so you need only a few. If your ensemble already runs, let
+[`zkprov discover`](hosts.md#hosts-that-you-set-up-yourself) write the inventory.
+
+## A minimal inventory
+
+With this inventory, and a password for the super user in `$ZKPROV_SUPER_PASSWORD`, `zkprov bootstrap` creates an
+ensemble on three empty hosts:
+
+```yaml
+{EXAMPLE}```
+
+- Ansible's own variables, such as `ansible_host`, say [how zkprov reaches a host](hosts.md#ssh).
+- Set passwords, the TLS mode, SASL and files on this machine for the whole group. They must be the same for all its
+  hosts. "This machine" is the one on which you run zkprov.
+- Keep each password in a vault, a file with mode 0600, or the environment. See [Secrets](security.md#secrets).
+- zkprov refuses an unknown variable that begins with `zkprov_`, and suggests the name that you probably meant."""

@@ -97,10 +97,10 @@ def test_anchors_are_those_of_a_git_host(markdown: str, anchors: set[str]) -> No
 @pytest.mark.parametrize(
     ("markdown", "dead"),
     [
-        ("[a](docs/page.md#a-heading) [b](docs/) [c](https://example.org/x.md#y) `[d](code.md)`", False),
-        ("[a](docs/gone.md)", True),
-        ("[a](docs/uncommitted.md)", True),
-        ("[a](docs/page.md#gone)", True),
+        ("[a](guide/page.md#a-heading) [b](guide/) [c](https://example.org/x.md#y) `[d](code.md)`", False),
+        ("[a](guide/gone.md)", True),
+        ("[a](guide/uncommitted.md)", True),
+        ("[a](guide/page.md#gone)", True),
         ("[a](#a-heading)", True),
         ("[a](..)", True),
         ("[a text of\ntwo lines](gone.md)", True),
@@ -111,9 +111,9 @@ def test_anchors_are_those_of_a_git_host(markdown: str, anchors: set[str]) -> No
     ],
 )
 def test_finds_dead_links(markdown: str, dead: bool, tmp_path: Path) -> None:
-    (tmp_path / "docs").mkdir()
-    (tmp_path / "docs/page.md").write_text("# A heading\n\n[back](../README.md), [up](#a-heading)")
-    (tmp_path / "docs/uncommitted.md").touch()
+    (tmp_path / "guide").mkdir()
+    (tmp_path / "guide/page.md").write_text("# A heading\n\n[back](../README.md), [up](#a-heading)")
+    (tmp_path / "guide/uncommitted.md").touch()
     (tmp_path / "README.md").write_text(markdown)
-    found = list(dead_links([tmp_path / "README.md", tmp_path / "docs/page.md"], tmp_path))
+    found = list(dead_links([tmp_path / "README.md", tmp_path / "guide/page.md"], tmp_path))
     assert len(found) == int(dead), found

@@ -18,15 +18,15 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A checkout with one generated page and one written page, both up to date."""
     monkeypatch.setattr(pages, "generated", lambda: {"docs/commands/status.md": "# zkprov status\n"})
     (tmp_path / "docs").mkdir()
-    (tmp_path / "docs/written.md").write_text(WRITTEN)
+    (tmp_path / "docs/automation.md").write_text(WRITTEN)
     (tmp_path / "example.yml").write_text("key: \\1\n")
-    assert pages.renew(tmp_path) == ["docs/commands/status.md", "docs/written.md"]
+    assert pages.renew(tmp_path) == ["docs/automation.md", "docs/commands/status.md"]
     return tmp_path
 
 
 def test_copies_an_example_between_its_comments(root: Path) -> None:
     copied = WRITTEN.replace("<!-- end", "\n```yaml\nkey: \\1\n```\n\n<!-- end")
-    assert (root / "docs/written.md").read_text() == copied
+    assert (root / "docs/automation.md").read_text() == copied
 
 
 @pytest.mark.parametrize(
@@ -34,7 +34,7 @@ def test_copies_an_example_between_its_comments(root: Path) -> None:
     [
         ("docs/commands/status.md", "docs/commands/status.md"),
         ("docs/commands/removed.md", "docs/commands/removed.md"),
-        ("example.yml", "docs/written.md"),
+        ("example.yml", "docs/automation.md"),
     ],
 )
 def test_names_an_outdated_page_and_the_command_that_renews_it(
@@ -48,7 +48,7 @@ def test_names_an_outdated_page_and_the_command_that_renews_it(
 
 
 def test_a_part_without_an_end_swallows_no_text(root: Path) -> None:
-    (root / "docs/written.md").write_text(WRITTEN.replace("<!-- end -->", "") + WRITTEN)
+    (root / "docs/automation.md").write_text(WRITTEN.replace("<!-- end -->", "") + WRITTEN)
     with pytest.raises(ValueError, match="needs its own"):
         pages.renew(root)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import re
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -40,7 +41,7 @@ def _commands(command: click.Command, context: click.Context, path: tuple[str, .
     commands = [(n, COMMANDS[n][1] if not path else c.get_short_help_str(200)) for n, c in below if c and not c.hidden]
     options = [param for param in command.get_params(context) if isinstance(param, click.Option)]
     records = [record for option in options if (record := option.get_help_record(context))]
-    paragraphs = tuple(filter(None, re.split(r"\n\s*\n", (command.help or "").strip())))
+    paragraphs = tuple(filter(None, re.split(r"\n\s*\n", inspect.cleandoc(command.help or ""))))
     usage = " ".join((context.command_path, *command.collect_usage_pieces(context)))
     yield Command(path, usage, paragraphs, tuple(records), tuple(commands))
     for name, one in below:

@@ -17,6 +17,7 @@ from zkprov import __version__
 from zkprov.cli.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
 from zkprov.cli.json_error import error_document
 from zkprov.cli.repeated_options import refuse_repeated
+from zkprov.cli.shared_options import prepare
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import completed, sources_option, target_option
 from zkprov.reports.terminal import guarded
@@ -154,7 +155,7 @@ class LazyGroup(click.Group):
         module, _, name = COMMANDS[cmd_name][0].partition(":")
         command = getattr(importlib.import_module(module), name)
         assert isinstance(command, click.Command)  # noqa: S101 — the table above is ours
-        return command
+        return prepare(command, (cmd_name,))
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

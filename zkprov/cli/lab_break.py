@@ -11,6 +11,7 @@ from click.core import ParameterSource
 
 from zkprov.cli.options import output_option
 from zkprov.cli.output import print_document
+from zkprov.cli.shared_options import prepare
 from zkprov.cli.suggested import F
 from zkprov.live.line import working
 
@@ -70,7 +71,7 @@ class _Shapes(click.Group):
         return [*SHAPES, *self.commands]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        return self.commands.get(cmd_name) or _command(cmd_name)
+        return self.commands.get(cmd_name) or prepare(_command(cmd_name), ("lab", "break", cmd_name))
 
 
 @click.group("break", cls=_Shapes, invoke_without_command=True)

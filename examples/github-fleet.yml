@@ -21,7 +21,7 @@ jobs:
       others: ${{ steps.others.outputs.groups }}
     steps:
       - uses: actions/checkout@v4
-      - run: pipx install 'zkprov @ git+https://git.example.com/zkprov.git'
+      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
       - run: zkprov upgrade --to "$RELEASE" -E "$CANARY" --yes
       - id: others
         run: |
@@ -43,5 +43,5 @@ jobs:
       ZKPROV_ENSEMBLE: ${{ matrix.ensemble }}
     steps:
       - uses: actions/checkout@v4
-      - run: pipx install 'zkprov @ git+https://git.example.com/zkprov.git'
+      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
       - run: timeout --signal=TERM 110m zkprov upgrade --to "$RELEASE" --yes --lock-timeout 5m --junit upgrade.xml

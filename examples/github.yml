@@ -5,7 +5,7 @@ on:
   workflow_dispatch:
     inputs:
       change:
-        description: "As zkprov plan takes it: add zk4, remove zk2, replace zk2 zk6, …"
+        description: "What follows zkprov plan: upgrade --to 3.9.5, add-node zk4, remove-node zk2, …"
         required: true
 
 # one change at a time; one that is under way is never cancelled for a newer one
@@ -19,7 +19,7 @@ permissions:
 env:
   ZKPROV_INVENTORY: inventory/
   ZKPROV_ENSEMBLE: kafka_zk
-  # by this the run is asked to stop; less than timeout-minutes
+  # zkprov is asked to stop after this time; keep it below timeout-minutes
   LIMIT: 50m
 
 jobs:
@@ -31,7 +31,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install 'zkprov @ git+https://git.example.com/zkprov.git'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
       - name: plan
         id: plan
         env:
@@ -61,7 +61,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install 'zkprov @ git+https://git.example.com/zkprov.git'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
       - uses: actions/download-artifact@v4
         with:
           name: plan
@@ -89,7 +89,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install 'zkprov @ git+https://git.example.com/zkprov.git'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
       - name: resume
         run: |
           exec timeout --preserve-status --kill-after=30s "$LIMIT" \

@@ -1,5 +1,5 @@
 # GitLab: plan a change, wait for approval, apply it. Copy it to .gitlab-ci.yml.
-# Set CHANGE when you start the pipeline. Protect the environment: who may start its manual jobs gives the approval.
+# Set CHANGE when you start the pipeline. Protect the environment: users who may start its manual jobs can approve.
 stages: [plan, apply, resume]
 
 workflow:
@@ -14,7 +14,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git'
+    - pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
 
 plan:
   stage: plan

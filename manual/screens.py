@@ -34,6 +34,9 @@ SCENES = {
     "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "backup": "zkprov lab up --name kafka_zk && zkprov backup create",
     "outage": "zkprov lab break outage",
+    "old-release": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5",
+    # the runbook is made by the page's own commands
+    "window": "zkprov lab up --name kafka_zk && sed -n '/^cat >.*<<EOF/,/^EOF/p' $PYTHONPATH/docs/runbooks.md | sh",
 }
 """Scene → the shell commands that prepare it."""
 

@@ -95,7 +95,7 @@ def looks(zkprov: Planted) -> None:
     assert "metricsProvider.token" in (zkprov.written / "found.yml").read_text()
 
 
-@scenario("plan add, apply, report, history, remove-node", sampled=True)
+@scenario("plan add-node, apply, report, history, remove-node", sampled=True)
 def grows(zkprov: Planted) -> None:
     """The inventory does not even name most of the members' lines, and the joiner gets them from a saved plan."""
     zkprov.write_inventory("unaware", zkprov_kept_settings=["vendor.password"])
@@ -109,7 +109,7 @@ def grows(zkprov: Planted) -> None:
     zkprov(f"remove-node zk4 {RUN} --drain 0 --output json")
 
 
-@scenario("plan add", sampled=True)
+@scenario("plan add-node", sampled=True)
 def reads_each_source(zkprov: Planted) -> None:
     for source in SOURCES[1:]:
         zkprov(f"plan add zk5 {PLAN} --output json --out {source}.plan", inventory=source)
@@ -140,16 +140,21 @@ def discovers(zkprov: Planted) -> None:
     zkprov.start("discover", inventory="wrong").wait().expect(4, "metricsProvider.token")
 
 
-@scenario("prove, ok-to-stop, ok-to-remove, connect-string, check, canary, completion, pause, unpause, grant")
+@scenario("prove, ok-to-stop, ok-to-remove, connect-string, check, canary, pause, unpause, grant")
 def asks(zkprov: Planted) -> None:
     for line in ("status", "prove", "ok-to-stop zk1", "connect-string", "check --trees", "canary --for 1s"):
         in_both_forms(zkprov, line)
     in_both_forms(zkprov, "ok-to-remove zk1", 3)
-    zkprov("completion bash", inventory=None)
     zkprov("pause --reason test")
     zkprov(f"restart {RUN}", 5)
     zkprov("unpause")
     zkprov("grant --to sasl:kafka --yes")
+
+
+@scenario("completion, help, version")
+def describes_itself(zkprov: Planted) -> None:
+    for line in ("completion bash", "help add-node", "version"):
+        zkprov(line)
 
 
 @scenario("status, connect-string")
@@ -220,7 +225,9 @@ def refuses_bad_files(zkprov: Planted) -> None:
         path.write_text(good)
 
 
-@scenario("add-node, resume, abort, set-role, plan set-role, plan remove, retired list, retired attest, retired clear")
+@scenario(
+    "add-node, resume, abort, set-role, plan set-role, plan remove-node, retired list, retired attest, retired clear"
+)
 def resumes(zkprov: Planted) -> None:
     """A run is killed, and continued without its journal, as on another machine."""
     zkprov.write_inventory("unaware", zkprov_kept_settings=["vendor.password"])
@@ -243,7 +250,7 @@ def resumes(zkprov: Planted) -> None:
     zkprov("retired clear 5")
 
 
-@scenario("plan replace, replace-node, plan set-address, set-address, plan adopt, adopt")
+@scenario("plan replace-node, replace-node, plan set-address, set-address, plan adopt, adopt")
 def replaces_a_disk(zkprov: Planted) -> None:
     """With quorum SASL, only the member with the largest id can return on a new disk."""
     host = zkprov.lab.host(3)

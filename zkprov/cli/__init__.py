@@ -69,6 +69,8 @@ SECTIONS = {
         "retired": ("zkprov.cli.retired:retired", "List removed servers; confirm that disks are wiped."),
         "grant": ("zkprov.cli.grant:grant", "Allow a user other than the super user to change members."),
         "completion": ("zkprov.cli.completion:completion", "Print the shell completion script."),
+        "help": ("zkprov.cli.about:help_", "Show the help of zkprov, or of a command."),
+        "version": ("zkprov.cli.about:version", "Show the version of zkprov."),
     },
 }
 """Heading → command → where it is defined, and its help in the overview."""
@@ -87,7 +89,7 @@ CHANGES = {
     "adopt": ("adopt", "revert", "convert", "repair"),
     "heal": ("heal",),
 }
-"""Command that makes plans → their kinds. The first is also its name after `zkprov plan`, and in runbooks."""
+"""Command that makes plans → their kinds. The first is also a name of it after `zkprov plan`, and in runbooks."""
 
 
 ABOUT = """Change Apache ZooKeeper ensembles safely: add, remove, restart, upgrade.

@@ -1,4 +1,4 @@
-"""The commands `plan add` and `add-node`."""
+"""The commands `plan add-node` and `add-node`."""
 
 from __future__ import annotations
 

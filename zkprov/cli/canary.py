@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zkprov.cli.options import Duration, output_option
+from zkprov.cli.duration_types import Duration
+from zkprov.cli.options import output_option
 from zkprov.cli.output import print_json
 from zkprov.cli.run_command import journal_path
 from zkprov.cli.suggested import completed

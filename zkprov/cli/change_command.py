@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, TypeAlias
 
 import click
 
-from zkprov.cli import CHANGES, COMMANDS
+from zkprov.cli import COMMANDS
 from zkprov.cli.ci_reports import account
 from zkprov.cli.confirm import accept_unknown, ask_to_apply
 from zkprov.cli.fleet_change import RememberingCommand, fleet_change
@@ -81,7 +81,7 @@ def plan_and_run_commands(
         plan_and_run(ctx, given, make)
 
     run = f"{COMMANDS[name][1]}\n\n{run}"
-    plans = click.command(CHANGES[name][0], help=plan)(options(plan_options(click.pass_context(only))))
+    plans = click.command(name, help=plan)(options(plan_options(click.pass_context(only))))
     if not fleet:
         return plans, click.command(name, help=run)(options(run_options(click.pass_context(whole))))
     many = fleet_change(plans)(click.pass_context(whole))

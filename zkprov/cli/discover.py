@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zkprov.cli.options import output_option
+from zkprov.cli.options import output_option, yes_option_with
 from zkprov.cli.output import check_writable, print_document, print_json
 from zkprov.cli.target_options import Connect, ensemble_of, inventory_of, target_options
 from zkprov.live.line import working
@@ -41,6 +41,7 @@ COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2
     type=click.Choice([STOPPED, RUNNING]),
     help="Whether Puppet, Chef, Ansible or Salt still writes zoo.cfg. [default: ask]",
 )
+@yes_option_with("Do not ask. Without --foreign-config-manager, that answer stays unknown.")
 @output_option
 @click.pass_context
 def discover(ctx: click.Context, /, **given: Any) -> None:
@@ -92,7 +93,7 @@ def _write(connect: Connect, given: dict[str, Any]) -> int:
         _check_out(out, overwrite)
     with connect.ensemble(given["timeout_s"]) as ensemble, working("reading the hosts"):
         found = find_members(ensemble, access)
-    wish = _wish(connect, group, access, _stopped(given["manager"], found))
+    wish = _wish(connect, group, access, _stopped(given["manager"], found, may_ask=not given["yes"]))
     draft = draft_of(found.members, found.live, wish, unfit, found.gaps)
     if not draft.hosts:
         what = "the servers share a machine, and none of their folders could be read"
@@ -134,9 +135,9 @@ def _check_out(out: Path, overwrite: bool) -> None:
     check_writable(out, "--out")
 
 
-def _stopped(manager: str | None, found: Found) -> bool | None:
+def _stopped(manager: str | None, found: Found, *, may_ask: bool) -> bool | None:
     """Whether no other program writes zoo.cfg. Asks only on a terminal; None if it is not known."""
-    if manager or not sys.stdin.isatty():
+    if manager or not may_ask or not sys.stdin.isatty():
         return manager == STOPPED if manager else None
     for member in found.members:
         if member.setup and member.setup.managed:

@@ -34,7 +34,7 @@ OWN = frozenset(
      "ask_become_pass"}
 )  # fmt: skip
 """Options of the whole change. They are not passed on to the commands for each ensemble."""
-OF_ONE = {"only": "--only", "data_of": "--data-of"}
+OF_ONE = {"servers": "SERVER", "only": "--only", "data_of": "--data-of"}
 """Options that name servers, and therefore work with one ensemble only."""
 
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Sequence
 from itertools import pairwise
 
 from zkprov.reports.terminal import Guarded
+
+_JOINED = re.compile(r"(?:--output=|-o)(.+)")
 
 
 def error_document(problem: str, remedy: str, exit_code: int) -> None:
@@ -25,9 +28,10 @@ def error_document(problem: str, remedy: str, exit_code: int) -> None:
 def wants_json(words: Sequence[str]) -> bool:
     """Whether the arguments request JSON. They are not parsed, because a parsing error may be what is printed."""
     options = list(words[: words.index("--")]) if "--" in words else list(words)
-    given = [
-        b if a == "--output" else b.removeprefix("--output=")
-        for a, b in pairwise(["", *options])
-        if a == "--output" or b.startswith("--output=")
-    ]
+    given = []
+    for before, word in pairwise(["", *options]):
+        if before in ("-o", "--output"):
+            given.append(word)
+        elif joined := _JOINED.fullmatch(word):
+            given.append(joined[1])
     return given[-1:] == ["json"]

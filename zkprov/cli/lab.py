@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zkprov.cli import lab_busy
+from zkprov.cli.duration_types import Milliseconds
 from zkprov.cli.lab_break import break_, name_option, name_words
-from zkprov.cli.options import output_option
+from zkprov.cli.options import duration_option, output_option
 from zkprov.cli.output import print_json
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory_sources import sources_of
@@ -50,7 +51,7 @@ def lab() -> None:
 @click.option(
     "--also", multiple=True, metavar="RELEASE", help="Also provide this release, for `zkprov upgrade`; repeatable."
 )
-@click.option("--tick", "tick_ms", type=int, help="tickTime in ms.  [default: 2000]")
+@click.option("--tick", "tick_ms", type=Milliseconds(), help="tickTime; a number alone means ms.  [default: 2s]")
 @click.option(
     "--posture",
     type=click.Choice(["plain", "quorum-tls", "tls-optional", "tls", "tls-only"]),
@@ -169,10 +170,8 @@ def down(ctx: click.Context, /, name: str, everything: bool) -> None:
 
 
 @lab.command()
-@click.option(
-    "--settle", default="2s", show_default=True, help="Wait until stable for this long after each added server."
-)
-def demo(settle: str) -> None:
+@duration_option("--settle", "2s", "Wait until stable for this long after each added server.")
+def demo(settle_s: float) -> None:
     """Run a guided tour on real servers.
 
     The tour starts three servers with data and a client load, adds more servers, and shows a refused change.
@@ -180,7 +179,7 @@ def demo(settle: str) -> None:
     """
     from zkprov.cli.lab_demo import tour
 
-    tour(settle)
+    tour(f"{settle_s:g}s")
 
 
 lab.add_command(lab_busy.fill)

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING
 
 import click
 
+from zkprov.cli.duration_types import Duration
 from zkprov.cli.lab_break import name_option, name_words
-from zkprov.cli.options import Duration, output_option
+from zkprov.cli.options import output_option
 from zkprov.cli.output import print_json
 from zkprov.model.durations import duration_text
 from zkprov.model.errors import BadInput

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zkprov.cli.ci_reports import report_options
+from zkprov.cli.duration_types import Duration
 from zkprov.cli.target_options import source_options
 
 if TYPE_CHECKING:
@@ -20,20 +21,6 @@ if TYPE_CHECKING:
 Decorator = Callable[[Callable[..., object]], Callable[..., object]]
 LOCK_TIMEOUT = "zkprov.lock_timeout_s"
 UNTIL = "zkprov.until"
-
-
-class Duration(click.ParamType[float]):
-    """Converts `30`, `30s`, `2m`, `1h` or `7d` to seconds."""
-
-    name = "duration"
-
-    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        from zkprov.model.durations import duration_s
-
-        try:
-            return duration_s(str(value))
-        except ValueError:
-            self.fail(f"{value!r} is not a duration; write e.g. 30s, 15m or 1h", param, ctx)
 
 
 class Until(click.ParamType[float]):
@@ -67,8 +54,23 @@ def with_options(*options: Decorator) -> Decorator:
     return put
 
 
-output_option = click.option("--output", type=click.Choice(["text", "json"]), default="text", show_default=True)
-yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+def output_option_with(*names: str) -> Decorator:
+    return click.option(
+        *names,
+        type=click.Choice(["text", "json"]),
+        default="text",
+        show_default=True,
+        help="Print text for people, or one JSON document for programs.",
+    )
+
+
+def yes_option_with(text: str) -> Decorator:
+    """`--yes` with its own help, for a command that has a question which `--yes` does not answer."""
+    return click.option("-y", "--yes", is_flag=True, help=text)
+
+
+output_option = output_option_with("-o", "--output")
+yes_option = yes_option_with("Do not ask for confirmation.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would be done; change nothing.")
 operator_option = click.option(
     "--as", "made_by", metavar="WHO", help="Name to record as the operator. [default: user@host]"
@@ -90,7 +92,7 @@ def duration_option(name: str, default: str, text: str, **more: Any) -> Decorato
     return click.option(name, field, type=Duration(), default=default, show_default=True, help=text, **more)
 
 
-def number_option(name: str, allowed: click.IntRange | click.FloatRange, default: float, text: str) -> Decorator:
+def number_option(name: str, allowed: click.IntRange, default: int, text: str) -> Decorator:
     return click.option(name, type=allowed, default=default, show_default=True, help=text)
 
 
@@ -117,7 +119,7 @@ def pace_options(settle: str) -> Decorator:
         number_option(
             "--samples", click.IntRange(1, 1000), 3, "Healthy checks in a row before each change of members."
         ),
-        duration_option("--sample-interval", "0.5", "Time between two checks."),
+        duration_option("--sample-interval", "0.5s", "Time between two checks."),
         duration_option(
             "--step-timeout", "60s", "Stop the run if a wait shows no progress for this long. Large data adds to it."
         ),

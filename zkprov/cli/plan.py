@@ -14,12 +14,31 @@ from zkprov.cli.output import print_document
 from zkprov.cli.target_options import ensemble_of, source_options, target_options
 from zkprov.live.line import working
 
+FORMER_NAMES = {kinds[0]: command for command, kinds in CHANGES.items() if kinds[0] != command}
+"""`add` → `add-node`: short names that keep working."""
+WITHOUT_PLAN_FILE = ("bootstrap", "recover", "grant")
 
-@click.group()
+
+class _Plans(click.Group):
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        return super().get_command(ctx, FORMER_NAMES.get(cmd_name, cmd_name))
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Raises `UsageError` with the right command for a change whose plan cannot be saved."""
+        if args[0] in WITHOUT_PLAN_FILE and not ctx.resilient_parsing:
+            raise click.UsageError(f"To see this plan, run: zkprov {args[0]} --dry-run", ctx)
+        return super().resolve_command(ctx, args)
+
+
+@click.group(cls=_Plans)
 def plan() -> None:
     """Show the steps of a change without making it.
 
     Save the plan with --out FILE, and run it later with `zkprov apply FILE`.
+
+    `add`, `remove` and `replace` are short for `add-node`, `remove-node` and `replace-node`.
     """
 
 
@@ -31,6 +50,7 @@ for command, (kind, *_) in CHANGES.items():
 @plan.command("configure")
 @target_options()
 @click.option(
+    "--only",
     "--limit",
     "limit",
     multiple=True,

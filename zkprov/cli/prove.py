@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from zkprov.cli.duration_types import Duration
 from zkprov.cli.options import output_option
-from zkprov.cli.seconds import Seconds
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.target_options import connect_options, ensemble_of, ensemble_option, inventory_option
 from zkprov.live.line import working
@@ -36,9 +36,9 @@ UNBOUNDED = 2**62
 @click.option(
     "--timeout",
     "timeout_s",
-    type=Seconds(0, 3600),
+    type=Duration(0, 3600),
     default=None,
-    help=f"Seconds to wait for all servers [default: {LOOK_S:g}], and for the search [default: {SEARCH_S:g}].",
+    help=f"Time to wait for all servers [default: {LOOK_S:g}s], and for the search [default: {SEARCH_S:g}s].",
 )
 @output_option
 @click.pass_context

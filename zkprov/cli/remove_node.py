@@ -1,4 +1,4 @@
-"""The commands `plan remove` and `remove-node`."""
+"""The commands `plan remove-node` and `remove-node`."""
 
 from __future__ import annotations
 

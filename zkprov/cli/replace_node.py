@@ -1,4 +1,4 @@
-"""The commands `plan replace` and `replace-node`."""
+"""The commands `plan replace-node` and `replace-node`."""
 
 from __future__ import annotations
 

@@ -39,7 +39,7 @@ def run_with_journal(
 ) -> int | None:
     """Call `work` with a runner, and print its result. Returns the exit code; None if there was nothing to do.
 
-    `given`: the typed options, of which `--output`, `--events` and `--as` are used if the command has them.
+    `given`: the typed options, of which `--output`, `--events`, `--yes` and `--as` are used if the command has them.
     """
     from zkprov.engine.runner import Runner
     from zkprov.ensemble.clock import SystemClock
@@ -64,7 +64,8 @@ def run_with_journal(
             readers=readers,
         )
         runner.lock_timeout_s = float(ctx.meta.get(LOCK_TIMEOUT, 0.0))
-        if sys.stdin.isatty():
+        # --yes cannot vouch for a run that the operator has not seen, so such a run must be named
+        if sys.stdin.isatty() and not given.get("yes"):
             runner.acceptance.confirm = confirm_run
         runner.until = ctx.meta.get(UNTIL)
         stopping.last_acts = [runner.give_up, *([reports.cut_off] if reports else [])]

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zkprov.cli.options import number_option, operator_option, output_option, real_reason, with_options
+from zkprov.cli.options import operator_option, output_option, real_reason, with_options, yes_option_with
 from zkprov.cli.output import print_json
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import target_option
@@ -64,6 +64,7 @@ def runbook() -> None:
 @click.option("--retry", is_flag=True, help="Continue the last run with the step that failed.")
 @click.option("--anew", is_flag=True, help="Give up the unfinished run and start with the first step.")
 @click.option("--outside-window", is_flag=True, help="Ignore the window and the freeze dates; needs --reason.")
+@yes_option_with("Do not ask. An `approve` step then waits for `zkprov runbook approve`.")
 @reason_option
 @operator_option
 @output_option
@@ -97,7 +98,7 @@ def run(
         call.read = read = inventory_for(book, given)
         receivers_of(book)  # a variable that names no receiver is reported before the first step
         how = Call(scheduled, retry, anew, wait, reason if outside_window else "")
-        record = run_runbook(ctx, book, file, read, how, who=made_by, quiet=output == "json")
+        record = run_runbook(ctx, book, file, read, how, who=made_by, quiet=given["yes"] or output == "json")
         if record is None:
             ctx.exit(0)
         if output == "json":
@@ -177,7 +178,16 @@ def approve(
 
 @runbook.command()
 @click.option("-E", "--ensemble", metavar="GROUP", help="Only runs of this ensemble.")
-@number_option("--limit", click.IntRange(1, 1000), 10, "Show only the newest N runs.")
+@click.option(
+    "--last",
+    "--limit",
+    "limit",
+    type=click.IntRange(1, 1000),
+    metavar="N",
+    default=10,
+    show_default=True,
+    help="Show only the newest N runs.",
+)
 @output_option
 @click.pass_context
 def status(ctx: click.Context, ensemble: str | None, limit: int, output: str) -> None:

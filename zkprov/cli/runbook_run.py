@@ -46,7 +46,7 @@ say = partial(terminal.say, err=True)
 def run_runbook(
     ctx: click.Context, book: Runbook, file: Path, read: Inventory, call: Call, *, who: str | None, quiet: bool
 ) -> RunbookRecord | None:
-    """The record at the end; None if there is nothing to do. Raises `ZkprovError`."""
+    """The record at the end; None if there is nothing to do. `quiet`: ask nothing. Raises `ZkprovError`."""
     name, stopping = operator_name(who), SignalHandler(give_up=False)
     with records_of(ctx) as records:
         folder = records.journal.path.parent / "runbooks"

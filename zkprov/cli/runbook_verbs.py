@@ -36,8 +36,11 @@ def verbs() -> dict[str, Verb]:
     """Name → verb, in the order of the help."""
     from zkprov.cli.plan import plan
 
-    changes = {kind: _verb(kind, Kind.CHANGE, ("plan", kind), plan.commands[kind]) for kind, *_ in CHANGES.values()}
-    changes["add"] = changes.pop("add")  # last, as in the published schema
+    changes = {
+        name: _verb(name, Kind.CHANGE, ("plan", command), plan.commands[command])
+        for command, (kind, *_) in CHANGES.items()
+        for name in (command, kind)
+    }
     looks = {name: _verb(name, Kind.LOOK, words, _command(words)) for name, words in LOOKS.items()}
     planning = Verb("plan", Kind.OWN, "Plan a change of this kind, for a later `apply`.", (), kinds=changes)
     return {**looks, **changes, "plan": planning, **OWN}

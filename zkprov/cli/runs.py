@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from zkprov.cli import CHANGES
-from zkprov.cli.options import Duration, ci_options, events_option, output_option, real_reason, with_options
+from zkprov.cli.duration_types import Duration
+from zkprov.cli.options import ci_options, events_option, output_option, real_reason, with_options, yes_option_with
 from zkprov.cli.output import print_json
 from zkprov.cli.run_command import journal_path, run_with_journal
 from zkprov.cli.suggested import typed_target
@@ -59,6 +60,7 @@ _ending = with_options(
     click.argument("run", required=False),
     target_options(),
     source_options("that the plan was made with"),
+    yes_option_with("Do not ask. A run that any client can have written must then be named: RUN."),
     output_option,
     click.option(
         "--step-timeout",
@@ -240,7 +242,12 @@ def _print_json(runs: Iterable[Run]) -> None:
     help="Only runs that ended so: done, undone, stopped, aborted, running or refused (exit 3).",
 )
 @click.option(
-    "--limit", type=click.IntRange(1, 10**9), help="Show only the newest N runs. [default: 20; with json, all]"
+    "--last",
+    "--limit",
+    "limit",
+    type=click.IntRange(1, 10**9),
+    metavar="N",
+    help="Show only the newest N runs. [default: 20; with json, all]",
 )
 @output_option
 @click.pass_context
@@ -282,10 +289,10 @@ def history(
         if outcome == REFUSED:
             click.echo("a command that was refused before its run began is not listed", err=True)
         if len(runs) > len(shown):
-            click.echo(f"these are the newest {SHOWN} runs; for more, add --limit N", err=True)
+            click.echo(f"these are the newest {SHOWN} runs; for more, add --last N", err=True)
         return
     if limit or any(filters.values()):
-        options = "--kind, --since, --until, --outcome, --limit"
+        options = "--kind, --since, --until, --outcome, --last"
         raise BadInput("they filter the list, not one run", place=options, remedy=f"zkprov history {run}")
     # a run that never began has events, but is found only by its whole id
     events = journal.events(run) or journal.events(journal.find_run(run, ensemble).id)

@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zkprov.cli.confirm import ask_to_apply
-from zkprov.cli.options import duration_option, number_option, operator_option, output_option, yes_option
+from zkprov.cli.options import (
+    duration_option,
+    operator_option,
+    output_option,
+    output_option_with,
+    yes_option,
+)
 from zkprov.cli.output import print_document
 from zkprov.cli.run_command import SignalHandler, journal_path, open_journal
 from zkprov.cli.suggested import typed_target
@@ -22,7 +28,16 @@ if TYPE_CHECKING:
     from zkprov.operations.salvage.extract import KeptSide
 
 _say = partial(say, err=True)
-limit_option = number_option("--limit", click.IntRange(0), 1000, "Show at most N entries; 0 shows all.")
+limit_option = click.option(
+    "--max-entries",
+    "--limit",
+    "limit",
+    type=click.IntRange(0),
+    metavar="N",
+    default=1000,
+    show_default=True,
+    help="Show at most N entries; 0 shows all.",
+)
 folder_type = click.Path(path_type=Path)
 DEFAULT = "from"
 
@@ -85,7 +100,7 @@ def salvage() -> None:
 )
 @target_options(connect=True)
 @operator_option
-@output_option
+@output_option_with("--output")  # -o names the file
 @click.pass_context
 def from_(
     ctx: click.Context, /, sources: tuple[Path, ...], kept: Path | None, beside: tuple[Path, ...], server_logs: tuple[Path, ...],

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zkprov.cli.ci_reports import account, report_options
+from zkprov.cli.duration_types import Duration
 from zkprov.cli.fleet_options import fleet_look
 from zkprov.cli.monitoring_options import metrics_options, notify_option, outlets, plugin
-from zkprov.cli.options import number_option, output_option
-from zkprov.cli.seconds import Seconds
+from zkprov.cli.options import output_option
 from zkprov.cli.suggested import completed
 from zkprov.cli.target_options import ensemble_of, target_options
 
@@ -34,7 +34,9 @@ MOST_FOR_NAGIOS = 50_000
 @target_options(connect=True)
 @output_option
 @click.option("--watch", is_flag=True, help="Repeat until Ctrl-C.")
-@number_option("--interval", Seconds(0.2, 3600), 2.0, "Seconds between two updates of --watch.")
+@click.option(
+    "--interval", type=Duration(0.2, 3600), default="2s", show_default=True, help="Time between two updates of --watch."
+)
 @notify_option
 @metrics_options
 @fleet_look
@@ -92,6 +94,7 @@ def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None)
 @click.command()
 @target_options(connect=True)
 @click.option(
+    "-o",
     "--output",
     type=click.Choice(["text", "json", "nagios"]),
     default="text",

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 import click
 
 from zkprov.cli.ci_reports import account
-from zkprov.cli.seconds import Seconds
+from zkprov.cli.duration_types import Duration
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import F, remember_joined, sources_option, target_option
 from zkprov.model.errors import BadInput
@@ -35,10 +35,10 @@ ensemble_option = target_option(
 timeout_option = click.option(
     "--timeout",
     "timeout_s",
-    type=Seconds(0.05, 300),
-    default=3.0,
+    type=Duration(0.05, 300),
+    default="3s",
     show_default=True,
-    help="Seconds to wait for the answers of all servers.",
+    help="Time to wait for the answers of all servers.",
 )
 
 

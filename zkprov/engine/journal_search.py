@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 
 from zkprov.engine.journal import Journal, Run
+from zkprov.model.durations import with_units_s
 from zkprov.plan.run_state import State
 
 REFUSED = "refused"
 """The outcome of a run that a rule or a danger stopped (exit 3), whatever its state is."""
 OUTCOMES = (*(str(state) for state in State), REFUSED)
-AGO = re.compile(r"(\d{1,6}(?:\.\d{1,3})?)(s|m|h|d|w)")
 DATE = re.compile(r"\d{4}-?\d{2}-?\d{2}|\d{4}-?W\d{2}(?:-?\d)?")
-UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 
 
 def find_runs(
@@ -42,8 +42,8 @@ def parse_time(text: str, now: float, *, end: bool = False) -> float:
     Raises `ValueError`.
     """
     text = text.strip()
-    if ago := AGO.fullmatch(text.lower()):
-        return now - float(ago[1]) * UNITS_S[ago[2]]
+    with contextlib.suppress(ValueError):
+        return now - with_units_s(text)
     found = datetime.fromisoformat(text)
     try:
         if end and DATE.fullmatch(text):

@@ -1,11 +1,22 @@
-"""Durations as people write them: `30`, `30s`, `15m`, `1h`, `7d`; and durations and times as zkprov writes them."""
+"""Durations as people write them, and durations and times as zkprov writes them."""
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime
 
 LONGEST_S = 30 * 86400.0
-_UNITS = {"s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
+EXAMPLES = "500ms, 30s, 15m, 1h30m or 7d"
+_UNIT_NAMES = {
+    0.001: "ms msec millisecond milliseconds",
+    1.0: "s sec secs second seconds",
+    60.0: "m min mins minute minutes",
+    3600.0: "h hr hrs hour hours",
+    86400.0: "d day days",
+    604800.0: "w week weeks",
+}
+_UNITS_S = {name: seconds for seconds, names in _UNIT_NAMES.items() for name in names.split()}
+_PART = re.compile(r"\s*\+?((?:\d{1,20}(?:\.\d{0,20})?|\.\d{1,20})(?:e[+-]?\d{1,2})?)\s*([a-z]+)")
 
 
 def duration_s(text: str) -> float:
@@ -13,11 +24,26 @@ def duration_s(text: str) -> float:
 
     Raises ValueError for other text, and for more than 30 days.
     """
-    said = text.strip().lower()
-    factor = _UNITS.get(said[-1:], 0.0)
-    seconds = float(said[:-1]) * factor if factor else float(said)
+    try:
+        seconds = float(text)
+    except ValueError:
+        seconds = with_units_s(text)
     if not 0 <= seconds <= LONGEST_S:
         raise ValueError(f"not between 0 s and 30 days: {text}")
+    return seconds
+
+
+def with_units_s(text: str) -> float:
+    """Convert numbers with units, such as `90s`, `1h30m` or `15 min`, to seconds. Raises ValueError for other text."""
+    written = text.strip().lower()
+    seconds = 0.0
+    position = 0
+    while position < len(written) or position == 0:
+        part = _PART.match(written, position)
+        if part is None or part[2] not in _UNITS_S:
+            raise ValueError(f"not a duration: {text}")
+        seconds += float(part[1]) * _UNITS_S[part[2]]
+        position = part.end()
     return seconds
 
 

@@ -54,7 +54,7 @@ def _next(act: str, found: Leave) -> str:
     if reason.rule == "R1" and not reason.is_danger:
         return "zkprov prove  shows which servers could elect a second leader"
     if reason.rule == "R13":
-        return f"zkprov plan remove {' '.join(x.name for x in found.leavers)}  shows which brokers to restart"
+        return f"zkprov plan remove-node {' '.join(x.name for x in found.leavers)}  shows which brokers to restart"
     if reason.rule == "R12":
         return "zkprov adopt  makes the configuration dynamic"
     if reason.rule == "R4" and act == "remove":

@@ -262,6 +262,6 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
 def _rest(more: int, flaws: Sequence[str]) -> None:
     out = console()
     if more:
-        out.print(f"… and {more} more (--limit)")
+        out.print(f"… and {more} more (--max-entries)")
     for flaw in flaws:
         paragraph(console(), flaw, "damage  ")

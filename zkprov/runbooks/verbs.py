@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from zkprov.model.durations import duration_s
+from zkprov.model.durations import EXAMPLES, duration_s
 from zkprov.model.errors import BadInput
 from zkprov.runbooks.receivers import WORDS, receiver_in
 
@@ -127,7 +127,7 @@ def _own_problems(name: str, values: Mapping[str, Value], before: Mapping[str, s
             try:
                 duration_s(str(values[key]))
             except ValueError:
-                yield key, f"not a duration: {values[key]!r}", "write e.g. 30s, 15m or 1h"
+                yield key, f"not a duration: {values[key]!r}", f"write e.g. {EXAMPLES}"
     if name == "apply":
         step = str(values.get("plan"))
         if before.get(step) != "plan":

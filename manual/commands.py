@@ -8,10 +8,9 @@ from functools import cache
 from pathlib import Path
 
 from zkprov.cli import SECTIONS, man_page
+from zkprov.cli.help_layout import KEEPS_LINES
 
 RULES = Path(__file__).resolve().parent.parent / "docs/rules.md"
-KEEPS_LINES = "\b"
-"""click's mark at the start of a paragraph that must not be wrapped."""
 
 
 def pages() -> dict[str, str]:
@@ -43,7 +42,10 @@ def _overview(root: man_page.Command) -> str:
     out += [
         "## Options of all commands",
         "",
-        *_options(root),
+        *_options(root.options),
+        "## Examples",
+        "",
+        *_examples(root),
         "## Environment",
         "",
         "| variable | meaning |",
@@ -56,7 +58,15 @@ def _overview(root: man_page.Command) -> str:
 def _section(command: man_page.Command) -> Iterator[str]:
     yield from (f"{'#' * min(len(command.path), 3)} {command.name}", "", f"```\n{command.usage}\n```", "")
     yield from _prose(command.text)
-    yield from _options(command)
+    # bold, not a heading: the table of contents is for commands
+    for group in command.groups:
+        yield from (f"**{group.heading}**", "", *_options(group.options))
+    yield from ("**Examples**", "", *_examples(command))
+
+
+def _examples(command: man_page.Command) -> Iterator[str]:
+    blocks = [f"# {purpose}\n{line}" for purpose, line in command.examples]
+    yield from ("```sh", "\n\n".join(blocks), "```", "")
 
 
 def _prose(text: tuple[str, ...]) -> Iterator[str]:
@@ -69,9 +79,9 @@ def _prose(text: tuple[str, ...]) -> Iterator[str]:
             yield from (_plain(paragraph), "")
 
 
-def _options(command: man_page.Command) -> Iterator[str]:
+def _options(options: tuple[tuple[str, str], ...]) -> Iterator[str]:
     """A list, because git hosts have no definition lists, and a table cannot hold `[text|json]` in both dialects."""
-    for option, text in command.options:
+    for option, text in options:
         yield f"- `{option}`: {_plain(text)}" if text else f"- `{option}`"
     yield ""
 

@@ -117,8 +117,8 @@ def test_the_manual_page_has_every_command_and_option() -> None:
 def test_the_manual_page_is_troff(tmp_path: Path) -> None:
     page = man_page("1.2")
     macros = {line.split()[0] for line in page.splitlines() if line.startswith((".", "'"))}
-    assert macros <= {".TH", ".SH", ".SS", ".TP", ".PP", ".B", ".I", ".nf", ".fi"}
-    assert not re.search(r"\\(?![-e&])", page), "no escape but those that are meant"
+    assert macros <= {".TH", ".SH", ".SS", ".TP", ".PP", ".B", ".I", ".nf", ".fi", ".RS", ".RE"}
+    assert not re.search(r"\\(?![-e&]|\(aq|\(ti)", page), "no escape but those that are meant"
     assert not [line for line in page.splitlines() if not line.strip()], "an empty line is a paragraph nobody meant"
     if shutil.which("groff"):
         (tmp_path / "zkprov.1").write_text(page)

@@ -17,7 +17,7 @@ from zkprov import __version__
 from zkprov.cli.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
 from zkprov.cli.json_error import error_document
 from zkprov.cli.repeated_options import refuse_repeated
-from zkprov.cli.shared_options import prepare
+from zkprov.cli.shared_options import HelpContext, prepare
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import completed, sources_option, target_option
 from zkprov.reports.terminal import guarded
@@ -122,6 +122,8 @@ act on something else.
 
 
 class LazyGroup(click.Group):
+    context_class = HelpContext
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Raises `UsageError` for an empty argument or option, and for a repeated option that takes one value."""
         for before, word in () if ctx.resilient_parsing else pairwise(["zkprov", *args]):

@@ -2,32 +2,39 @@
 
 from __future__ import annotations
 
-import inspect
-import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
 import click
 
 from zkprov.cli import COMMANDS, zkprov
+from zkprov.cli.help_examples import examples_of
+from zkprov.cli.help_layout import KEEPS_LINES, paragraphs
+from zkprov.cli.help_options import OptionGroup, option_groups
 
 
 class Command(NamedTuple):
     """The help of one command.
 
-    `path`: its words after `zkprov`. `text`: paragraphs; one that begins with \\b keeps its lines. `options`:
-    each option as it is written, and its help. `commands`: for a group, the name and help of each command.
+    `path`: its words after `zkprov`. `text`: paragraphs; one that begins with \\b keeps its lines. `commands`:
+    for a group, the name and help of each command. `examples`: what each does, and its command line.
     """
 
     path: tuple[str, ...]
     usage: str
     text: tuple[str, ...]
-    options: tuple[tuple[str, str], ...]
+    groups: tuple[OptionGroup, ...]
     commands: tuple[tuple[str, str], ...]
+    examples: tuple[tuple[str, str], ...] = ()
 
     @property
     def name(self) -> str:
         return " ".join(("zkprov", *self.path))
+
+    @property
+    def options(self) -> tuple[tuple[str, str], ...]:
+        """Each option of all groups as it is written, and its help."""
+        return tuple(option for group in self.groups for option in group.options)
 
 
 def commands() -> Iterator[Command]:
@@ -39,11 +46,8 @@ def _commands(command: click.Command, context: click.Context, path: tuple[str, .
     names = command.list_commands(context) if isinstance(command, click.Group) else []
     below = [(name, command.get_command(context, name)) for name in names] if isinstance(command, click.Group) else []
     commands = [(n, COMMANDS[n][1] if not path else c.get_short_help_str(200)) for n, c in below if c and not c.hidden]
-    options = [param for param in command.get_params(context) if isinstance(param, click.Option)]
-    records = [record for option in options if (record := option.get_help_record(context))]
-    paragraphs = tuple(filter(None, re.split(r"\n\s*\n", inspect.cleandoc(command.help or ""))))
     usage = " ".join((context.command_path, *command.collect_usage_pieces(context)))
-    yield Command(path, usage, paragraphs, tuple(records), tuple(commands))
+    yield Command(path, usage, paragraphs(command.help), option_groups(context), tuple(commands), examples_of(path))
     for name, one in below:
         if one and not one.hidden:
             yield from _commands(one, click.Context(one, parent=context, info_name=name), (*path, name))
@@ -55,11 +59,14 @@ def man_page(version: str) -> str:
     root = everything[0]
     out = [f'.TH ZKPROV 1 "" "zkprov {_escaped(version)}" "zkprov"', ".SH NAME"]
     out += [r"zkprov \- change the membership of Apache ZooKeeper ensembles safely", ".SH SYNOPSIS"]
-    out += [f".B {_escaped(root.usage)}", ".SH DESCRIPTION", *_paragraphs(root.text), ".SH OPTIONS", *_options(root)]
+    out += [f".B {_escaped(root.usage)}", ".SH DESCRIPTION", *_paragraphs(root.text), ".SH OPTIONS"]
+    out += [*_options(root.options), *_examples(root)]
     out.append(".SH COMMANDS")
     for command in everything[1:]:
         out += [f".SS {_escaped(' '.join(command.path))}", f".B {_escaped(command.usage)}", *_paragraphs(command.text)]
-        out += _options(command)
+        for group in command.groups:
+            out += [*_heading(group.heading), *_options(group.options)]
+        out += _examples(command)
     out.append(".SH ENVIRONMENT")
     for name, text in ENVIRONMENT.items():
         out += [".TP", f".B {name}", _line(text)]
@@ -73,15 +80,28 @@ def man_page(version: str) -> str:
 def _paragraphs(text: tuple[str, ...]) -> Iterator[str]:
     for paragraph in text:
         yield ".PP"
-        if paragraph.startswith("\b"):
+        if paragraph.startswith(KEEPS_LINES):
             yield from (".nf", *(_line(line) for line in paragraph.lstrip("\b\n").splitlines()), ".fi")
         else:
             yield _line(" ".join(paragraph.split()))
 
 
-def _options(command: Command) -> Iterator[str]:
-    for option, text in command.options:
+def _heading(text: str) -> tuple[str, str]:
+    """A heading within a command. The man macros have no level below `.SS`."""
+    return ".PP", f".I {_escaped(text)}:"
+
+
+def _options(options: tuple[tuple[str, str], ...]) -> Iterator[str]:
+    for option, text in options:
         yield from (".TP", f".B {_escaped(option)}", _line(text))
+
+
+def _examples(command: Command) -> Iterator[str]:
+    yield from _heading("Examples")
+    for purpose, line in command.examples:
+        # troff would print ' and ~ as typographic characters, which a shell does not understand
+        typed = _escaped(line).replace("'", r"\(aq").replace("~", r"\(ti")
+        yield from (".PP", _line(purpose), ".RS", ".nf", typed, ".fi", ".RE")
 
 
 def _escaped(text: str) -> str:

@@ -10,6 +10,14 @@ import click
 _prepared: WeakSet[click.Command] = WeakSet()
 
 
+class HelpContext(click.Context):
+    def get_help(self) -> str:
+        """Click calls this for `--help`. The layout and the examples are loaded only then."""
+        from zkprov.cli.help_layout import help_text
+
+        return help_text(self)
+
+
 def prepare(command: click.Command, path: tuple[str, ...]) -> click.Command:
     """Prepare the command and all commands below it, each only once. `path`: its words after `zkprov`."""
     for one_path, one in with_subcommands(command, path):
@@ -32,3 +40,4 @@ def with_subcommands(command: click.Command, path: tuple[str, ...]) -> Iterator[
 
 def _prepare_one(command: click.Command, path: tuple[str, ...]) -> None:
     """The place for everything that each command gets."""
+    command.context_class = HelpContext

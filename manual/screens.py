@@ -32,6 +32,7 @@ SCENES = {
     "three": "zkprov lab up --name kafka_zk",
     "five": "zkprov lab up --name kafka_zk --servers 5",
     "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
+    "static": "zkprov lab up --name kafka_zk --static",
     "backup": "zkprov lab up --name kafka_zk && zkprov backup create",
     "outage": "zkprov lab break outage",
     "old-release": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5",

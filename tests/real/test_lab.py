@@ -257,6 +257,8 @@ def test_a_lab_that_differs_from_what_is_asked_is_refused(make_lab) -> None:
         make_or_open(lab.name, servers=5, release=None, tick_ms=None)
     with pytest.raises(BadInput, match="--release"):
         make_or_open(lab.name, servers=1, release="3.8.6", tick_ms=None)
+    with pytest.raises(BadInput, match="exists with a dynamic start, not a static start"):
+        make_or_open(lab.name, servers=None, release=None, tick_ms=None, static=True)
     assert make_or_open(lab.name, servers=1, release=None, tick_ms=None).folder == lab.folder
     with pytest.raises(BadInput, match="already"):
         Lab.create(lab.name, 1)

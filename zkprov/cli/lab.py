@@ -62,6 +62,9 @@ def lab() -> None:
     type=click.Choice(["none", "quorum", "clients", "both"]),
     help="SASL between servers, with clients, or both.  [default: none]",
 )
+@click.option(
+    "--static", is_flag=True, help="Start with a static configuration and no reconfig, to rehearse `zkprov adopt`."
+)
 @click.option("--znodes", type=int, help="Fill the lab with this number of znodes.")
 @lab_busy.znode_size_option
 @click.option("--load", "rate", type=int, metavar="WRITES_PER_S", help="Keep the lab under this client load.")

@@ -23,6 +23,7 @@ def make_or_open(
     posture: str | None = None,
     sasl: str | None = None,
     also: Sequence[str] = (),
+    static: bool = False,
     data: Data | None = None,
     home: Path | None = None,
 ) -> Lab:
@@ -38,6 +39,7 @@ def make_or_open(
             posture=TlsMode(posture or "plain"),
             secured=SaslUse(sasl or "none"),
             also=also,
+            static=static,
             data=data,
             home=home,
         )
@@ -49,6 +51,7 @@ def make_or_open(
         "--posture": (posture, str(state.hosts[0].posture)),
         "--sasl": (sasl, str(SaslUse.of(state.hosts[0]))),
         "--also": (", ".join(sorted(set(also) - {state.release})) or None, ", ".join(others) or "no other release"),
+        "--static": ("a static start" if static else None, "a static start" if state.static else "a dynamic start"),
     }
     for option, (wanted, there) in has.items():
         if wanted not in (None, there):

@@ -1,10 +1,5 @@
 # zkprov for CI and jump hosts: docs/index.md says how it is built and run. Each stage is pinned by the version of its base.
 FROM docker.io/library/python:3.14.8-slim-trixie AS build
-# The version comes from git. Any patch release of git will do.
-# hadolint ignore=DL3008
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends git \
-    && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY requirements-uv.lock ./
 RUN python -m pip install --no-cache-dir --require-hashes -r requirements-uv.lock

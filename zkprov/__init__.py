@@ -1,13 +1,6 @@
 """zkprov changes the membership and the software of Apache ZooKeeper ensembles without ever electing a second leader."""
 
-try:
-    from zkprov._version import __version__
-except ImportError:  # a checkout in which nothing was built: what is installed says it, if anything does
-    from importlib import metadata
-
-    try:
-        __version__ = metadata.version("zkprov")
-    except metadata.PackageNotFoundError:
-        __version__ = "0+unknown"
+# The only place of the version. The build reads this line; CONTRIBUTING.md says when to raise it.
+__version__ = "1.0.0"
 
 __all__ = ["__version__"]

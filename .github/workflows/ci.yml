@@ -22,7 +22,7 @@ jobs:
       image: debian:12
       options: --privileged --cgroupns=host --init
     steps:
-      # Without git, the checkout would be an archive without history.
+      # Without git, the checkout would be an archive, and tests could not list the committed files.
       - name: install what .ci/run needs
         run: |
           apt-get update -q
@@ -31,7 +31,6 @@ jobs:
           DEBIAN_FRONTEND: noninteractive
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the version comes from the tags
           persist-credentials: false
       # git refuses a checkout that belongs to another user.
       - run: chown -R root:root .

@@ -17,10 +17,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the version comes from the tags
           persist-credentials: false
       - run: make dist
-      - name: check that both files have the version of the tag
+      - name: check that the tag equals the version in zkprov/__init__.py
         id: version
         run: ls "dist/zkprov-${TAG#v}-py3-none-any.whl" "dist/zkprov-${TAG#v}.tar.gz"
       - uses: actions/upload-artifact@v4

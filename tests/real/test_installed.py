@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 
 from tests.unit.test_packaging import checkout, version_of
+from zkprov import __version__
 
 TOOLS = Path(sys.executable).parent
 PYTHON = getattr(sys, "_base_executable", sys.executable)
-VERSION = "9.8.7"
 
 # It only ends a hang: on a slow machine and a slow network an installation takes minutes.
 pytestmark = pytest.mark.timeout(1800)
@@ -78,12 +78,12 @@ def uv(home: Home, source: str) -> None:
 
 @pytest.fixture(scope="module")
 def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
-    """A git URL, and the sdist and the wheel that an isolated build makes of it.
+    """The git URL of a clone without tags, and the sdist and the wheel that an isolated build makes of it.
 
     An isolated build has only the packages that `build-system.requires` names.
     """
     folder = tmp_path_factory.mktemp("sources")
-    clone = checkout(folder / "clone", f"v{VERSION}")
+    clone = checkout(folder / "clone")
     Home(folder / "home").run(TOOLS / "uv", "build", "--python", PYTHON, "--out-dir", folder / "dist", clone)
     (sdist,) = (folder / "dist").glob("*.tar.gz")
     (wheel,) = (folder / "dist").glob("*.whl")
@@ -91,7 +91,7 @@ def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 
 def test_an_isolated_build_makes_an_sdist_and_from_it_a_wheel(sources: dict[str, str]) -> None:
-    assert version_of(Path(sources["wheel"].removesuffix("[lab]"))) == VERSION
+    assert version_of(Path(sources["wheel"].removesuffix("[lab]"))) == __version__
 
 
 only_whole = pytest.mark.matrix(keep=0, of="other ways to install")
@@ -115,9 +115,9 @@ def test_an_installed_zkprov_runs_the_tour(
     home = Home(tmp_path / "home")
     install(home, sources[source])
     zkprov = home.folder / ".local/bin/zkprov"
-    assert home.run(zkprov, "--version").split()[-1] == VERSION
+    assert home.run(zkprov, "--version").split()[-1] == __version__
     page = zkprov.resolve().parents[1] / "share/man/man1/zkprov.1"
-    assert f'"zkprov {VERSION}"' in page.read_text()
+    assert f'"zkprov {__version__}"' in page.read_text()
     told = home.run(zkprov, "lab", "demo", "--settle", "0s")
     assert "Refused (R2)" in told and "UNSAFE" in told
     assert "That was the tour" in told

@@ -46,9 +46,7 @@ def test_what_its_commands_name_is_there() -> None:
     assert named == {"requirements.lock", "requirements-uv.lock"}
     assert all((ROOT / name).is_file() for name in named)
     assert "uv" in locked("requirements-uv.lock"), "installed by pip, before it is used"
-    assert {"hatchling", "hatch-vcs", "click"} <= set(locked("requirements.lock")), (
-        "what builds the wheel is pinned too"
-    )
+    assert {"hatchling", "click"} <= set(locked("requirements.lock")), "what builds the wheel is pinned too"
 
 
 def test_nobody_is_root_in_it() -> None:
@@ -70,4 +68,4 @@ def test_it_runs_zkprov_as_the_page_says() -> None:
 
 def test_nothing_of_this_machine_gets_in() -> None:
     ignored = (ROOT / ".dockerignore").read_text().split()
-    assert {".venv", "dist", "site"} <= set(ignored) and ".git" not in ignored
+    assert {".git", ".venv", "dist", "site"} <= set(ignored)

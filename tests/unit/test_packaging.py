@@ -1,4 +1,4 @@
-"""Built packages: the version comes from the tag, also without tags, git or a checkout, and the manual page describes each command."""
+"""Built packages: the version comes from the source, whatever git says, and the manual page describes each command."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ from pathlib import Path
 
 from manual.__main__ import PAGE
 from tests.unit.test_project import committed
+from zkprov import __version__
 from zkprov.cli.man_page import commands, man_page
 
 ROOT = Path(__file__).resolve().parents[2]
 
 
 def run(*command: str, cwd: Path) -> str:
-    environment = {k: v for k, v in os.environ.items() if not k.startswith(("SETUPTOOLS_SCM", "GIT_"))}
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("GIT_")}
     # whoever the tests run as may have no name for git, and a folder above may be a checkout
     environment |= {
         "GIT_CONFIG_GLOBAL": os.devnull,
@@ -60,37 +61,39 @@ def built(folder: Path, target: str = "wheel") -> Path:
 def version_of(wheel: Path) -> str:
     """By its metadata, by what the package says of itself, and by the manual page: one."""
     with zipfile.ZipFile(wheel) as files:
-        texts = {
-            name.rpartition("/")[2]: files.read(name).decode() for name in files.namelist() if not name.endswith("/")
-        }
+        texts = {Path(name).name: files.read(name) for name in files.namelist()}
+        package = files.read("zkprov/__init__.py").decode()
     said = {
-        re.search(r"^Version: (.*)$", texts["METADATA"], re.MULTILINE)[1],  # type: ignore[index]
-        re.search(r"__version__ = '(.*)'", texts["_version.py"])[1],  # type: ignore[index]
-        re.search(r'"zkprov ([^"]*)"', texts["zkprov.1"])[1].replace(r"\-", "-"),  # type: ignore[index]
+        re.search(r"^Version: (.*)$", texts["METADATA"].decode(), re.MULTILINE)[1],  # type: ignore[index]
+        re.search(r'__version__ = "(.*)"', package)[1],  # type: ignore[index]
+        re.search(r'"zkprov ([^"]*)"', texts["zkprov.1"].decode())[1].replace(r"\-", "-"),  # type: ignore[index]
     }
     assert len(said) == 1, said
     assert "releases.toml" in texts, "every command reads the table of releases"
+    assert "_version.py" not in texts
     return said.pop()
 
 
-def test_the_version_is_the_tags(tmp_path: Path) -> None:
-    assert version_of(built(checkout(tmp_path / "tagged", "v9.8.7"))) == "9.8.7"
-
-
-def test_a_checkout_without_tags_builds(tmp_path: Path) -> None:
-    assert re.fullmatch(r"0\.1\.0\.dev1\+g[0-9a-f]+", version_of(built(checkout(tmp_path / "untagged"))))
+def test_a_tag_does_not_change_the_version(tmp_path: Path) -> None:
+    assert version_of(built(checkout(tmp_path / "tagged", "v9.8.7"))) == __version__
 
 
 def test_an_sdist_builds_and_knows_its_version(tmp_path: Path) -> None:
-    archive = built(checkout(tmp_path / "tagged", "v9.8.7"), "sdist")
+    archive = built(copied(tmp_path / "copied"), "sdist")
     with tarfile.open(archive) as files:
         files.extractall(tmp_path / "unpacked", filter="data")
     (folder,) = (tmp_path / "unpacked").iterdir()
-    assert version_of(built(folder)) == "9.8.7"
+    assert version_of(built(folder)) == __version__
 
 
-def test_without_git_it_builds(tmp_path: Path) -> None:
-    assert version_of(built(copied(tmp_path / "copied"))) == "0.1.0.dev0"
+def test_the_version_file_of_an_old_build_is_neither_read_nor_packaged(tmp_path: Path) -> None:
+    folder = copied(tmp_path / "copied")
+    (folder / ".gitignore").unlink()  # the build would leave out what that file names
+    (folder / "zkprov/_version.py").write_text("__version__ = '0.1.0.dev831'\n")
+    assert run(sys.executable, "-B", "-m", "zkprov", "--version", cwd=folder).split()[-1] == __version__
+    assert version_of(built(folder)) == __version__
+    with tarfile.open(built(folder, "sdist")) as files:
+        assert not [name for name in files.getnames() if name.endswith("/_version.py")]
 
 
 def test_the_committed_manual_page_is_current() -> None:

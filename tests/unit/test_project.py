@@ -86,14 +86,18 @@ def test_a_misspelt_command_names_the_nearest(typed: str, meant: str) -> None:
     assert (f"Did you mean {meant}" in done.output) if meant else ("mean" not in done.output)
 
 
-def test_no_committed_file_tells_a_version() -> None:
+def test_the_version_is_written_once() -> None:
     assert CliRunner().invoke(zkprov, ["--version"]).output.split()[-1] == __version__
     assert PROJECT["project"]["dynamic"] == ["version"] and "version" not in PROJECT["project"]
     naming = re.compile(r"""^(__version__|version)\s*=\s*["']\d""", re.MULTILINE)
-    assert not [
-        path for path in committed() if path.suffix in (".py", ".toml", ".cfg") and naming.search(path.read_text())
-    ]
-    assert (ROOT / "zkprov/_version.py") not in committed(), "made by each build"
+    sources = [path for path in committed() if path.suffix in (".py", ".toml", ".cfg")]
+    assert [path for path in sources if naming.search(path.read_text())] == [ROOT / "zkprov/__init__.py"]
+
+
+def test_the_newest_release_of_the_changelog_is_the_version() -> None:
+    headings = re.findall(r"^## (.*)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    assert re.fullmatch(r"\d+\.\d+\.\d+", __version__)
+    assert re.fullmatch(rf"\[{re.escape(__version__)}\] - \d{{4}}-\d\d-\d\d", headings[0])
 
 
 def test_the_wheel_holds_what_is_shipped(tmp_path: Path) -> None:

@@ -1,4 +1,5 @@
-# An ensemble is a group. Three machines to begin with; take the # of others away when they are to come in. See docs, "Hosts and inventory".
+# An ensemble is a group of hosts. This one starts with three. See docs/hosts.md.
+# To add a server, uncomment its line and run `zkprov add-node` with its name.
 all:
   children:
     kafka_zk:
@@ -7,5 +8,5 @@ all:
         zk2: {ansible_host: 10.0.0.12}
         zk3: {ansible_host: 10.0.0.13}
         # zk4: {ansible_host: 10.0.0.14}
-        # This one reads only: it has no vote.
+        # An observer serves clients, but has no vote.
         # zk5: {ansible_host: 10.0.0.15, zkprov_role: observer}

@@ -1,17 +1,20 @@
-# How the hosts are reached: Ansible's own variables, by which zkprov goes as well.
+# docs/variables.md describes every variable.
+
+# How zkprov reaches the hosts. These are Ansible's own variables.
 ansible_user: ops
 ansible_become: true
 
-# The software: the official archive, by URL or as a file on this machine, and the sum that is published beside it.
+# The release to install: Apache's archive, as a URL or a file on this machine, and its published checksum.
 zkprov_release: "3.9.5"
 zkprov_archive: https://mirror.example/zookeeper/zookeeper-3.9.5/apache-zookeeper-3.9.5-bin.tar.gz
 zkprov_archive_sha512: "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000" # put the published one here
-# What `zkprov upgrade --to` may choose from; what runs is named too, it is the way back (docs, "Upgrading").
+# The releases that `zkprov upgrade --to` can install. Also name the running release, because a rollback needs it.
+# See "Upgrade" in docs/restarting.md.
 # zkprov_releases:
 #   3.8.6: {archive: https://mirror.example/…/apache-zookeeper-3.8.6-bin.tar.gz, sha512: …}
 #   3.9.5: {archive: https://mirror.example/…/apache-zookeeper-3.9.5-bin.tar.gz, sha512: …}
 
-# Where things lie on the hosts. These are the defaults.
+# Folders, names and ports on the hosts. These are the defaults.
 zkprov_config_dir: /etc/zookeeper
 zkprov_data_dir: /var/lib/zookeeper
 zkprov_data_log_dir: /var/lib/zookeeper
@@ -25,16 +28,16 @@ zkprov_client_port: 2181
 zkprov_quorum_port: 2888
 zkprov_election_port: 3888
 zkprov_admin_port: 8080
-zkprov_admin_address: 127.0.0.1 # it tells too much for others to reach it
-zkprov_tunnel: false # true: clients' ports, too, are reached over SSH
+zkprov_admin_address: 127.0.0.1 # keep it local: the AdminServer shows settings and sessions
+zkprov_tunnel: false # true: zkprov also reaches the client ports through SSH
 
-# Settings of zoo.cfg that no rule decides.
+# Further settings of zoo.cfg. zkprov itself writes those that its safety rules need.
 zkprov_settings:
   tickTime: 2000
   maxClientCnxns: 200
   autopurge.purgeInterval: 1
 
-# TLS, once certificates lie on the hosts (docs, "TLS, SASL and permissions").
+# TLS. Put the certificates on the hosts first. See docs/security.md.
 # zkprov_posture: tls
 # zkprov_key_store: /etc/zookeeper/tls/server.pem
 # zkprov_trust_store: /etc/zookeeper/tls/ca.pem
@@ -43,7 +46,7 @@ zkprov_settings:
 # zkprov_cert_file: /home/ops/zkprov/zkprov.pem
 # zkprov_key_file: /home/ops/zkprov/zkprov.key
 
-# SASL, for servers and clients to say who they are (docs, "TLS, SASL and permissions"). The passwords are vaulted, or in the environment.
+# SASL authenticates servers and clients. Keep its passwords in the vault or in the environment. See docs/security.md.
 # zkprov_quorum_sasl: true
 # zkprov_client_sasl: true
 # zkprov_enforce_auth: true

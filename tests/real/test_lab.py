@@ -19,8 +19,9 @@ from tests.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import running_servers
 from zkprov.inventory.read import read_auth, read_inventory
-from zkprov.lab import default_lab, ports
+from zkprov.lab import ports
 from zkprov.lab.asked import make_or_open
+from zkprov.lab.fleet import default_lab
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import freeze, kill, make_outage, thaw, wipe
 from zkprov.lab.ready import mode
@@ -60,8 +61,7 @@ def test_three_servers_come_up_are_found_again_and_are_gone(make_lab, lab_home: 
     for server in status.servers[3:]:
         assert not (lab.folder / server.name).exists(), "a spare has no files"
 
-    found = default_lab()
-    assert found is not None and found.folder == lab.folder
+    assert default_lab() == str(lab.inventory_path)
     lab.down()
     assert servers_under(lab_home) == [] and not lab.folder.exists() and default_lab() is None
     lab.down()
@@ -111,7 +111,7 @@ def test_two_labs_stand_side_by_side_and_several_up_are_no_default(make_lab) -> 
     ]
     assert len(set(taken)) == len(taken)
     assert modes(one, 1) == modes(two, 1) == ["leader"]
-    with pytest.raises(BadInput, match="several labs are up: lab1, lab2"):
+    with pytest.raises(BadInput, match="there are several labs: lab1, lab2"):
         default_lab()
     two.down()
     assert modes(one, 1) == ["leader"]
@@ -211,7 +211,7 @@ def test_servers_that_need_longer_are_left_running_and_up_waits_again(make_lab) 
     lab = make_lab(2, start=False)
     with pytest.raises(NotHealthyError, match="not ready after 0 s; they still run: zk1") as late:
         lab.up(timeout_s=0)
-    assert late.value.remedy == "zkprov status\nzkprov lab up --name lab1  waits again"
+    assert late.value.remedy == f"zkprov status -i {lab.inventory_path} -E lab1\nzkprov lab up --name lab1  waits again"
     running = servers_under(lab.folder)
     assert len(running) == 2 and lab.up() is True and servers_under(lab.folder) == running
 

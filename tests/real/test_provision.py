@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from zkprov.hosts.local.processes import running_servers
-from zkprov.lab import default_lab, faststart, provision
+from zkprov.lab import faststart, provision
+from zkprov.lab.fleet import default_lab
 from zkprov.lab.home import cache_home
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE

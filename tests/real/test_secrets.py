@@ -89,6 +89,7 @@ def in_both_forms(zkprov: Planted, line: str, code: int = 0) -> None:
 def looks(zkprov: Planted) -> None:
     zkprov("status --output json")
     zkprov("check --metrics-file metrics.prom --junit check.xml")
+    zkprov("render zk1 --offline")
     zkprov("render zk1 --diff").expect(0, "+vendor.license=(hidden")
     in_both_forms(zkprov, "plan configure --diff")
     zkprov(f"discover --connect {zkprov.lab.connect} --out found.yml", inventory=None)
@@ -327,13 +328,15 @@ def heals(zkprov: Planted) -> None:
 
 
 @scenario(
-    "lab up, lab status, lab fill, lab load, lab break freeze, lab break thaw, lab break kill, bootstrap, recover, lab demo"
+    "lab up, lab list, lab status, lab fill, lab load, lab break freeze, lab break thaw, lab break kill, bootstrap, recover, lab demo"
 )
 def rebuilds(zkprov: Planted) -> None:
     try:
         zkprov("lab up --name lost", inventory=None)
         lab = other_lab(zkprov, "lost")
         zkprov(f"bootstrap {RUN} --dry-run", 3, lab.inventory_path)
+        zkprov("lab list", inventory=None)
+        zkprov("lab list --output json", inventory=None)
         for line in ("status", "fill --znodes 10", "load --rate 5", "load --stop", "break freeze 2", "break thaw 2"):
             zkprov(f"lab {line} --name lost", inventory=None)
         for host in (lab.host(2), lab.host(3)):

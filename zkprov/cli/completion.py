@@ -45,10 +45,9 @@ def hosts(ctx: click.Context, _param: click.Parameter, incomplete: str) -> list[
     group = ctx.params.get("ensemble") or given.get("ensemble") or os.environ.get("ZKPROV_ENSEMBLE") or ""
     try:
         if not path:
-            from zkprov.lab import default_lab
+            from zkprov.lab.fleet import default_lab
 
-            lab = default_lab()
-            path = str(lab.inventory_path) if lab else None
+            path = default_lab(group)
         found = _hosts_of(path, group) if path else {}
     except Exception:
         # the command itself reports what is wrong with an inventory; completion must print nothing

@@ -143,7 +143,8 @@ class _FleetChange:
                 left = outlook(self.canaries, self.others, refused, self.options)
                 if shown:
                     left_out = set(self.ensembles.left_out)
-                    show_planned(list(planned.values()), set(self.canaries), left_out, left, self.ensembles.path)
+                    inventory = self.ensembles.path_to_name
+                    show_planned(list(planned.values()), set(self.canaries), left_out, left, inventory)
                 pending = [n for n, p in planned.items() if p.plan is not None and n not in left]
                 if self.dry:
                     self._end([], planned, next((p.code for p in planned.values() if p.code), 0), shown=False)
@@ -190,7 +191,7 @@ class _FleetChange:
     def _end(self, ends: list[EnsembleResult], planned: dict[str, Planned], code: int, *, shown: bool) -> None:
         from zkprov.reports.fleet_change import NOT_BEGUN_WORD, FleetChangeDocument, rows_of, show_ends
 
-        rows = rows_of(self.names, ends, planned, self.ensembles.path, dry=self.dry)
+        rows = rows_of(self.names, ends, planned, self.ensembles.path_to_name, dry=self.dry)
         left = [row.ensemble for row in rows if row.outcome == NOT_BEGUN_WORD]
         again = [f"for the {len(left)} that did not start, add --limit '{':'.join(left)}'"] if left else []
         took = round(time.monotonic() - self.began, 1)
@@ -235,7 +236,8 @@ class _FleetChange:
         """The typed options that `command` has, for one ensemble."""
         known = {opt for p in command.params if isinstance(p, click.Option) for opt in p.opts}
         raw, _, _ = self.ctx.command.make_parser(self.ctx).parse_args(list(self.ctx.meta[ARGUMENTS]))
-        found = [f"--inventory={self.ensembles.path}", f"--ensemble={name}"]
+        found = [] if self.ensembles.own_labs else [f"--inventory={self.ensembles.path}"]
+        found.append(f"--ensemble={name}")
         for param in self.ctx.command.params:
             if not isinstance(param, click.Option) or param.name in OWN or param.name not in raw:
                 continue

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from functools import wraps
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, cast
 
 import click
@@ -12,7 +12,7 @@ from zkprov.cli.ci_reports import account
 from zkprov.cli.output import print_document
 from zkprov.cli.repeated_options import only_value
 from zkprov.cli.suggested import F
-from zkprov.cli.target_options import inventory_path
+from zkprov.cli.target_options import inventory_path, named_inventory
 
 if TYPE_CHECKING:
     from zkprov.inventory.fleet import Fleet
@@ -27,7 +27,9 @@ def which_options(command: F) -> F:
         callback=only_value,
         help="Only ensembles that match this Ansible pattern, such as kafka_*:!kafka_test.",
     )(command)
-    return click.option("--all", "fleet_all", is_flag=True, help="Every ensemble of the inventory.")(command)
+    return click.option("--all", "fleet_all", is_flag=True, help="Every ensemble of the inventory, or every lab.")(
+        command
+    )
 
 
 def fleet_look(command: F) -> F:
@@ -55,6 +57,7 @@ def fleet_look(command: F) -> F:
 def requested_fleet(ctx: click.Context, given: dict[str, Any], limit: str | None) -> Fleet:
     """The selected ensembles. Raises `BadInput`, or `UsageError` for options that work with one ensemble only."""
     from zkprov.inventory.fleet import read_fleet
+    from zkprov.lab.fleet import labs_in, own_labs, read_labs
 
     root = ctx.find_root().obj or {}
     one = given.get("ensemble") or root.get("ensemble")
@@ -62,6 +65,9 @@ def requested_fleet(ctx: click.Context, given: dict[str, Any], limit: str | None
         raise click.UsageError(f"--all and --limit select several ensembles, but -E {one} selects one: leave one out")
     if given.get("connect"):
         raise click.UsageError("--all and --limit need an inventory: leave --connect out")
+    named = named_inventory(given["inventory"])
+    if labs := labs_in(named) if named else own_labs():
+        return read_labs(labs, limit, named=named)
     return read_fleet(inventory_path(given["inventory"]), limit)
 
 
@@ -83,5 +89,5 @@ def _look(ctx: click.Context, fleet: Fleet, timeout_s: float, output: str) -> No
     document = fleet_document(fleet.path, rows, fleet.left_out, time.monotonic() - began)
     if (known := account()) is not None:
         known.fleet(fleet.path, [(r.ensemble, r.exit_code, f"{r.verdict}: {r.headline}", tuple(r.next)) for r in rows])
-    print_document(document, output, show_seen)
+    print_document(document, output, partial(show_seen, own_labs=fleet.own_labs))
     ctx.exit(document.exit_code)

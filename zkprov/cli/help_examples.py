@@ -73,6 +73,8 @@ EXAMPLES = {
             "zkprov render zk1 -i hosts.yml",
         "Show what your own templates would change on zk1.":
             "zkprov render zk1 -i hosts.yml --templates templates --diff",
+        "Check your templates in CI, without access to servers or hosts.":
+            "zkprov render zk1 -i hosts.yml --templates templates --offline",
     },
     "zkprov bootstrap": {
         "Show what would be done on the hosts.":
@@ -373,6 +375,12 @@ EXAMPLES = {
             "zkprov lab down",
         "Remove the lab with the name busy.":
             "zkprov lab down --name busy",
+    },
+    "zkprov lab list": {
+        "Show all your labs.":
+            "zkprov lab list",
+        "Print them as JSON.":
+            "zkprov lab list -o json",
     },
     "zkprov lab status": {
         "Show the servers of your only lab.":

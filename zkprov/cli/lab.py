@@ -11,7 +11,8 @@ import click
 
 from zkprov.cli import lab_busy
 from zkprov.cli.duration_types import Milliseconds
-from zkprov.cli.lab_break import break_, name_option, name_words
+from zkprov.cli.lab_break import break_, name_option, name_words, status_words
+from zkprov.cli.lab_list import list_
 from zkprov.cli.options import duration_option, output_option
 from zkprov.cli.output import print_json
 from zkprov.model.errors import ZkprovError
@@ -41,6 +42,7 @@ def lab() -> None:
     A lab has real ZooKeeper servers. It needs no root and no installed Java. The first start downloads Java and ZooKeeper.
 
     Start with `zkprov lab demo`, or with `zkprov lab up`. While one lab runs, other commands use it if you name no inventory.
+    Several labs form a fleet: select one with -E NAME, or all with --all.
     """
 
 
@@ -85,7 +87,6 @@ def up(
     suit the data. `zkprov lab load` reports lost writes and the longest write pause.
     """
     from zkprov.lab.asked import make_or_open
-    from zkprov.lab.status import status_command
     from zkprov.lab.traffic import load_of, start_load
     from zkprov.live.line import working
 
@@ -108,7 +109,7 @@ def up(
         click.echo(f"  data       {filled}")
     if status.load:
         click.echo(f"  load       {lab_busy.load_text(status.load)}")
-    click.echo(f"next   {status_command(found)}")
+    click.echo(f"next   {status_words(found)}")
 
 
 @lab.command()
@@ -185,6 +186,7 @@ def demo(settle_s: float) -> None:
     tour(f"{settle_s:g}s")
 
 
+lab.add_command(list_)
 lab.add_command(lab_busy.fill)
 lab.add_command(lab_busy.load)
 lab.add_command(break_)

@@ -58,6 +58,14 @@ def name_words(ctx: click.Context) -> str:
     return "" if name == DEFAULT else f" --name {name}"
 
 
+def status_words(lab: Lab) -> str:
+    """The shortest command that shows the health of this lab, with the operator's present settings."""
+    from zkprov.cli.target_options import has_default_target
+    from zkprov.lab.status import status_command
+
+    return status_command(lab, other_default=has_default_target())
+
+
 _name = name_option("Name of the lab; zkprov creates a suitable one if needed.")
 _which = name_option("Name of the lab.", existing=True)
 
@@ -140,9 +148,7 @@ def _print_incident(lab: Lab, incident: Incident) -> None:
     for writer in incident.writers:
         click.echo(f"writes of a test client on side {writer.name}: {writer.record}")
     named = name_words(click.get_current_context())
-    from zkprov.lab.status import status_command
-
-    click.echo(f"next   {status_command(lab)}")
+    click.echo(f"next   {status_words(lab)}")
     click.echo(f"       zkprov lab break --stop-writers{named}  # stops the test clients")
     click.echo(f"       zkprov lab down{named}  # removes the lab")
 

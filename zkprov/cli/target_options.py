@@ -154,34 +154,52 @@ def ensemble_of(given: Mapping[str, Any]) -> Ensemble:
 def inventory_of(given: Mapping[str, Any]) -> Inventory:
     """The inventory that the options, the environment or the running lab select. Raises `BadInput`."""
     from zkprov.inventory.read import read_inventory
-    from zkprov.model.environment import chosen
 
-    before = click.get_current_context().find_root().obj or {}
-    group = given["ensemble"] or before.get("ensemble") or chosen(os.environ, "ZKPROV_ENSEMBLE")
-    read = read_inventory(inventory_path(given["inventory"]), group)
+    group = _named_ensemble(given["ensemble"])
+    read = read_inventory(inventory_path(given["inventory"], group), group)
     if (known := account()) is not None:
         known.ensemble = read.ensemble
     return read
 
 
-def inventory_path(typed: str | None) -> str:
-    """The sources of that inventory, in one text. Raises `BadInput`."""
+def _named_ensemble(typed: str | None) -> str | None:
+    """The group that the operator has named; None if there is none. Raises `BadInput`."""
     from zkprov.model.environment import chosen
 
-    ctx = click.get_current_context()
-    before = ctx.find_root().obj or {}
-    paths = [path for path in (before.get("inventory"), typed) if path]
-    path = joined_sources(paths) or chosen(os.environ, "ZKPROV_INVENTORY")
-    if path:
-        return str(path)
-    from zkprov.lab import default_lab
+    before = click.get_current_context().find_root().obj or {}
+    return typed or before.get("ensemble") or chosen(os.environ, "ZKPROV_ENSEMBLE")
 
-    lab = default_lab()
-    if lab is None:
-        connects = any(param.name == "connect" for param in ctx.command.params)
-        own = "-i INVENTORY or --connect HOST:2181" if connects else "-i INVENTORY"
-        raise BadInput("no ensemble is selected", remedy=f"add {own}, or start a test ensemble: zkprov lab up")
-    return str(lab.inventory_path)
+
+def named_inventory(typed: str | None) -> str | None:
+    """The sources that the operator has named, in one text; None leaves the choice to the labs. Raises `BadInput`."""
+    from zkprov.model.environment import chosen
+
+    before = click.get_current_context().find_root().obj or {}
+    paths = [path for path in (before.get("inventory"), typed) if path]
+    return joined_sources(paths) or chosen(os.environ, "ZKPROV_INVENTORY")
+
+
+def has_default_target() -> bool:
+    """Whether a command without `-i` and `-E` gets an inventory or an ensemble from the operator's settings."""
+    try:
+        return bool(named_inventory(None) or _named_ensemble(None))
+    except BadInput:
+        return True
+
+
+def inventory_path(typed: str | None, group: str | None = None) -> str:
+    """The sources for one ensemble, in one text. Among several labs, `group` selects one. Raises `BadInput`."""
+    from zkprov.lab.fleet import chosen_lab, default_lab, labs_in
+
+    options = {param.name for param in click.get_current_context().command.params}
+    has_all = "fleet_all" in options
+    if path := named_inventory(typed):
+        labs = labs_in(path)
+        return chosen_lab(labs, group, has_all=has_all) if labs else path
+    if lab := default_lab(group, has_all=has_all):
+        return lab
+    own = "-i INVENTORY or --connect HOST:2181" if "connect" in options else "-i INVENTORY"
+    raise BadInput("no ensemble is selected", remedy=f"add {own}, or start a test ensemble: zkprov lab up")
 
 
 def endpoints_of(text: str) -> tuple[HostPort, ...]:

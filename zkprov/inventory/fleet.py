@@ -29,11 +29,20 @@ class FleetEnsemble(msgspec.Struct, frozen=True):
 
 
 class Fleet(msgspec.Struct, frozen=True):
-    """The requested ensembles, in the inventory's order. `left_out`: zkprov's hosts that are in no ensemble."""
+    """The requested ensembles, in the inventory's order. `left_out`: zkprov's hosts that are in no ensemble.
+
+    `own_labs`: whether they are the user's labs, which commands find without an inventory.
+    """
 
     path: str
     ensembles: tuple[FleetEnsemble, ...]
     left_out: tuple[str, ...] = ()
+    own_labs: bool = False
+
+    @property
+    def path_to_name(self) -> str:
+        """The inventory that a command for one of the ensembles must name; empty if it needs none."""
+        return "" if self.own_labs else self.path
 
 
 def read_fleet(path: str, limit: str | None = None) -> Fleet:

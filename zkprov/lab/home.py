@@ -12,6 +12,9 @@ from pathlib import Path
 
 from zkprov.model.errors import BadInput
 
+INVENTORY_FILE = "inventory.yml"
+RECORD_FILE = "lab.json"
+
 
 def cache_home() -> Path:
     """`$XDG_CACHE_HOME/zkprov`, by default `~/.cache/zkprov`: downloads, shared by all labs."""
@@ -26,12 +29,17 @@ def state_home() -> Path:
     return Path(os.path.realpath(_xdg("XDG_STATE_HOME", ".local/state")))
 
 
+def labs_home() -> Path:
+    """The folder that has a folder for each lab."""
+    return state_home() / "labs"
+
+
 def folder_of(name: str, home: Path | None) -> Path:
     """The folder for a lab with that name, which need not exist. Raises `BadInput` for an invalid name."""
     # The lab's Ansible group and its folder have this name.
     if not re.fullmatch(r"[a-z][a-z0-9_]{0,30}", name) or name in ("all", "ungrouped"):
         raise BadInput(f"not a name for a lab: {name!r}", place="--name", remedy="use lower-case letters, digits and _")
-    return (Path(os.path.realpath(home)) if home else state_home() / "labs") / name
+    return (Path(os.path.realpath(home)) if home else labs_home()) / name
 
 
 @contextmanager

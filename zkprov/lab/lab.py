@@ -23,7 +23,7 @@ from zkprov.inventory.super_user import hashed
 from zkprov.lab import certificates, founding, ports, sasl
 from zkprov.lab import names as name_servers
 from zkprov.lab.busy.sizes import Data, check_data, check_memory, with_heap
-from zkprov.lab.home import folder_of, state_home
+from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, folder_of, labs_home
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
 from zkprov.lab.record import LabStatus, State, write_private
 from zkprov.lab.sasl import SaslUse
@@ -200,13 +200,13 @@ class Lab:
     def list(cls, *, home: Path | None = None) -> list[Lab]:
         """All labs by name, including those whose `up` was interrupted."""
         with contextlib.suppress(FileNotFoundError):
-            folders = sorted(f for f in (home or state_home() / "labs").iterdir() if f.is_dir())
+            folders = sorted(f for f in (home or labs_home()).iterdir() if f.is_dir())
             return [cls(folder) for folder in folders]
         return []
 
     @property
     def inventory_path(self) -> Path:
-        return self.folder / "inventory.yml"
+        return self.folder / INVENTORY_FILE
 
     @property
     def auth_file(self) -> Path:
@@ -345,7 +345,7 @@ class Lab:
         """None if there is no lab, or if its creation was interrupted before it was recorded. Raises `TooLarge`."""
         limit = dataclasses.replace(STATE_FILE, remedy=f"zkprov lab down --name {self.name}")
         try:
-            return msgspec.json.decode(read_bytes(self.folder / "lab.json", limit), type=State)
+            return msgspec.json.decode(read_bytes(self.folder / RECORD_FILE, limit), type=State)
         except (OSError, msgspec.MsgspecError):
             return None
 
@@ -360,7 +360,7 @@ class Lab:
         return state
 
     def _write(self, state: State) -> None:
-        write_private(self.folder / "lab.json", msgspec.json.format(msgspec.json.encode(state)).decode())
+        write_private(self.folder / RECORD_FILE, msgspec.json.format(msgspec.json.encode(state)).decode())
 
     def _make_folder(self) -> None:
         try:

@@ -1,4 +1,4 @@
-"""What a lab stores between commands, and the document of `zkprov lab status`."""
+"""What a lab stores between commands, and the documents of `zkprov lab status` and `zkprov lab list`."""
 
 from __future__ import annotations
 
@@ -76,6 +76,31 @@ class LabStatus(msgspec.Struct, frozen=True):
     servers: tuple[ServerStatus, ...]
     records: tuple[str, ...] = ()
     load: LoadStatus | None = None
+    format: int = 1
+
+
+class LabSummary(msgspec.Struct, frozen=True):
+    """One lab.
+
+    `servers_up`: servers whose process runs. `servers`: servers that have files, so without the spares. `release`: several
+    if the servers differ. `load`: the last one that was started. `problem`: why the lab cannot be read; then only `name`,
+    `inventory` and `servers_up` are known.
+    """
+
+    name: str
+    inventory: str
+    servers_up: int
+    servers: int = 0
+    release: str = ""
+    connect: str = ""
+    load: LoadStatus | None = None
+    problem: str = ""
+
+
+class LabList(msgspec.Struct, frozen=True):
+    """The document of `lab list --output json`. The labs are sorted by name."""
+
+    labs: tuple[LabSummary, ...]
     format: int = 1
 
 

@@ -1,22 +1,54 @@
-"""Builds the document of `zkprov lab status`: where each server, folder and record is. Names the command for its health."""
+"""Builds the documents of `zkprov lab status` and `zkprov lab list`. Names the command for the health of a lab."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
+
+import msgspec
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.busy.background import BackgroundLoad
-from zkprov.lab.record import LabStatus, ServerStatus
+from zkprov.lab.fleet import running_labs
+from zkprov.lab.record import LabList, LabStatus, LabSummary, ServerStatus
 from zkprov.lab.writers import LOAD_FOLDER, records
+from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory_sources import inventory_options
 
 if TYPE_CHECKING:
     from zkprov.lab.lab import Lab
 
 
-def status_command(lab: Lab) -> str:
-    """The command that shows the health of this lab. It names the inventory if several labs are up."""
-    alone = [up.name for up in type(lab).list() if up.processes()] == [lab.name]
-    return "zkprov status" + ("" if alone else f" -i {lab.inventory_path}")
+def status_command(lab: Lab, *, other_default: bool = True) -> str:
+    """The command that shows the health of this lab.
+
+    `other_default`: whether the operator's settings may select another inventory or ensemble.
+    """
+    if other_default:
+        return f"zkprov status {inventory_options(str(lab.inventory_path))} -E {lab.name}"
+    is_alone = list(running_labs()) == [lab.name]
+    return "zkprov status" if is_alone else f"zkprov status -E {lab.name}"
+
+
+def list_of(labs: Sequence[Lab]) -> LabList:
+    """The document of `lab list`. A lab that cannot be read is part of it, with its problem."""
+    return LabList(tuple(_summary_of(lab) for lab in labs))
+
+
+def _summary_of(lab: Lab) -> LabSummary:
+    known = LabSummary(lab.name, str(lab.inventory_path), servers_up=len(lab.processes()))
+    try:
+        if lab.read() is None:
+            return msgspec.structs.replace(known, problem="it is incomplete or damaged, or is being created")
+        if not lab.inventory_path.is_file():
+            return msgspec.structs.replace(known, problem="its inventory is missing")
+        status = status_of(lab)
+        servers = sum(LocalHost(host).exists() for host in lab.hosts) or len(lab.founders)
+    except (ZkprovError, OSError, msgspec.MsgspecError) as error:
+        return msgspec.structs.replace(known, problem=str(error))
+    return msgspec.structs.replace(
+        known, release=status.release, servers=servers, connect=status.connect, load=status.load
+    )
 
 
 def status_of(lab: Lab) -> LabStatus:

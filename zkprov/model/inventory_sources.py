@@ -26,3 +26,9 @@ def joined_sources(paths: Iterable[str]) -> str:
 def inventory_options(path: str) -> str:
     """`-i a.yml -i b.yml`, for a command of Ansible or zkprov that the operator pastes into a shell."""
     return " ".join(shell_command("-i {:text}", source) for source in sources_of(path))
+
+
+def ensemble_options(path: str, ensemble: str) -> str:
+    """`-i a.yml -E GROUP`, for a command that the operator pastes. `path` is empty for a lab, which needs no `-i`."""
+    group = shell_command("-E {:text}", ensemble)
+    return f"{inventory_options(path)} {group}" if path else group

@@ -11,8 +11,8 @@ from zkprov.checks.overall import Severity
 from zkprov.checks.quorum_state import QuorumState
 from zkprov.checks.verdict import Verdict
 from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory_sources import ensemble_options
 from zkprov.model.printable import printable
-from zkprov.model.shell import shell_command
 from zkprov.operations.fleet.plan import worst_exit_code
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.status import answered, missing_quorum
@@ -96,13 +96,17 @@ def fleet_document(inventory: str, rows: Sequence[SeenRow], left_out: Sequence[s
     return FleetDocument(inventory, code, round(took_s, 3), list(rows), list(left_out))
 
 
-def show_seen(document: FleetDocument) -> None:
-    """Print one line for each ensemble, then what to do about those that are not healthy."""
+def show_seen(document: FleetDocument, *, own_labs: bool = False) -> None:
+    """Print one line for each ensemble, then what to do about those that are not healthy.
+
+    `own_labs`: whether the ensembles are the user's labs, which commands find without an inventory.
+    """
     from rich.text import Text
 
     out = console()
     counts = Counter(row.verdict for row in document.ensembles)
-    line = Text(f"{printable(document.inventory)}  ", style="bold")
+    inventory = "" if own_labs else document.inventory
+    line = Text(f"{printable(inventory) or 'labs'}  ", style="bold")
     for number, (verdict, count) in enumerate(sorted(counts.items())):
         line.append(f"{', ' if number else ''}{count} {verdict}", style=COLOURS.get(verdict, "red"))
     line.append(f"; {counted(len(document.ensembles), 'ensemble')}, {document.took_s:.2f} s", style="none")
@@ -128,7 +132,7 @@ def show_seen(document: FleetDocument) -> None:
         if row.verdict == ERROR:
             paragraph(out, step or "see the error", f"{first}{printable(row.ensemble)}: ", " " * 8)
             continue
-        command = shell_command("zkprov check -i {:text} -E {:text}", document.inventory, row.ensemble)
+        command = f"zkprov check {ensemble_options(inventory, row.ensemble)}"
         print_lines(out, command_lines(command, step, out.width, first))
     if len(ill) > MOST_NEXT:
         out.print(f"      and {len(ill) - MOST_NEXT} more")

@@ -13,6 +13,7 @@ import msgspec
 
 from zkprov.live.line import LiveLine
 from zkprov.model.clients import Clients, client_lines
+from zkprov.model.inventory_sources import ensemble_options
 from zkprov.operations.fleet.change import NOT_BEGUN, EnsembleResult, Planned
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.activities import RunActivity
@@ -99,7 +100,7 @@ def _of_one(command: str, ensemble: str, inventory: str) -> str:
     if not command.startswith("zkprov ") or " -E " in command:
         return command
     verb, _, what = command.partition("  ")
-    return f"{verb} -i {inventory} -E {ensemble}" + (f"  {what.strip()}" if what else "")
+    return f"{verb} {ensemble_options(inventory, ensemble)}" + (f"  {what.strip()}" if what else "")
 
 
 def show_planned(

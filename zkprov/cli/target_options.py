@@ -151,12 +151,12 @@ def ensemble_of(given: Mapping[str, Any]) -> Ensemble:
     )
 
 
-def inventory_of(given: Mapping[str, Any]) -> Inventory:
+def inventory_of(given: Mapping[str, Any], *, check_passwords: bool = True) -> Inventory:
     """The inventory that the options, the environment or the running lab select. Raises `BadInput`."""
     from zkprov.inventory.read import read_inventory
 
     group = _named_ensemble(given["ensemble"])
-    read = read_inventory(inventory_path(given["inventory"], group), group)
+    read = read_inventory(inventory_path(given["inventory"], group), group, check_passwords=check_passwords)
     if (known := account()) is not None:
         known.ensemble = read.ensemble
     return read

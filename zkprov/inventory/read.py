@@ -32,16 +32,18 @@ _SECURITY = ("posture", "super_dn", "enforce_auth")
 _SASL = ("quorum_sasl", "quorum_sasl_user", "client_sasl", "sasl_user", "sasl_super")
 
 
-def read_inventory(path: str, ensemble: str | None = None) -> Inventory:
+def read_inventory(path: str, ensemble: str | None = None, *, check_passwords: bool = True) -> Inventory:
     """The hosts of one ensemble: the group `ensemble` of the inventory at `path`, or its only group with hosts.
 
+    `check_passwords`: whether the files with passwords must be readable now, and not only when they are needed.
     Raises `BadInput` for everything that is wrong.
     """
     found = listing(path)
-    return inventory_of(with_values(found, found.groups[_group(found, path, ensemble)], path), path, ensemble)
+    rendered = with_values(found, found.groups[_group(found, path, ensemble)], path)
+    return inventory_of(rendered, path, ensemble, check_passwords=check_passwords)
 
 
-def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
+def inventory_of(found: Listing, path: str, ensemble: str | None, *, check_passwords: bool = True) -> Inventory:
     """Like `read_inventory`, from Ansible's answer."""
     group = _group(found, path, ensemble)
     names = found.groups[group]
@@ -69,7 +71,13 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
     def host_with(variable: str) -> str:
         return next((name for name in names if variables[name].get(variable) is not None), "")
 
-    password_files = {v: _group_file(path, variables, f"{v}_file", read_password) for v in (QUORUM_SASL, SASL)}
+    def password_file(variable: str, read: Callable[[str, str], object]) -> str | None:
+        file = _group_file(path, variables, variable)
+        if file and check_passwords:
+            read(file, variable)
+        return file
+
+    password_files = {v: password_file(f"{v}_file", read_password) for v in (QUORUM_SASL, SASL)}
     files = {v: _group_file(path, variables, v) for v in ("zkprov_ca_file", "zkprov_cert_file", "zkprov_key_file")}
     tls_files = _tls_files(path, hosts, *files.values())
     systems = dependents_of(path, variables)
@@ -79,7 +87,7 @@ def inventory_of(found: Listing, path: str, ensemble: str | None) -> Inventory:
         hosts=tuple(hosts),
         digest=_digest(group, digested_hosts, variables),
         public_digest=_digest(group, [host.public for host in digested_hosts], variables),
-        auth_file=_group_file(path, variables, "zkprov_auth_file", lambda file, _: read_auth(file)),
+        auth_file=password_file("zkprov_auth_file", lambda file, _: read_auth(file)),
         client_files=tls_files if any(host.posture.clients for host in hosts) else None,
         admin_files=tls_files,
         super_password=host_with(PASSWORD),
@@ -318,16 +326,8 @@ def _tls_files(
     return ClientFiles(ca, cert or "", key or "") if ca else None
 
 
-def _group_file(
-    path: str,
-    variables: Mapping[str, Mapping[str, Any]],
-    variable: str,
-    read: Callable[[str, str], object] = lambda file, variable: None,
-) -> str | None:
-    """A file on this machine that is set for the group, the same for all hosts; None if it is not set.
-
-    `read`: checks the content, and gets the names of the file and the variable.
-    """
+def _group_file(path: str, variables: Mapping[str, Mapping[str, Any]], variable: str) -> str | None:
+    """A file on this machine that is set for the group, the same for all hosts; None if it is not set."""
     given = {name: unquoted(values[variable]) for name, values in variables.items() if values.get(variable)}
     if not given:
         return None
@@ -339,5 +339,4 @@ def _group_file(
         raise BadInput(f"{variable} is not a path", place=place, remedy="write an absolute path")
     if not Path(file).is_absolute():
         raise BadInput(f"{variable} is a relative path", place=place, remedy="write an absolute path")
-    read(file, variable)
     return file

@@ -1,15 +1,13 @@
-"""Reads the files on the hosts, compares them with the templates and variables, and previews new files. Writes nothing."""
+"""Reads the files on the hosts, and compares them with the templates and variables. Writes nothing."""
 
 from __future__ import annotations
 
-import contextlib
-import re
 import secrets
 from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.checks.health import Health, check_health
+from zkprov.checks.health import Health
 from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.own_disk import how_to_find_server
 from zkprov.checks.rendered_config import Violation, joiner_list
@@ -21,14 +19,14 @@ from zkprov.ensemble.watch import Watcher
 from zkprov.hosts.ansible.host import CONTROL
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.model.adopted_settings import WHITELIST, adopted_whitelist, words_in
-from zkprov.model.config.secrets import Seal, shown, shown_beside
-from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.config.secrets import Seal
+from zkprov.model.errors import BadInput
 from zkprov.model.facts import Fact, Outcome, ServerFacts
 from zkprov.model.installed import Installed
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.line_diff import line_diff
+from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.release import Release
 from zkprov.model.server import Server
+from zkprov.operations.configure.assumed import listed_release
 from zkprov.operations.configure.diff import OF_START, UNIT, WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, member_on
 from zkprov.operations.remove_node.request import live_members
@@ -40,7 +38,7 @@ def find_drift(ensemble: Ensemble, limit: Sequence[str] = ()) -> Drift:
 
     Raises `BadInput` for an unknown host or a broken template, `NotHealthyError` if the configuration is unknown.
     """
-    hosts = tuple(host_of(ensemble, name) for name in dict.fromkeys(limit)) or ensemble.inventory.hosts
+    hosts = tuple(host_of(ensemble.inventory, name) for name in dict.fromkeys(limit)) or ensemble.inventory.hosts
     health = Watcher(ensemble).watch_until_clear()
     live_members(health.topology)  # raises before any host is read
     seal = Seal(secrets.token_bytes(32))
@@ -128,36 +126,10 @@ def _release(host: InventoryHost, running: str) -> str:
 
     If it is too old for changes and the members run a newer one, an adoption has replaced it, and theirs counts.
     """
-    named = re.search(r"apache-zookeeper-([0-9.]+[0-9])-bin", host.archive)
-    listed = host.release or (named[1] if named else "")
+    listed = listed_release(host)
     old, new = Release.read(listed), Release.read(running)
     replaced = old and new and not old.allows_membership_changes and new.allows_membership_changes
     return running if replaced else listed
-
-
-class Preview(msgspec.Struct, frozen=True):
-    """File name → text, with secrets hidden.
-
-    `present`: the files that are there now
-    `unread`: file name → why it could not be read
-    `unseen`: why the whole host could not be read
-    """
-
-    files: dict[str, str]
-    present: dict[str, str]
-    violations: tuple[Violation, ...]
-    unread: dict[str, str] = {}
-    unseen: str = ""
-
-    def difference(self, name: str) -> str:
-        """A unified diff; empty if nothing would change. Raises `NotHealthyError` if the present file is unknown."""
-        if why := self.unseen or self.unread.get(name, ""):
-            raise NotHealthyError(
-                f"the files there could not be read: {why}", place=name, remedy="use zkprov render without --diff"
-            )
-        before = self.present.get(name, "").splitlines(keepends=True)
-        lines = line_diff(before, self.files[name].splitlines(keepends=True), f"now/{name}", f"rendered/{name}", "\n")
-        return "".join(line if line.endswith("\n") else line + "\n" for line in lines)
 
 
 class HostFiles(msgspec.Struct, frozen=True):
@@ -168,12 +140,12 @@ class HostFiles(msgspec.Struct, frozen=True):
     violations: tuple[Violation, ...]
 
 
-def host_of(ensemble: Ensemble, name: str) -> InventoryHost:
+def host_of(inventory: Inventory, name: str) -> InventoryHost:
     """Raises `BadInput` for a host that the inventory does not have."""
-    host = ensemble.inventory.host(name)
+    host = inventory.host(name)
     if host is None:
-        known = ", ".join(h.name for h in ensemble.inventory.hosts[:20])
-        raise BadInput(f"no host {name!r}", place=ensemble.inventory.path, remedy=f"the inventory has: {known}")
+        known = ", ".join(h.name for h in inventory.hosts[:20])
+        raise BadInput(f"no host {name!r}", place=inventory.path, remedy=f"the inventory has: {known}")
     return host
 
 
@@ -211,25 +183,3 @@ def unit_for(ensemble: Ensemble, host: InventoryHost, there: Installed) -> str:
         systemd_version=there.systemd_version,
         playbooks=ensemble.playbooks,
     )
-
-
-def preview_host(ensemble: Ensemble, name: str, *, compared: bool = False) -> Preview:
-    """The preview, checked against the rules. `compared`: whether to read the present files too.
-
-    Raises `BadInput` for an unknown host, and as `render_files`.
-    """
-    host = host_of(ensemble, name)
-    made = render_files(ensemble, check_health(ensemble.survey()), host)
-    files = {n: shown(n, text) for n, text in made.files.items()}
-    if not compared:
-        return Preview(files, {}, made.violations)
-    seal = Seal(secrets.token_bytes(32))
-    fact = read_installed(ensemble, [host], seal)[name]
-    if fact.value is None:
-        return Preview(files, {}, made.violations, unseen=fact.detail or str(fact.outcome))
-    there = fact.value
-    present = {n: shown(n, t) for n, t in there.files.items() if n != "jvm_flags" or not there.flags_of_process}
-    for n in present.keys() & files.keys():
-        with contextlib.suppress(BadInput):  # `shown` has said that it cannot be read
-            files[n] = shown_beside(n, seal.text(n, made.files[n]), there.files[n])
-    return Preview(files, present, made.violations, there.unread)

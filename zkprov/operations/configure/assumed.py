@@ -1,0 +1,109 @@
+"""What a preview assumes in place of the facts that only running servers have. Each assumption comes with its text."""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+
+from zkprov.model.config.jaas import jaas
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.errors import BadInput
+from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.members import Members
+from zkprov.model.server import Role, Server
+from zkprov.model.server_ids import USUAL_IDS
+
+RELEASE = "3.9.5"
+"""The release of a preview if the inventory names none."""
+STAND_IN = "not-read"
+"""Takes the place of each password. A preview hides passwords, so it need not read them."""
+
+
+class Assumed(msgspec.Struct, frozen=True):
+    """What the templates get for one host. `jaas`: the text of its jaas.conf; empty without SASL."""
+
+    host: InventoryHost
+    server: Server
+    members: Members
+    release: str
+    jaas: str
+    assumptions: tuple[str, ...]
+
+
+def assume(inventory: Inventory, host: InventoryHost, *, has_password: bool) -> Assumed:
+    """The host as a member of an ensemble that has all hosts of the inventory. Raises `BadInput` if no id is free.
+
+    `has_password`: whether zkprov would write the super user's digest.
+    """
+    ids = _ids_of(inventory)
+    members = _members_of(inventory, ids)
+    release, of_release = assume_release(host)
+    assumptions = [f"all hosts of the inventory are members: {', '.join(ids)}"]
+    if chosen := [f"{one.name} is {ids[one.name]}" for one in inventory.hosts if one.id is None]:
+        assumptions.append(f"hosts without zkprov_id get the lowest free ids: {', '.join(chosen)}")
+    assumptions.append(of_release)
+    assumptions.append(f"{host.name} has no files yet; a member would keep its own configuration")
+    if kept := [key for key in host.kept_settings if key not in host.settings]:
+        assumptions.append(f"settings whose values come from the members are left out: {', '.join(kept)}")
+
+    if has_password:
+        host = msgspec.structs.replace(host, settings={SUPER_DIGEST: f"super:{STAND_IN}", **host.settings})
+    elif not inventory.auth_file and SUPER_DIGEST not in (*host.settings, *kept):
+        assumptions.append("no super user password is given, so zoo.cfg has no digest of it")
+    if has_password or host.has_sasl:
+        assumptions.append("the passwords are valid; they were not read")
+    if host.client_sasl:
+        assumptions.append(f"{host.sasl_user} is the only SASL user; zkprov_sasl_users was not read")
+
+    server = next(server for server in members.servers if server.id == ids[host.name])
+    return Assumed(host.able_to_read(members), server, members, release, _jaas_of(host), tuple(assumptions))
+
+
+def listed_release(host: InventoryHost) -> str:
+    """The release in the inventory, otherwise the one in the archive's name, as in the playbooks; empty without both."""
+    named = re.search(r"apache-zookeeper-([0-9.]+[0-9])-bin", host.archive)
+    return host.release or (named[1] if named else "")
+
+
+def assume_release(host: InventoryHost) -> tuple[str, str]:
+    """The release of a host if no server reports one, and the text of that assumption."""
+    if listed := listed_release(host):
+        return listed, f"the release is {listed}, as in the inventory"
+    return RELEASE, f"the release is {RELEASE}, because the inventory has no zkprov_release"
+
+
+def _ids_of(inventory: Inventory) -> dict[str, int]:
+    """Host → its id. Hosts without one get the lowest free ids, voters first, as in a bootstrap."""
+    taken = {host.id for host in inventory.hosts}
+    free = (number for number in USUAL_IDS if number not in taken)
+    ids = {}
+    for host in sorted(inventory.hosts, key=lambda host: host.role is Role.OBSERVER):
+        server_id = host.id if host.id is not None else next(free, None)
+        if server_id is None:
+            raise BadInput(f"no id from 1 to {USUAL_IDS[-1]} is free", place=inventory.path, remedy="set zkprov_id")
+        ids[host.name] = server_id
+    return ids
+
+
+def _members_of(inventory: Inventory, ids: dict[str, int]) -> Members:
+    servers = [Server(ids[host.name], host.server_addresses, host.role, host.client_part) for host in inventory.hosts]
+    groups: dict[int, list[int]] = {}
+    weights = {}
+    for host in inventory.hosts:
+        if host.role is Role.OBSERVER or host.quorum_group is None:
+            continue
+        groups.setdefault(host.quorum_group, []).append(ids[host.name])
+        if host.quorum_weight is not None:
+            weights[ids[host.name]] = host.quorum_weight
+    return msgspec.structs.replace(
+        Members.of(*servers),
+        groups=tuple((group, tuple(sorted(voters))) for group, voters in sorted(groups.items())),
+        weights=tuple(sorted(weights.items())),
+    )
+
+
+def _jaas_of(host: InventoryHost) -> str:
+    quorum = (host.quorum_sasl_user, STAND_IN) if host.quorum_sasl else None
+    users = {host.sasl_user: STAND_IN} if host.client_sasl else {}
+    return jaas(quorum, users)

@@ -1,0 +1,143 @@
+"""Previews the files of one host: with the facts of the running ensemble, or from the inventory alone. Writes nothing."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+from pathlib import Path
+
+import msgspec
+
+from zkprov.checks.health import Health, check_health
+from zkprov.checks.rendered_config import Violation, check_rendered_files
+from zkprov.checks.topology import release_of
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.host_files import read_installed
+from zkprov.hosts.templates import render_host
+from zkprov.model.config.jaas import NAME as JAAS
+from zkprov.model.config.secrets import Seal, shown, shown_beside
+from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.inventory import SUPER_PASSWORD, Inventory, InventoryHost
+from zkprov.model.line_diff import line_diff
+from zkprov.model.release import Release
+from zkprov.operations.configure.assumed import assume, assume_release
+from zkprov.operations.configure.request import HostFiles, host_of, render_files
+
+_NO_CONFIGURATION = "no server reports the configuration"
+
+
+class Preview(msgspec.Struct, frozen=True):
+    """File name → text, with secrets hidden.
+
+    `assumptions`: what was assumed in place of facts
+    `why_offline`: why the files come from the inventory alone; empty if the ensemble's configuration is known
+    `present`: the files that are there now, if they were compared
+    `unread`: file name → why it could not be read
+    """
+
+    files: dict[str, str]
+    violations: tuple[Violation, ...]
+    assumptions: tuple[str, ...] = ()
+    why_offline: str = ""
+    present: dict[str, str] = {}
+    unread: dict[str, str] = {}
+
+    def difference(self, name: str) -> str:
+        """A unified diff; empty if nothing would change. Raises `NotHealthyError` if the present file is unknown."""
+        if why := self.unread.get(name, ""):
+            raise NotHealthyError(
+                f"the files there could not be read: {why}", place=name, remedy="use zkprov render without --diff"
+            )
+        before = self.present.get(name, "").splitlines(keepends=True)
+        lines = line_diff(before, self.files[name].splitlines(keepends=True), f"now/{name}", f"rendered/{name}", "\n")
+        return "".join(line if line.endswith("\n") else line + "\n" for line in lines)
+
+
+class _Rendered(msgspec.Struct, frozen=True):
+    """Like `Preview`, but the files have their secrets."""
+
+    made: HostFiles
+    assumptions: tuple[str, ...]
+    why_offline: str = ""
+
+    def preview(self) -> Preview:
+        files = {name: shown(name, text) for name, text in self.made.files.items()}
+        return Preview(files, self.made.violations, self.assumptions, self.why_offline)
+
+
+def preview_offline(inventory: Inventory, name: str, templates: Path | None, why: str) -> Preview:
+    """The preview from the inventory alone. It asks no server and no host, and reads no password.
+
+    Raises `BadInput` for an unknown host or a broken template.
+    """
+    return _render_offline(inventory, host_of(inventory, name), templates, why).preview()
+
+
+def preview_host(inventory: Inventory, name: str, templates: Path | None, timeout_s: float) -> Preview:
+    """The preview with the ensemble's facts; like `preview_offline` if the ensemble cannot be asked.
+
+    Raises `BadInput` for an unknown host, and as `render_files`.
+    """
+    host = host_of(inventory, name)
+    try:
+        ensemble = Ensemble(inventory, timeout_s=timeout_s, templates=templates)
+    except BadInput as missing:
+        return preview_offline(inventory, name, templates, f"zkprov lacks credentials for the servers ({missing})")
+    with ensemble:
+        return _render(ensemble, host).preview()
+
+
+def compare_host(ensemble: Ensemble, name: str) -> Preview:
+    """The preview with the host's present files. Raises `NotHealthyError` if the host cannot be read."""
+    host = host_of(ensemble.inventory, name)
+    rendered = _render(ensemble, host)
+    seal = Seal(secrets.token_bytes(32))
+    fact = read_installed(ensemble, [host], seal)[name]
+    if fact.value is None:
+        raise NotHealthyError(
+            f"--diff needs the files on {name}, which could not be read: {fact.detail or fact.outcome}",
+            remedy=f"zkprov render {name}  shows the new files without the host",
+        )
+    there, preview = fact.value, rendered.preview()
+    present = {n: shown(n, t) for n, t in there.files.items() if n != "jvm_flags" or not there.flags_of_process}
+    files = dict(preview.files)
+    for n in present.keys() & files.keys():
+        with contextlib.suppress(BadInput):  # `shown` has said that it cannot be read
+            files[n] = shown_beside(n, seal.text(n, rendered.made.files[n]), there.files[n])
+    return msgspec.structs.replace(preview, files=files, present=present, unread=there.unread)
+
+
+def _render(ensemble: Ensemble, host: InventoryHost) -> _Rendered:
+    health = check_health(ensemble.survey())
+    if health.topology.live is None:
+        return _render_offline(ensemble.inventory, host, ensemble.templates, _NO_CONFIGURATION)
+    return _render_live(ensemble, health, host)
+
+
+def _render_live(ensemble: Ensemble, health: Health, host: InventoryHost) -> _Rendered:
+    """The files for the known configuration. The release and the host's own files may still be unknown."""
+    assumptions = []
+    if not release_of(health.topology):
+        release, of_release = assume_release(host)
+        host = msgspec.structs.replace(host, release=release)
+        assumptions += ["no member serves, so the last known configuration still counts", of_release]
+    made = render_files(ensemble, health, host)
+    if made.member is not None and health.topology.survey.disk(host.name) is None:
+        assumptions.append(f"{host.name} has no files, because none were read; a member keeps its own configuration")
+    return _Rendered(made, tuple(assumptions))
+
+
+def _render_offline(inventory: Inventory, host: InventoryHost, templates: Path | None, why: str) -> _Rendered:
+    # as in `super_settings`, which would read the password
+    has_password = bool(os.environ.get(SUPER_PASSWORD) or (inventory.super_password and not inventory.auth_file))
+    assumed = assume(inventory, host, has_password=has_password)
+    release = Release.parse(assumed.release, place=f"{inventory.path}: zkprov_release")
+    server_id = assumed.server.id
+    files = render_host(assumed.host, assumed.members, templates=templates, release=release, server_id=server_id)
+    if assumed.jaas:
+        files[JAAS] = assumed.jaas
+    violations = check_rendered_files(
+        files, wish=assumed.members, server_id=server_id, host=assumed.host, release=release, joiner=False
+    )
+    return _Rendered(HostFiles(files, assumed.server, violations), assumed.assumptions, why)

@@ -34,6 +34,7 @@ SCENES = {
     "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "static": "zkprov lab up --name kafka_zk --static",
     "backup": "zkprov lab up --name kafka_zk && zkprov backup create",
+    "fleet": "for n in hbase kafka solr; do zkprov lab up --name $n; done; zkprov lab break kill zk1 --name solr",
     "outage": "zkprov lab break outage",
     "old-release": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5",
     # the runbook is made by the page's own commands

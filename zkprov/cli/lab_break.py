@@ -61,9 +61,10 @@ def name_words(ctx: click.Context) -> str:
 def status_words(lab: Lab) -> str:
     """The shortest command that shows the health of this lab, with the operator's present settings."""
     from zkprov.cli.target_options import has_default_target
+    from zkprov.lab.fleet import short_status_command
     from zkprov.lab.status import status_command
 
-    return status_command(lab, other_default=has_default_target())
+    return status_command(lab) if has_default_target() else short_status_command(lab.name)
 
 
 _name = name_option("Name of the lab; zkprov creates a suitable one if needed.")

@@ -69,7 +69,7 @@ def default_lab(name: str | None = None, *, has_all: bool = False) -> str | None
     Returns None if no lab runs. Raises `BadInput` as `chosen_lab` does.
     """
     labs = own_labs()
-    if name in labs:
+    if name and name in labs:
         return labs[name]
     running = running_labs()
     if len(running) > 1:
@@ -82,13 +82,19 @@ def chosen_lab(labs: Labs, name: str | None, *, has_all: bool = False) -> str:
 
     `has_all`: whether the command has the option `--all`.
     """
-    if name in labs:
+    if name and name in labs:
         return labs[name]
     names, first = ", ".join(labs), next(iter(labs))
     if name:
         raise BadInput(f"there is no lab {name!r}; the labs are: {names}", place="-E", remedy=f"name one: -E {first}")
     every = "or --all for all of them" if has_all else "or use a command that has --all, such as status"
     raise BadInput(f"there are several labs: {names}", remedy=f"add -E {first} for one lab, {every}")
+
+
+def short_status_command(name: str) -> str:
+    """The command that shows the health of a lab, for an operator whose settings name no inventory and no ensemble."""
+    is_alone = list(running_labs()) == [name]
+    return "zkprov status" if is_alone else f"zkprov status -E {name}"
 
 
 def read_labs(labs: Labs, limit: str | None = None, *, named: str | None = None) -> Fleet:

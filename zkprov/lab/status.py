@@ -9,25 +9,18 @@ import msgspec
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.busy.background import BackgroundLoad
-from zkprov.lab.fleet import running_labs
 from zkprov.lab.record import LabList, LabStatus, LabSummary, ServerStatus
 from zkprov.lab.writers import LOAD_FOLDER, records
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory_sources import inventory_options
+from zkprov.model.inventory_sources import ensemble_options
 
 if TYPE_CHECKING:
     from zkprov.lab.lab import Lab
 
 
-def status_command(lab: Lab, *, other_default: bool = True) -> str:
-    """The command that shows the health of this lab.
-
-    `other_default`: whether the operator's settings may select another inventory or ensemble.
-    """
-    if other_default:
-        return f"zkprov status {inventory_options(str(lab.inventory_path))} -E {lab.name}"
-    is_alone = list(running_labs()) == [lab.name]
-    return "zkprov status" if is_alone else f"zkprov status -E {lab.name}"
+def status_command(lab: Lab) -> str:
+    """The command that shows the health of this lab, whatever inventory and ensemble the operator's settings name."""
+    return f"zkprov status {ensemble_options(str(lab.inventory_path), lab.name)}"
 
 
 def list_of(labs: Sequence[Lab]) -> LabList:

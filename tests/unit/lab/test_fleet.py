@@ -5,17 +5,18 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import click
 import msgspec
 import pytest
 from click.testing import CliRunner, Result
 
 from zkprov.cli import zkprov
+from zkprov.cli.lab_break import status_words
 from zkprov.lab.fleet import default_lab, own_labs, read_labs
 from zkprov.lab.founding import inventory_document
 from zkprov.lab.home import labs_home
 from zkprov.lab.lab import Lab
 from zkprov.lab.record import State, write_private
-from zkprov.lab.status import status_command
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import STOPPED, InventoryHost
 
@@ -120,12 +121,14 @@ def test_a_damaged_lab_is_an_error_of_its_own_in_the_fleet(running: set[str]) ->
     assert whole.inventory is not None
 
 
-def test_the_status_command_selects_the_lab(running: set[str]) -> None:
+def test_the_status_command_selects_the_lab(running: set[str], monkeypatch: pytest.MonkeyPatch) -> None:
     lab = Lab.open("b")
-    assert status_command(lab, other_default=False) == "zkprov status -E b"
-    running.remove("a")
-    assert status_command(lab, other_default=False) == "zkprov status"
-    assert status_command(lab, other_default=True) == f"zkprov status -i {lab.inventory_path} -E b"
+    with click.Context(zkprov):
+        assert status_words(lab) == "zkprov status -E b"
+        running.remove("a")
+        assert status_words(lab) == "zkprov status"
+        monkeypatch.setenv("ZKPROV_INVENTORY", "production.yml")
+        assert status_words(lab) == f"zkprov status -i {lab.inventory_path} -E b"
 
 
 def test_list_says_that_there_is_no_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

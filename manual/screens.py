@@ -124,15 +124,15 @@ def _play(scene: str, lines: Sequence[str]) -> list[str]:
     """What each command prints, in a new home folder. All its labs are removed at the end."""
     with tempfile.TemporaryDirectory() as home:
         try:
-            return [_type(line, home) for line in (SCENES[scene], *lines)][1:]
+            return [type_line(line, home) for line in (SCENES[scene], *lines)][1:]
         finally:
-            _type("zkprov lab down --all", home)
+            type_line("zkprov lab down --all", home)
 
 
-def _type(line: str, home: str) -> str:
-    """What the shell command prints on a terminal. Questions are answered with yes, or with their default."""
+def environment_of(home: str) -> dict[str, str]:
+    """The environment of the operator `ops` with this home folder, on a terminal without colours."""
     ours = ("GITHUB_", "GITLAB_", "XDG_", "ZKPROV_")
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(ours)} | {
+    return {name: value for name, value in os.environ.items() if not name.startswith(ours)} | {
         "HOME": home,
         "XDG_CACHE_HOME": str(cache_home().parent),
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
@@ -144,6 +144,16 @@ def _type(line: str, home: str) -> str:
         "COLUMNS": str(LOG_WIDTH),
         "LINES": "50",
     }
+
+
+def public_names(home: str) -> dict[str, str]:
+    """Folder or name of this machine → what the documentation shows in its place."""
+    return {home: "~", str(cache_home()): "~/.cache/zkprov", str(ROOT): "…", f"@{socket.gethostname()}": "@admin"}
+
+
+def type_line(line: str, home: str) -> str:
+    """What the shell command prints on a terminal. Questions are answered with yes, or with their default."""
+    environment = environment_of(home)
     printed = ""
     with pexpect.spawn("/bin/sh", ["-c", line], env=environment, cwd=home, encoding="utf-8", timeout=600) as shell:
         while (asked := shell.expect([r"\[y/N\]: ", r"\[\w+\]: $", pexpect.EOF])) < 2:
@@ -152,10 +162,9 @@ def _type(line: str, home: str) -> str:
         printed += shell.before
     if shell.exitstatus in (None, 1, 2):
         sys.exit(f"{line}: exit code {shell.exitstatus}\n{printed}")
-    names = {home: "~", str(cache_home()): "~/.cache/zkprov", str(ROOT): "…", f"@{socket.gethostname()}": "@admin"}
     # this terminal cannot redraw, so it gets the lines of progress that are meant for logs
     kept = (line.rstrip() for line in printed.splitlines() if not line.startswith(LOG_MARK))
-    return renamed("\n".join(kept), names)
+    return renamed("\n".join(kept), public_names(home))
 
 
 def _renew_page(page: Path, *, check: bool) -> bool:

@@ -1,4 +1,7 @@
-"""JSON Schemas of runbooks and of their runs; `python -m zkprov.cli.runbook_schemas DIR` writes them."""
+"""JSON Schemas whose types `reports/` may not import: of runbooks, their runs, and `lab list`.
+
+`python -m zkprov.cli.runbook_schemas DIR` writes them.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ import sys
 from pathlib import Path
 
 from zkprov.cli.runbook_verbs import verbs
+from zkprov.lab.record import LabList
 from zkprov.reports.schemas import schema, schema_text
 from zkprov.runbooks.notification import RunbookNotification
 from zkprov.runbooks.record import RunbookRecord
@@ -17,6 +21,7 @@ def schemas() -> dict[str, str]:
     runs = {"runbook-run": RunbookRecord, "runbook-notification": RunbookNotification}
     return {
         "runbook": schema_text(runbook_schema(verbs())),
+        "lab-list": schema("lab-list", LabList),
         **{name: schema(name, kind) for name, kind in runs.items()},
     }
 

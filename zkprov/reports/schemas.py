@@ -16,7 +16,6 @@ from zkprov.engine.events import Event
 from zkprov.engine.journal import Run
 from zkprov.engine.plan_file import PlanFile
 from zkprov.ensemble.ledger import RunDocument
-from zkprov.lab.record import LabList
 from zkprov.reports.backups import BackupDocument
 from zkprov.reports.canary import CanaryDocument
 from zkprov.reports.configure import DriftDocument
@@ -44,7 +43,6 @@ DOCUMENTS: dict[str, type[Any]] = {
     "connect-string": ConnectStringDocument,
     "backup": BackupDocument,
     "canary": CanaryDocument,
-    "lab-list": LabList,
     "proof": ProofDocument,
     "event": Event,
     "plan-file": PlanFile,

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import click
 
+from zkprov.cli.param_type import ParamType
 from zkprov.model.durations import EXAMPLES, LONGEST_S, duration_s, with_units_s
 
 
-class Duration(click.ParamType[float]):
+class Duration(ParamType[float]):
     """Converts `30`, `30s`, `2m` or `1h30m` to seconds. `least_s`, `most_s`: the allowed range."""
 
     name = "duration"
@@ -26,7 +27,7 @@ class Duration(click.ParamType[float]):
         return seconds
 
 
-class Milliseconds(click.ParamType[int]):
+class Milliseconds(ParamType[int]):
     """Converts a duration to milliseconds. A number alone means milliseconds, as in `zoo.cfg`."""
 
     name = "duration"

@@ -12,6 +12,7 @@ import click
 
 from zkprov.cli.ci_reports import report_options
 from zkprov.cli.duration_types import Duration
+from zkprov.cli.param_type import ParamType
 from zkprov.cli.target_options import source_options
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ LOCK_TIMEOUT = "zkprov.lock_timeout_s"
 UNTIL = "zkprov.until"
 
 
-class Until(click.ParamType[float]):
+class Until(ParamType[float]):
     """Converts a time with its zone, `2026-11-29T03:00+01:00`, or a duration from now to seconds since 1970."""
 
     name = "time"

@@ -13,6 +13,7 @@ from zkprov.cli import CHANGES
 from zkprov.cli.duration_types import Duration
 from zkprov.cli.options import ci_options, events_option, output_option, real_reason, with_options, yes_option_with
 from zkprov.cli.output import print_json
+from zkprov.cli.param_type import ParamType
 from zkprov.cli.run_command import journal_path, run_with_journal
 from zkprov.cli.suggested import typed_target
 from zkprov.cli.target_options import ensemble_of, inventory_of, source_options, target_options
@@ -164,7 +165,7 @@ def unpause(timeout_s: float, **given: Any) -> None:
     click.echo(f"next   zkprov resume{typed_target()}  # if the pause stopped a run")
 
 
-class When(click.ParamType[float]):
+class When(ParamType[float]):
     """Converts `2026-11-24`, `2026-11-24T22:00` or `7d` (ago) to seconds since 1970. `end`: for a date, its end."""
 
     name = "when"

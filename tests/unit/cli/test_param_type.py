@@ -1,0 +1,16 @@
+"""The types of options must load with every version of click that pyproject.toml allows."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from zkprov import cli
+
+
+def test_no_class_subscripts_a_type_of_click() -> None:
+    files = Path(cli.__file__).parent.glob("*.py")
+    subscripting = [
+        path.name for path in files if re.search(r"^class .*\(click\.\w+\[", path.read_text(), re.MULTILINE)
+    ]
+    assert not subscripting, "derive from zkprov.cli.param_type.ParamType"

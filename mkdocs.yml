@@ -55,6 +55,7 @@ nav:
       - TLS, SASL and permissions: security.md
   - Reference:
       - Commands: commands/
+      - Configuration file: configuration.md
       - Variables of the inventory: variables.md
       - Limits of inputs: limits.md
       - ZooKeeper releases: releases.md

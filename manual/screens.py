@@ -134,6 +134,7 @@ def environment_of(home: str) -> dict[str, str]:
     ours = ("GITHUB_", "GITLAB_", "XDG_", "ZKPROV_")
     return {name: value for name, value in os.environ.items() if not name.startswith(ours)} | {
         "HOME": home,
+        "ZKPROV_CONFIG": os.devnull,
         "XDG_CACHE_HOME": str(cache_home().parent),
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         "PYTHONPATH": str(ROOT),

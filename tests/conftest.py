@@ -90,6 +90,7 @@ def nothing_of_yours(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]
         of_ci = ("GITHUB_", "GITLAB_")
         for name in [n for n in os.environ if n.startswith(("ZKPROV_", *of_ci)) and n not in kept]:
             patch.delenv(name)
+        patch.setenv("ZKPROV_CONFIG", os.devnull)
         yield
 
 

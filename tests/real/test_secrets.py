@@ -152,9 +152,9 @@ def asks(zkprov: Planted) -> None:
     zkprov("grant --to sasl:kafka --yes")
 
 
-@scenario("completion, help, version")
+@scenario("completion, config, help, version")
 def describes_itself(zkprov: Planted) -> None:
-    for line in ("completion bash", "help add-node", "version"):
+    for line in ("completion bash", "config", "help add-node", "version"):
         zkprov(line)
 
 

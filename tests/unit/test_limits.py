@@ -11,6 +11,7 @@ import click
 import pytest
 
 from zkprov.cli import zkprov
+from zkprov.cli.duration_types import Duration
 from zkprov.connect import dial
 from zkprov.connect.ssh import config as ssh_config
 from zkprov.engine.notify import sender
@@ -135,7 +136,7 @@ def parameters(command: click.Command) -> Iterator[click.Parameter]:
 
 
 def test_no_option_accepts_a_number_that_is_none() -> None:
-    numbers = [one for one in parameters(zkprov) if isinstance(one.type, click.types.FloatParamType)]
+    numbers = [one for one in parameters(zkprov) if isinstance(one.type, click.types.FloatParamType | Duration)]
     assert numbers
     for one in numbers:
         for value in ("nan", "inf"):

@@ -22,8 +22,9 @@ from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import completed, sources_option, target_option
 from zkprov.reports.terminal import guarded
 
+LOOKING = "Look, and change nothing"
 SECTIONS = {
-    "Look, and change nothing": {
+    LOOKING: {
         "status": ("zkprov.cli.status:status", "Show all servers, the leader and an overall verdict."),
         "check": ("zkprov.cli.status:check", "Run all health checks once."),
         "prove": ("zkprov.cli.prove:prove", "Check whether two leaders could be elected."),
@@ -68,6 +69,7 @@ SECTIONS = {
         "backup": ("zkprov.cli.backup:backup", "Create, list, verify or fetch backups."),
         "retired": ("zkprov.cli.retired:retired", "List removed servers; confirm that disks are wiped."),
         "grant": ("zkprov.cli.grant:grant", "Allow a user other than the super user to change members."),
+        "config": ("zkprov.cli.config:config", "Check the configuration file, and show its defaults."),
         "completion": ("zkprov.cli.completion:completion", "Print the shell completion script."),
         "help": ("zkprov.cli.about:help_", "Show the help of zkprov, or of a command."),
         "version": ("zkprov.cli.about:version", "Show the version of zkprov."),
@@ -120,6 +122,8 @@ MAY_BE_EMPTY = ("--reason", "--as", "--notify")
 act on something else.
 """
 
+ASKS_FOR_HELP = "zkprov.asks_for_help"
+
 
 class LazyGroup(click.Group):
     context_class = HelpContext
@@ -133,6 +137,9 @@ class LazyGroup(click.Group):
             if option.startswith("--") and assigned and not value and option not in MAY_BE_EMPTY:
                 raise click.UsageError(f"The value of {option!r} is empty. Is a variable unset?", ctx)
         words = list(args)
+        ctx.meta[ASKS_FOR_HELP] = any(
+            word in ctx.help_option_names and before not in MAY_BE_EMPTY for before, word in pairwise(["", *words])
+        )
         rest = super().parse_args(ctx, args)
         if not ctx.resilient_parsing:
             # an option after the command overrides one before it
@@ -195,9 +202,14 @@ class LazyGroup(click.Group):
 @click.option("--journal", metavar="FILE", help="File that records all runs. [env: ZKPROV_JOURNAL]")
 @click.pass_context
 def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, journal: str | None) -> None:
-    """Store the options that precede the command."""
+    """Store the options that precede the command, and read the configuration file."""
     ctx.with_resource(guarded())
     ctx.obj = {"inventory": inventory, "ensemble": ensemble, "journal": journal}
+    # a broken configuration file must not hide the help
+    if ctx.invoked_subcommand and not ctx.meta[ASKS_FOR_HELP]:
+        from zkprov.cli.config_file import use_defaults
+
+        use_defaults(ctx, ctx.invoked_subcommand)
 
 
 def main() -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from zkprov.cli.config_file import configured_value
 from zkprov.model.inventory_sources import joined_sources, sources_of
 
 _MAX_BYTES = 1_000_000
@@ -44,6 +45,8 @@ def hosts(ctx: click.Context, _param: click.Parameter, incomplete: str) -> list[
     path = joined_sources(typed_paths) or os.environ.get("ZKPROV_INVENTORY")
     group = ctx.params.get("ensemble") or given.get("ensemble") or os.environ.get("ZKPROV_ENSEMBLE") or ""
     try:
+        if not path and (path := configured_value(ctx, "inventory")):
+            group = group or configured_value(ctx, "ensemble") or ""
         if not path:
             from zkprov.lab.fleet import default_lab
 

@@ -22,6 +22,12 @@ EXAMPLES = {
         "Show how a server would be added, and change nothing.":
             "zkprov -i hosts.yml plan add-node zk4",
     },
+    "zkprov config": {
+        "Show which configuration file is in use, and its values.":
+            "zkprov config",
+        "Start a file for this folder from the values in use.":
+            "zkprov config > new.toml",
+    },
     "zkprov status": {
         "Look at an ensemble through one of its servers.":
             "zkprov status --connect zk1:2181",

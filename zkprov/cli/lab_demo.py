@@ -99,6 +99,9 @@ def _run(command: list[str], inventory: str | None, expect: int = 0) -> None:
     click.echo(f"\n$ zkprov {' '.join(command)}")
     # a lab has its own passwords, and must not get those of another ensemble
     environment = for_others(os.environ, {"ZKPROV_INVENTORY": inventory} if inventory else {})
+    # nor its name, hooks or waits
+    environment.pop("ZKPROV_ENSEMBLE", None)
+    environment["ZKPROV_CONFIG"] = os.devnull
     sys.stdout.flush()
     done = subprocess.run(_argv(command), env=environment, stdin=subprocess.DEVNULL, check=False)
     if done.returncode != expect:

@@ -117,6 +117,7 @@ def _line(text: str) -> str:
 ENVIRONMENT = {
     "ZKPROV_INVENTORY": "Ansible inventory, or several with commas, if -i is not given. An empty value is an error.",
     "ZKPROV_ENSEMBLE": "Group of the ensemble in the inventory, if -E is not given.",
+    "ZKPROV_CONFIG": "Configuration file with defaults; /dev/null for none. See zkprov config --help.",
     "ZKPROV_INVENTORY_TIMEOUT": "Time for Ansible to read an inventory, such as 5m. [default: 60s]",
     "ZKPROV_JOURNAL": "File that records all runs, if --journal is not given. An empty value is an error.",
     "ZKPROV_NOTIFY": "Command, webhook or service for status --watch, notify test, and runbooks with notify: {env: …}.",
@@ -128,6 +129,7 @@ ENVIRONMENT = {
     "ZKPROV_RUNBOOK": "Name of the runbook. zkprov sets it for probes, with ZKPROV_INVENTORY and ZKPROV_ENSEMBLE.",
     "ZKPROV_TRACEBACK": "Any value: print a traceback if zkprov itself fails.",
     "XDG_STATE_HOME": "Folder for zkprov/, with the journal and labs. [default: ~/.local/state]",
+    "XDG_CONFIG_HOME": "Folder for zkprov/config.toml. [default: ~/.config]",
     "XDG_CACHE_HOME": "Folder for zkprov/, with the downloads of labs and the inventory cache. [default: ~/.cache]",
 }
 """Environment variables of zkprov. Programs that zkprov starts do not get the passwords."""
@@ -145,6 +147,7 @@ EXIT_CODES = {
 }
 
 FILES = {
+    "./zkprov.toml, ~/.config/zkprov/config.toml, /etc/zkprov/config.toml": "Defaults; the first that exists is read.",
     "~/.local/state/zkprov/": "The journal of the runs from this machine, and labs.",
     "/var/lib/zkprov/": "On each host: the run that may change it, and whether its server may start.",
 }

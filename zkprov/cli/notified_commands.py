@@ -16,7 +16,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.shell import shell_command
 from zkprov.runbooks.commands import is_usual_journal
 
-SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE")
+SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE", "ZKPROV_CONFIG")
 _COMMAND = re.compile(r"(?:^|(?<=: ))(?=(?:[A-Z_]+=\S+ )?zkprov (?P<first>[\w-]+))")
 """The place where a command begins: at the start of the text, or after a colon."""
 

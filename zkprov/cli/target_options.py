@@ -11,12 +11,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import click
 
+from zkprov.cli import LOOKING, SECTIONS
 from zkprov.cli.ci_reports import account
+from zkprov.cli.config_file import configured_value
 from zkprov.cli.duration_types import Duration
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import F, remember_joined, sources_option, target_option
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory_sources import joined_sources
+from zkprov.model.inventory_sources import inventory_options, joined_sources, sources_of
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -28,7 +30,9 @@ FILE = click.Path(dir_okay=False)
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 OVERRIDING = "that override the shipped ones"
 
-inventory_option = sources_option("Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] [default: the running lab]")
+inventory_option = sources_option(
+    "Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] [default: from the configuration file, or the running lab]"
+)
 ensemble_option = target_option(
     "-E", "--ensemble", metavar="GROUP", help="Group of the ensemble in the inventory. [env: ZKPROV_ENSEMBLE]"
 )
@@ -152,10 +156,13 @@ def ensemble_of(given: Mapping[str, Any]) -> Ensemble:
 
 
 def inventory_of(given: Mapping[str, Any], *, check_passwords: bool = True) -> Inventory:
-    """The inventory that the options, the environment or the running lab select. Raises `BadInput`."""
+    """The inventory that the options, the environment, the configuration file or a lab select. Raises `BadInput`."""
     from zkprov.inventory.read import read_inventory
 
     group = _named_ensemble(given["ensemble"])
+    if group is None and _explicit_inventory(given["inventory"]) is None:
+        # that group belongs to the inventory of the same file
+        group = configured_value(click.get_current_context(), "ensemble")
     read = read_inventory(inventory_path(given["inventory"], group), group, check_passwords=check_passwords)
     if (known := account()) is not None:
         known.ensemble = read.ensemble
@@ -172,11 +179,40 @@ def _named_ensemble(typed: str | None) -> str | None:
 
 def named_inventory(typed: str | None) -> str | None:
     """The sources that the operator has named, in one text; None leaves the choice to the labs. Raises `BadInput`."""
+    if explicit := _explicit_inventory(typed):
+        return explicit
+    ctx = click.get_current_context()
+    configured = configured_value(ctx, "inventory")
+    if configured and _changes_ensemble(ctx):
+        _refuse_beside_labs(configured)
+    return configured
+
+
+def _explicit_inventory(typed: str | None) -> str | None:
+    """The sources of `-i` or of the environment. Raises `BadInput`."""
     from zkprov.model.environment import chosen
 
     before = click.get_current_context().find_root().obj or {}
     paths = [path for path in (before.get("inventory"), typed) if path]
     return joined_sources(paths) or chosen(os.environ, "ZKPROV_INVENTORY")
+
+
+def _changes_ensemble(ctx: click.Context) -> bool:
+    asks = any(param.name == "yes" for param in ctx.command.params)
+    only_looks = ctx.find_root().invoked_subcommand in SECTIONS[LOOKING]
+    return asks and not only_looks
+
+
+def _refuse_beside_labs(configured: str) -> None:
+    """Raises `BadInput` while a lab runs. A command that was meant as a rehearsal must not change production."""
+    from zkprov.lab.fleet import running_labs
+
+    labs = running_labs()
+    if not labs or set(sources_of(configured)) <= set(labs.values()):
+        return
+    ways = [f"add {inventory_options(path)}  # for the lab {name}" for name, path in labs.items()]
+    ways.append(f"add {inventory_options(configured)}  # for the inventory of that file")
+    raise BadInput("a lab is running, but the configuration file names an inventory", remedy="\n".join(ways))
 
 
 def has_default_target() -> bool:

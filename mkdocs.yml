@@ -40,9 +40,11 @@ nav:
       - Restart, patch and upgrade: restarting.md
       - Large and busy ensembles: large-ensembles.md
       - Back up and restore: backup.md
-      - CI and runbooks: automation.md
+      - Change through CI: automation.md
+      - Patch in a maintenance window: runbooks.md
+      - Resume, abort or pause a run: runs.md
       - Many ensembles: fleet.md
-      - Monitor: watching.md
+      - Look and monitor: watching.md
       - Notifications: notifications.md
       - For application developers: applications.md
   - Problems:

@@ -60,7 +60,7 @@ def test_the_example_that_reboots_hosts_also_patches_them() -> None:
 
 
 def test_the_example_in_the_docs_is_valid_and_all_top_level_keys_are_explained() -> None:
-    page = (EXAMPLES[0].parents[1] / "docs/automation.md").read_text()
+    page = (EXAMPLES[0].parents[1] / "docs/runbooks.md").read_text()
     example = page.partition("```yaml\nrunbook:")[2].partition("```")[0]
     assert made(f"runbook:{example}").window is not None
     assert all(f"| `{key}` |" in page for key in json.loads(schemas()["runbook"])["properties"])

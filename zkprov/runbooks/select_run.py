@@ -103,7 +103,7 @@ def has_window(book: Runbook) -> None:
     """Raises `BadInput` for a runbook without a window, because a timer would begin it at each call."""
     if book.window is None:
         what = "it has no window, so a timer would start it every few minutes"
-        raise BadInput(what, place=book.place, remedy="add a window; see docs/automation.md")
+        raise BadInput(what, place=book.place, remedy="add a window; see docs/runbooks.md")
 
 
 def changed_since(runner: RunbookRunner, file: Path, run: RunbookRecord) -> StaleError | None:

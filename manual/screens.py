@@ -27,10 +27,25 @@ from zkprov.lab.home import cache_home
 from zkprov.live.activity import LOG_MARK
 from zkprov.reports.text import LOG_WIDTH
 
+_EDIT_INVENTORY = " && sed -i '{}' .local/state/zkprov/labs/kafka_zk/inventory.yml"
+_REGISTER_BILLING = (
+    "import sys, time; from kazoo.client import KazooClient; zk = KazooClient(sys.argv[1]); zk.start(); "
+    "[zk.create('/billing/nodes/' + n, ephemeral=True, makepath=True) for n in ('n1', 'n2')]; time.sleep(60)"
+)
 SCENES = {
     "tour": ":",  # the page itself starts the lab
     "three": "zkprov lab up --name kafka_zk",
     "five": "zkprov lab up --name kafka_zk --servers 5",
+    "new-port": "zkprov lab up --name kafka_zk --servers 5"
+    + _EDIT_INVENTORY.format("/ zk3:$/,/_client_port/s/_client_port: .*/_client_port: 2182/"),
+    "new-setting": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5"
+    + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/"),
+    "billing": "zkprov lab up --name kafka_zk"
+    + _EDIT_INVENTORY.format(
+        "/zkprov_lab:/{p;s|zkprov_lab.*|zkprov_dependents: "
+        "[{name: billing, paths: {members: /billing/nodes/*}, members: [n1, n2]}]|}"
+    )
+    + f' && setsid -f python -c "{_REGISTER_BILLING}" $(zkprov connect-string) >/dev/null 2>&1 </dev/null; sleep 5',
     "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "static": "zkprov lab up --name kafka_zk --static",
     "backup": "zkprov lab up --name kafka_zk && zkprov backup create",

@@ -38,7 +38,7 @@ SCENES = {
     "five": "zkprov lab up --name kafka_zk --servers 5",
     "new-port": "zkprov lab up --name kafka_zk --servers 5"
     + _EDIT_INVENTORY.format("/ zk3:$/,/_client_port/s/_client_port: .*/_client_port: 2182/"),
-    "new-setting": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5"
+    "new-setting": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/"),
     "billing": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format(

@@ -5,6 +5,7 @@ from functools import lru_cache
 from pathlib import Path
 
 PACKAGE = Path(__file__).parent
+_program_names: dict[str, str] = {}
 
 
 def resource_folder(name: str) -> Path:
@@ -36,4 +37,11 @@ def program(name: str) -> str:
         texts[module] = text
 
     add(name)
-    return "\n".join(texts.values())
+    whole = "\n".join(texts.values())
+    _program_names[whole] = name
+    return whole
+
+
+def program_name(text: str) -> str:
+    """The name for which `program` has returned `text`."""
+    return _program_names.get(text, "a program")

@@ -190,6 +190,7 @@ class Planted:
             "ZKPROV_BECOME_PASSWORD": self.mark("sudo password"),
             "ZKPROV_NOTIFY": self.webhook_url(),
             "ZKPROV_TRACEBACK": "1",
+            "ZKPROV_VERBOSE": "2",
         }
 
     def start(self, line: str, inventory: str | Path | None = "files") -> Running:

@@ -21,7 +21,7 @@ QUICK = ("--yes", "--settle", "0.3", "--samples", "2", "--sample-interval", "0.1
 SEASON = ("--season", "2s", "--reason", "soak")
 """A suggestion leaves this out, and would then wait for 15 minutes."""
 CHANGES = ("add-node", "remove-node", "replace-node", "set-role", "restart", "upgrade", "downgrade", "adopt")
-_DEFECT = re.compile(r"Traceback|was never awaited|unexpected|ZKPROV_TRACEBACK")
+_DEFECT = re.compile(r"Traceback|was never awaited|unexpected|zkprov itself failed")
 
 
 class Ended(NamedTuple):

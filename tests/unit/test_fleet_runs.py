@@ -41,7 +41,7 @@ class Fake:
     took_s = 1.25
     events_file = Path("/dev/null")
 
-    def __init__(self, arguments: Sequence[str], folder: Path) -> None:
+    def __init__(self, arguments: Sequence[str], folder: Path, ensemble: str) -> None:
         self.started.append(list(arguments))
         name = next(a.partition("=")[2] for a in arguments if a.startswith("--ensemble="))
         planning = "plan" in arguments

@@ -20,6 +20,7 @@ from zkprov.cli.repeated_options import refuse_repeated
 from zkprov.cli.shared_options import HelpContext, prepare
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import completed, sources_option, target_option
+from zkprov.cli.verbose_option import add_verbose_option
 from zkprov.reports.terminal import guarded
 
 LOOKING = "Look, and change nothing"
@@ -212,6 +213,9 @@ def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, jour
         use_defaults(ctx, ctx.invoked_subcommand)
 
 
+add_verbose_option(zkprov)
+
+
 def main() -> None:
     """Run the command line and exit. Errors are printed as messages, never as tracebacks."""
     raise_on_signal()
@@ -262,10 +266,14 @@ def _report_error(wrong: Exception) -> int:
     import os
     import traceback
 
+    from zkprov import debug_log
+
     if os.environ.get("ZKPROV_TRACEBACK"):
         traceback.print_exc()
+    elif debug_log.is_on():
+        debug_log.note_traceback(wrong)
     said = f"zkprov itself failed: {type(wrong).__name__}: {wrong}"
-    remedy = "zkprov history  # shows whether a run was started\nto report it, add the output with ZKPROV_TRACEBACK=1"
+    remedy = "zkprov history  # shows whether a run was started\nto report it, run the command again with -v, and add its output"
     click.echo(f"error: {said}", err=True)
     click.echo("next   " + remedy.replace("\n", "\n       "), err=True)
     error_document(said, remedy, 1)

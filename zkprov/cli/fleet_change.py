@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 ARGUMENTS = "zkprov.arguments"
 OWN = frozenset(
     {"fleet_all", "fleet_limit", "parallel", "max_fail", "canaries", "inventory", "ensemble", "yes", "dry_run", "output", "events", "junit",
-     "ask_become_pass"}
+     "ask_become_pass", "verbose"}
 )  # fmt: skip
 """Options of the whole change. They are not passed on to the commands for each ensemble."""
 OF_ONE = {"servers": "SERVER", "only": "--only", "data_of": "--data-of"}

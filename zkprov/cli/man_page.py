@@ -127,6 +127,7 @@ ENVIRONMENT = {
     "ZKPROV_SASL_PASSWORD": "SASL password of zkprov, also with --connect. It overrides password files.",
     "ZKPROV_BECOME_PASSWORD": "Password of sudo on the hosts, if -K is not given. The inventory overrides both.",
     "ZKPROV_RUNBOOK": "Name of the runbook. zkprov sets it for probes, with ZKPROV_INVENTORY and ZKPROV_ENSEMBLE.",
+    "ZKPROV_VERBOSE": "1: log each question, command and answer to stderr, like -v. 2: like -vv.",
     "ZKPROV_TRACEBACK": "Any value: print a traceback if zkprov itself fails.",
     "XDG_STATE_HOME": "Folder for zkprov/, with the journal and labs. [default: ~/.local/state]",
     "XDG_CONFIG_HOME": "Folder for zkprov/config.toml. [default: ~/.config]",

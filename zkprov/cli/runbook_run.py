@@ -143,7 +143,8 @@ def timeline_of(ctx: click.Context, book: Runbook, read: Inventory | None) -> Ti
 
     def run(words: list[str]) -> ProgramResult:
         command = zkprov(words, journal_path)
-        ended = run_child(command, stop=stopping.stop, environment=for_zkprov(os.environ), show=False)
+        environment = for_zkprov(os.environ)
+        ended = run_child(command, stop=stopping.stop, environment=environment, show=False, zkprov_command=words[0])
         if stopping.stop.is_set():
             again = f"zkprov runbook run --dry-run {shlex.quote(book.place)}"
             raise InterruptedRun("stopped by a signal", remedy=again)

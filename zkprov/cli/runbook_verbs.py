@@ -55,7 +55,7 @@ def _command(words: Sequence[str]) -> click.Command:
 
 
 def _verb(name: str, kind: Kind, words: tuple[str, ...], command: click.Command) -> Verb:
-    unsaid = {o.name for o in _options(_shared)} | {"alert-rules"}
+    unsaid = {o.name for o in _options(_shared)} | {"alert-rules", "verbose"}
     options = tuple(o for o in _options(command) if o.name not in unsaid)
     return Verb(name, kind, command.get_short_help_str(200), options, words, _parser(command))
 

@@ -20,6 +20,7 @@ from zkprov.cli.output import print_document
 from zkprov.cli.run_command import SignalHandler, journal_path, open_journal
 from zkprov.cli.suggested import typed_target
 from zkprov.cli.target_options import ensemble_of, inventory_of, target_options
+from zkprov.cli.verbose_option import is_verbose_option
 from zkprov.live.line import working
 from zkprov.model.errors import ZkprovError
 from zkprov.reports.terminal import say
@@ -48,7 +49,8 @@ class Salvages(click.Group):
     default = DEFAULT
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        if args and args[0] not in (*self.commands, *ctx.help_option_names):
+        first = next((word for word in args if not is_verbose_option(word)), None)
+        if first is not None and first not in (*self.commands, *ctx.help_option_names):
             args = [DEFAULT, *args]
         return super().parse_args(ctx, args)
 

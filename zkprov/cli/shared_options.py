@@ -7,6 +7,8 @@ from weakref import WeakSet
 
 import click
 
+from zkprov.cli.verbose_option import add_verbose_option
+
 _prepared: WeakSet[click.Command] = WeakSet()
 
 
@@ -41,3 +43,4 @@ def with_subcommands(command: click.Command, path: tuple[str, ...]) -> Iterator[
 def _prepare_one(command: click.Command, path: tuple[str, ...]) -> None:
     """The place for everything that each command gets."""
     command.context_class = HelpContext
+    add_verbose_option(command)

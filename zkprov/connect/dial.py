@@ -18,9 +18,12 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import TypeVar
 
+from zkprov import debug_log
+from zkprov.connect.logged_answers import connect_text, place_and_question, summary_of
 from zkprov.connect.threads import CallQueue, in_thread
 from zkprov.connect.tls import Tls, untrusted
 from zkprov.connect.tunnels import NO_TUNNELS, Tunnels
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.server import HostPort
@@ -192,7 +195,10 @@ class Dialer:
 
         try:
             async with self.in_time():
-                return await in_thread(ask, self.limits.threads)
+                with Exchange(at, "resolve the name", Shown.IF_CHANGED) as logged:
+                    addresses = await in_thread(ask, self.limits.threads)
+                    logged.answer(", ".join(sorted(host for host, _ in addresses)))
+                return addresses
         except TimeoutError:
             raise Unanswered(Outcome.TIMEOUT, f"the name {at.host} was not resolved in time") from None
         except (OSError, UnicodeError) as error:
@@ -211,8 +217,12 @@ class Dialer:
         addresses = await self.resolve(at)
         context = context or (self._tls.context_at(at) if self._tls else None)
         async with self.limits.sockets:
-            opening = self._tunnelled(at, context) if at in self._tunnels else self._first(addresses, at, context)
-            reader, writer = await opening
+            is_tunnelled = at in self._tunnels
+            # the line of the question tells enough about a plain connection
+            shown = Shown.IF_CHANGED if context or is_tunnelled else Shown.DETAIL
+            with Exchange(at, connect_text(has_tls=bool(context), is_tunnelled=is_tunnelled), shown):
+                opening = self._tunnelled(at, context) if is_tunnelled else self._first(addresses, at, context)
+                reader, writer = await opening
             try:
                 name = writer.get_extra_info("sockname")
                 if name:
@@ -278,6 +288,14 @@ class Dialer:
 
         `question` is a function, because a coroutine would never be awaited if this call is cancelled before it begins.
         """
+        if not debug_log.is_on():
+            return await self._fact(source, question)
+        with Exchange(*place_and_question(source), Shown.IF_CHANGED) as logged:
+            fact = await self._fact(source, question)
+            logged.answer(*summary_of(fact))
+        return fact
+
+    async def _fact(self, source: str, question: Callable[[], Awaitable[T]]) -> Fact[T]:
         asked = self.since()
         try:
             async with self.in_time():

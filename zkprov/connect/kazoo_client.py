@@ -12,7 +12,9 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from zkprov import debug_log
 from zkprov.connect.keyring import NO_KEYS, Keyring
+from zkprov.connect.logged_requests import log_requests
 from zkprov.model.errors import InterruptedRun, NotAllowed, NotHealthyError
 from zkprov.model.server import HostPort
 
@@ -63,6 +65,8 @@ def connect(
         logger=quiet,
         handler=handler,
     )
+    if debug_log.is_on():
+        log_requests(client, handler)
     ours = None
     if sasl is not None:
         from zkprov.connect.kazoo_sasl import use_sasl

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any
 from kazoo.handlers.threading import SequentialThreadingHandler
 
 from zkprov.connect.keyring import NO_KEYS, Keyring
+from zkprov.connect.logged_answers import connect_text
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import CLIENT_ANSWER
 from zkprov.model.server import HostPort
@@ -80,6 +82,8 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
         self._tls, self._tunnels = tls, tunnels
         self._numbered: dict[tuple[str, int], HostPort] = {}
         self._opened: tuple[str, socket.socket] | None = None
+        self.server = "ZooKeeper"
+        """The address to which the client has connected last, for the debug log."""
         self.refused_bytes = 0
         """The size of the last answer that was too large; 0 if there was none."""
         self.hosts = self.named(servers)
@@ -101,7 +105,15 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
     def create_connection(
         self, address: tuple[str, int], hostname: str | None = None, timeout: float | None = None, **_: Any
     ) -> LimitedSocket:
-        limit_s = timeout or 10.0
+        tunnelled = self._numbered.get((address[0], address[1]))
+        server = str(tunnelled or HostPort(address[0], address[1]))
+        question = connect_text(has_tls=self._tls is not None, is_tunnelled=tunnelled is not None)
+        with Exchange(server, f"{question} for changes", Shown.IF_CHANGED):
+            opened = self._open_to(address, hostname, timeout or 10.0)
+        self.server = server
+        return opened
+
+    def _open_to(self, address: tuple[str, int], hostname: str | None, limit_s: float) -> LimitedSocket:
         deadline = time.monotonic() + limit_s
         numbered = self._numbered.get((address[0], address[1]))
         if numbered is not None and self._tunnels is not None:

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 
 import msgspec
 
+from zkprov.engine.logged_events import log_event
 from zkprov.model.errors import ZkprovError
 
 Value = str | int | float | bool | None | list[str] | dict[str, str]
@@ -47,6 +48,7 @@ class Events:
     def emit(self, kind: str, **evidence: Value) -> None:
         """Raises the `ZkprovError` of a reader, except in `ignoring_lost_events`."""
         event = Event(rfc3339(self._now()), self.run, self.step, kind, evidence)
+        log_event(self.step, kind, evidence)
         lost: list[str] = []
         for reader in [r for r in self._readers if r not in (self._waived or ())]:
             try:

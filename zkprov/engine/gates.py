@@ -13,6 +13,7 @@ from zkprov.engine.start_meter import BacklogMeter
 from zkprov.engine.time_limit import TimeLimit
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.logged_gates import log_gates
 from zkprov.ensemble.next_digest import cause_digest
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.facts import Survey
@@ -105,6 +106,7 @@ class GateWaiter:
             excused=excused | self.leaving,
             releases=self.releases,
         )
+        log_gates(health)
         several = sum(not x.stranger for x in health.leaders) > 1
         self._doubted_since = (self._doubted_since or self._clock.monotonic()) if several else None
         self._before, self._last = earlier, survey

@@ -14,6 +14,8 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
+from zkprov import debug_log
+from zkprov.debug_log import Exchange, Shown
 from zkprov.live.area import AREA
 from zkprov.model.environment import for_others
 from zkprov.model.limits import PROGRAM_OUTPUT
@@ -49,6 +51,7 @@ def run(
     whole: bool = False,
     raw: bool = False,
     meanwhile: Callable[[], None] = lambda: None,
+    zkprov_command: str = "",
 ) -> ProgramResult:
     """Runs a program until it ends. It gets SIGTERM after `stop` or `timeout_s`. The exit code is 127 if it cannot be started.
 
@@ -59,18 +62,26 @@ def run(
     `raw`: print them unchanged, because the program is a zkprov; otherwise control characters are removed
     `whole`: also stop the processes that it has started; zkprov does that itself
     `meanwhile`: is called repeatedly while it runs
+    `zkprov_command`: its command, if it is a zkprov; its debug log is then added to ours
     """
+    # only the name is logged, because an argument may be a secret
+    name = f"zkprov {zkprov_command}" if zkprov_command else "".join(words[:1])
+    logged = Exchange("this machine", f"run {name}", Shown.TWICE)
+    variables = for_others(os.environ) if environment is None else environment
+    its_log = debug_log.child_log(zkprov_command) if zkprov_command else contextlib.nullcontext(debug_log.ChildLog())
     try:
-        process = subprocess.Popen(
-            list(words),
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            env=for_others(os.environ) if environment is None else dict(environment),
-            pass_fds=tuple(keep_open),
-            start_new_session=True,  # Ctrl-C at the terminal must reach it only once, through `stop`
-        )
+        with its_log as log:
+            process = subprocess.Popen(
+                list(words),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                env={**variables, **log.environment},
+                pass_fds=(*keep_open, *log.descriptors),
+                start_new_session=True,  # Ctrl-C at the terminal must reach it only once, through `stop`
+            )
     except (OSError, ValueError) as wrong:
+        logged.end(wrong)
         return ProgramResult(127, said=f"cannot be started: {getattr(wrong, 'strerror', None) or wrong}")
     output, said = bytearray(), bytearray()
     readers = [
@@ -85,7 +96,10 @@ def run(
     writer = threading.Thread(target=_give, args=(process, given), daemon=True)
     for thread in (*readers, writer):
         thread.start()
-    late = _await(process, stop, timeout_s, whole, meanwhile)
+    with logged:
+        late = _await(process, stop, timeout_s, whole, meanwhile)
+        log.wait_for_last_lines()
+        logged.answer("stopped at its time limit" if late else debug_log.exit_text(process.returncode))
     for reader in readers:
         reader.join(1)
     last = [line for line in said.decode("utf-8", "replace").splitlines() if line.strip()]

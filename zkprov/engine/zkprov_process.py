@@ -14,6 +14,8 @@ from pathlib import Path
 import msgspec
 
 import zkprov
+from zkprov import debug_log
+from zkprov.debug_log import Exchange, Shown
 from zkprov.engine.event_file import EventFile
 from zkprov.engine.events import Event
 from zkprov.engine.result import Result
@@ -48,8 +50,11 @@ class ChangeOutput(msgspec.Struct, frozen=True):
 class Child:
     """A process `zkprov ARGUMENTS`. It has a session of its own, so that a key pressed at the terminal does not stop it directly."""
 
-    def __init__(self, arguments: Sequence[str], folder: Path) -> None:
-        """`folder`: is created for its output. Raises `BadInput` if the process cannot be started."""
+    def __init__(self, arguments: Sequence[str], folder: Path, ensemble: str = "") -> None:
+        """`folder`: is created for its output. `ensemble`: its name in the debug log.
+
+        Raises `BadInput` if the process cannot be started.
+        """
         self.arguments = tuple(arguments)
         self._began = time.monotonic()
         self.took_s = 0.0
@@ -57,13 +62,21 @@ class Child:
         self._events = EventFile(folder / "events")
         environment = for_zkprov(os.environ, reports=False)  # the fleet command writes one report for all
         command = this_zkprov(arguments)
+        self._logged = Exchange(ensemble, "run zkprov for this ensemble", Shown.TWICE)
         try:
             folder.mkdir(mode=0o700)
-            with self._out.open("wb") as out, self._err.open("wb") as err:
+            with self._out.open("wb") as out, self._err.open("wb") as err, debug_log.child_log(ensemble) as self._log:
                 self._process = subprocess.Popen(
-                    command, stdin=subprocess.DEVNULL, stdout=out, stderr=err, env=environment, start_new_session=True
+                    command,
+                    stdin=subprocess.DEVNULL,
+                    stdout=out,
+                    stderr=err,
+                    env={**environment, **self._log.environment},
+                    pass_fds=self._log.descriptors,
+                    start_new_session=True,
                 )
         except OSError as wrong:
+            self._logged.end(wrong)
             raise BadInput(f"cannot start another zkprov process: {wrong.strerror}", remedy="--parallel 1") from None
 
     @property
@@ -74,6 +87,9 @@ class Child:
             return None
         if not self.took_s:
             self.took_s = time.monotonic() - self._began
+            self._log.wait_for_last_lines()
+            self._logged.answer(debug_log.exit_text(code))
+            self._logged.end()
         return code if code >= 0 else 7
 
     @property

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -22,6 +21,7 @@ from zkprov.checks.stop_or_remove import Leave, Reason, in_removal_order
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, in_short
 from zkprov.connect.dial import MORE_S, Dialer, is_ip_address
 from zkprov.connect.keyring import NO_KEYS, Credentials, Keyring
+from zkprov.connect.names import addresses_of
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls, context_of
 from zkprov.ensemble.dependents import MARGIN_S, find_in_tree
@@ -269,16 +269,10 @@ async def _ask_cluster(
 async def _resolve(names: Sequence[str], dialer: Dialer, timeout_s: float) -> dict[str, frozenset[str]]:
     """The addresses of all names that resolve here."""
 
-    def look_up(name: str) -> frozenset[str]:
-        try:
-            return frozenset(str(found[4][0]) for found in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM))
-        except (OSError, UnicodeError):
-            return frozenset()
-
     async def one(name: str) -> frozenset[str]:
         try:
             async with asyncio.timeout(timeout_s):
-                return await in_thread(partial(look_up, name), dialer.limits.threads)
+                return await in_thread(partial(addresses_of, name), dialer.limits.threads)
         except TimeoutError:
             return frozenset()
 

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeVar
 
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.errors import BusyError, InterruptedRun
 from zkprov.model.printable import printable
 
@@ -68,12 +69,11 @@ def take(
             if not _is_first(client, lock, path, stop):
                 meanwhile(holder(), left_s)
 
-    try:
-        if _within(wait_s + PATIENCE_S, lambda: lock.acquire(timeout=wait_s), stop, tell):
-            return lock
-    except LockTimeout:
-        pass
-    raise busy_with(holder(), path)
+    with Exchange(path, "take the lock", Shown.TWICE):
+        with contextlib.suppress(LockTimeout):
+            if _within(wait_s + PATIENCE_S, lambda: lock.acquire(timeout=wait_s), stop, tell):
+                return lock
+        raise busy_with(holder(), path)
 
 
 def lost_connection_errors() -> tuple[type[Exception], ...]:
@@ -114,7 +114,7 @@ def busy_with(holder: str, path: str) -> BusyError:
 
 def give_back(client: KazooClient, lock: Lock) -> None:
     """Return the lock. Never raises."""
-    with contextlib.suppress(Exception):
+    with contextlib.suppress(Exception), Exchange(lock.path, "release the lock"):
         client.delete_async(f"{lock.path}/{lock.node}").get(timeout=GIVE_BACK_S)
 
 

@@ -8,6 +8,8 @@ from collections.abc import Set
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
+from zkprov.connect.names import addresses_of
+from zkprov.debug_log import Exchange
 from zkprov.ensemble.ensemble import over_ssh
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.facts import Reach
@@ -54,20 +56,13 @@ def members_on_hosts(ensemble: Ensemble, name: str, live: Members) -> list[tuple
         return found
     names = list({h.address for h in other_hosts} | {a.host for s in others for a in s.addresses})
     with ThreadPoolExecutor(min(32, len(names))) as pool:
-        resolved = dict(zip(names, pool.map(_resolved, names), strict=True))
+        resolved = dict(zip(names, pool.map(addresses_of, names), strict=True))
     return found + [
         (h, s)
         for h in other_hosts
         for s in others
         if any(a.quorum_port == h.quorum_port and resolved[a.host] & resolved[h.address] for a in s.addresses)
     ]
-
-
-def _resolved(name: str) -> set[str]:
-    """The addresses of a name; empty if it does not resolve here."""
-    with contextlib.suppress(OSError, UnicodeError):
-        return {str(address[0]) for *_, address in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}
-    return set()
 
 
 def listening_places(ensemble: Ensemble, name: str, places: Set[HostPort]) -> set[HostPort]:
@@ -84,7 +79,11 @@ def listening_places(ensemble: Ensemble, name: str, places: Set[HostPort]) -> se
 
 
 def _listens_at(place: HostPort) -> bool:
-    with contextlib.suppress(OSError), socket.create_connection((place.host, place.port), 1.0):
+    with (
+        contextlib.suppress(OSError),
+        Exchange(place, "connect"),
+        socket.create_connection((place.host, place.port), 1.0),
+    ):
         return True
     return False
 

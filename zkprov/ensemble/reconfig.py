@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from zkprov.debug_log import Exchange, Shown
 from zkprov.ensemble.lock import lost_connection_errors, request_errors
 from zkprov.model.members import Members, Seat
 from zkprov.model.server import Server
@@ -140,6 +141,25 @@ def _ask(
     stop: threading.Event | None,
 ) -> Outcome:
     """`ways`: joining, leaving, or the complete configuration; only one of them is set."""
+    joining, leaving, complete = ways
+    change = f"joining {joining}" if joining else f"leaving {leaving}" if leaving else f"to {complete}"
+    is_test = from_config == NEVER_A_VERSION
+    question = (
+        "test of rights: a reconfig that must fail" if is_test else f"reconfig from config {from_config:x} {change}"
+    )
+    with Exchange("leader", question, Shown.ALWAYS if is_test else Shown.TWICE) as logged:
+        outcome = _send(client, ways, from_config, patience_s, stop)
+        logged.answer(outcome.answer, outcome.why)
+    return outcome
+
+
+def _send(
+    client: KazooClient,
+    ways: tuple[str | None, str | None, str | None],
+    from_config: int,
+    patience_s: float,
+    stop: threading.Event | None,
+) -> Outcome:
     from kazoo.exceptions import KazooException
 
     if from_config <= 0:

@@ -11,6 +11,7 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.time_limits import patience_s
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.logged_gates import log_gates
 from zkprov.ensemble.next_digest import cause_digest
 from zkprov.ensemble.write_session import writer
 from zkprov.model.errors import NotAllowed
@@ -46,8 +47,10 @@ def steady_health(
         and gate.verdict is not Verdict.PASS
         and time.monotonic() < deadline
     ):
+        log_gates(health)
         time.sleep(0.2)
         health = check_health(
             ensemble.survey(), Purpose.CHANGE, earlier=health.topology.survey, excused=silent, releases=releases
         )
+    log_gates(health)
     return health

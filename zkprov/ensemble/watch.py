@@ -14,6 +14,7 @@ from zkprov.checks.stuck_leader import SHUT_S
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.dependents import watch_brokers
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.logged_gates import log_gates
 from zkprov.ensemble.next_digest import cause_digest
 from zkprov.model.facts import Mode, Survey
 from zkprov.model.znode_stats import Compared, Scope
@@ -84,6 +85,7 @@ class Watcher:
             shut_s=0.0 if self._shut_since is None else now - self._shut_since,
             credentials=self._ensemble.has_credentials,
         )
+        log_gates(health)
         several = sum(not x.stranger for x in health.leaders) > 1
         self._doubted_since = (self._doubted_since or now) if several else None
         self._before, self._last = earlier, survey

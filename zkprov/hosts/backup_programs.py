@@ -11,6 +11,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.debug_log import Exchange
 from zkprov.model.environment import for_others
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError
 from zkprov.model.inventory import InventoryHost
@@ -53,6 +54,11 @@ def problem_of(kind: str, text: str, remedy: str, place: str) -> ZkprovError:
 
 def backup_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
     """On this machine."""
+    with Exchange(host.name, f"run backup {act}"):
+        return _run_here(host, act, given)
+
+
+def _run_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
     arguments = _arguments(host, act, given)
     if act in _OF_DISKS:
         from zkprov.remote import disk_files

@@ -15,12 +15,13 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from zkprov import limited_read
+from zkprov import debug_log, limited_read
+from zkprov.debug_log import Exchange, Shown
 from zkprov.inventory.cache import CacheEntry, remove_clear_cache
 from zkprov.inventory.findings import Finding
 from zkprov.inventory.process_limits import wait_within_limits
 from zkprov.inventory.search_settings import search_settings, settings_files
-from zkprov.inventory.source_files import absolute_sources, source_files
+from zkprov.inventory.source_files import SourceFile, absolute_sources, source_files
 from zkprov.inventory.ssh_access import OPTIONS
 from zkprov.inventory.ssh_access import VARIABLES as ACCESS
 from zkprov.model.durations import duration_s
@@ -81,10 +82,13 @@ def listing(path: str, *, as_last_read: bool = False) -> Listing:
     """
     remove_clear_cache()
     files = source_files(path)
+    if debug_log.is_on():
+        _log_files(files)
     settings_text = _settings_text()
     entry = CacheEntry(absolute_sources(path), files, settings_text)
     with contextlib.suppress(msgspec.MsgspecError):
         if kept := entry.recall():
+            debug_log.note(path, "inventory", "unchanged, taken from the cache", shown=Shown.IF_CHANGED)
             return msgspec.json.decode(kept, type=Listing)
     if (latest := _latest.get(path)) and latest.entry == entry.name:
         is_fresh = time.monotonic() - latest.at < _FRESH_S and not any(file.is_dynamic for file in files)
@@ -101,6 +105,13 @@ def listing(path: str, *, as_last_read: bool = False) -> Listing:
     entry.keep(msgspec.json.encode(found), [_written(values) for values in found.variables.values()])
     _latest[path] = _Remembered(entry.name, time.monotonic(), found)
     return found
+
+
+def _log_files(files: Sequence[SourceFile]) -> None:
+    for file in files:
+        if file.content:
+            size = f"{len(file.content)} bytes" + (", vaulted" if file.is_vaulted else "")
+            debug_log.note(file.path, "read for the inventory", size, shown=Shown.IF_CHANGED)
 
 
 def _written(value: Any, variable: str = "") -> Any:
@@ -294,14 +305,20 @@ def _attempt(name: str, arguments: list[str], path: str, given: bytes = b"") -> 
     limit_s = _time_s()
     environment = environment_with(ANSIBLE_LOCALHOST_WARNING="0", ANSIBLE_DEPRECATION_WARNINGS="0")
     command = [command_path(name), *arguments]
+    script = next((Path(word).name for word in arguments if word.endswith(".py") and word[0] != "-"), "")
     try:
-        with tempfile.TemporaryFile() as errors, tempfile.TemporaryFile() as questions:
+        with (
+            Exchange(path, f"run {script or name}", Shown.TWICE) as logged,
+            tempfile.TemporaryFile() as errors,
+            tempfile.TemporaryFile() as questions,
+        ):
             questions.write(given)
             questions.seek(0)
             with subprocess.Popen(
                 command, stdin=questions, stdout=subprocess.PIPE, stderr=errors, env=environment
             ) as asked:
                 answer, is_late = wait_within_limits(asked, limit_s, path)
+            logged.answer(debug_log.exit_text(asked.returncode))
             errors.seek(0)
             said = errors.read(1_000_000).decode(errors="replace")
     except OSError as error:

@@ -18,6 +18,8 @@ from typing import Any
 
 import msgspec
 
+from zkprov import debug_log
+from zkprov.debug_log import Exchange, Shown
 from zkprov.inventory.ansible import (
     OPENINGS,
     SECRETS,
@@ -162,7 +164,9 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
             **dict.fromkeys(("ANSIBLE_ASK_PASS", "ANSIBLE_BECOME_ASK_PASS", "ANSIBLE_ASK_VAULT_PASS"), "0"),
         )
         try:
-            said, code = _piped(command, environment, folder / "answer")
+            with Exchange(path, f"run {program} to render templates", Shown.TWICE) as logged:
+                said, code = _piped(command, environment, folder / "answer")
+                logged.answer("stopped at a limit" if code is None else debug_log.exit_text(code))
         except OSError as error:
             remedy = "pip install ansible-core"
             raise BadInput(f"{program} cannot be run: {error.strerror}", place=path, remedy=remedy) from None

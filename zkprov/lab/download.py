@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING
 import requests
 from jgo.maven import PythonResolver
 
+from zkprov.debug_log import Exchange, Shown
+from zkprov.model.disclosure import public_url
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.limits import CHECKSUM_FILE, DOWNLOAD, TooLarge
 
@@ -65,7 +67,12 @@ class CheckedResolver(PythonResolver):
         unfinished = target.with_name(f".{target.name}.{os.getpid()}.{threading.get_ident()}")
         digest = hashlib.sha1(usedforsecurity=False)
         try:
-            with session.get(url, stream=True, timeout=timeout) as response, unfinished.open("wb") as file:
+            with (
+                Exchange(public_url(url), f"download {artifact.filename}", Shown.TWICE) as logged,
+                session.get(url, stream=True, timeout=timeout) as response,
+                unfinished.open("wb") as file,
+            ):
+                logged.answer("" if response.ok else f"HTTP {response.status_code}")
                 if response.status_code == 404:
                     return None
                 response.raise_for_status()
@@ -85,7 +92,11 @@ class CheckedResolver(PythonResolver):
     def _published_sha1(self, url: str, artifact: Artifact) -> str | None:
         """The first word of the checksum file; None if the repository has no such file."""
         content = b""
-        with self._session().get(f"{url}.sha1", stream=True, timeout=artifact.context.timeout) as response:
+        with (
+            Exchange(public_url(url), f"download {artifact.filename}.sha1") as logged,
+            self._session().get(f"{url}.sha1", stream=True, timeout=artifact.context.timeout) as response,
+        ):
+            logged.answer("" if response.ok else f"HTTP {response.status_code}")
             if response.status_code == 404:
                 return None
             response.raise_for_status()

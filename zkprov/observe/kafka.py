@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from zkprov.connect.dial import NO_TLS, Dialer, Unanswered
 from zkprov.connect.tls import Tls
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.facts import Outcome
 from zkprov.model.kafka import BrokerFacts, ControllerFacts, Login, Mode, parse_voter
 from zkprov.model.server import HostPort
@@ -92,7 +93,7 @@ async def _converse(
 ) -> AsyncIterator[_Conversation]:
     """A connection that is ready for questions. `prefix`: what the inventory's keys for this port begin with."""
     async with dialer.connect(at) as (reader, writer):
-        node = _Conversation(reader, writer)
+        node = _Conversation(at, reader, writer)
         try:
             await node.read_versions()
         except (Unanswered, ConnectionError) as wrong:
@@ -209,12 +210,12 @@ def _voters(settings: Mapping[str, str]) -> dict[int, str]:
 class _Conversation:
     """Requests to one broker, each in the newest version that both sides know."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def __init__(self, at: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         from kafka.protocol.parser import KafkaProtocol
 
         # the library would log whole requests, passwords included
         logging.getLogger("kafka").setLevel(logging.CRITICAL)
-        self._reader, self._writer = reader, writer
+        self._at, self._reader, self._writer = at, reader, writer
         self._protocol: KafkaProtocol = KafkaProtocol(client_id="zkprov", receive_message_max_bytes=MAX_ANSWER)
         self._versions: dict[int, tuple[int, int]] = {}
 
@@ -268,6 +269,13 @@ class _Conversation:
             raise Unanswered(Outcome.DENIED, "it did not prove that it knows the SASL password") from None
 
     async def _exchange(self, request: Any) -> Any:
+        with Exchange(self._at, f"Kafka {type(request).__name__}", Shown.IF_CHANGED) as logged:
+            answer = await self._send_and_read(request)
+            if code := getattr(answer, "error_code", 0):
+                logged.answer(f"error code {code}")
+        return answer
+
+    async def _send_and_read(self, request: Any) -> Any:
         from kafka.errors import InvalidReceiveError, KafkaError
 
         self._protocol.send_request(request)

@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov import debug_log
 from zkprov.connect.threads import in_thread
 from zkprov.model.admin_access import AdminAccess
 from zkprov.model.dependents import Dependent, DependentState
@@ -108,6 +109,8 @@ class Questions:
 
     async def _srvr(self, number: int) -> None:
         target = self._targets[number]
+        for address in filter(None, (target.client, target.admin)):
+            debug_log.name_server(address, target.name)
         if target.client:
             self._facts[number]["srvr"] = await four_letter_words.ask(
                 self._dialer, target.client, "srvr", four_letter_words.parse_srvr
@@ -293,8 +296,9 @@ class Questions:
 
     async def _next_start(self, number: int, reader: Callable[[], Fact[StartFacts]]) -> None:
         """Asked after the disk, so that it cannot delay what the verdict needs."""
-        read = await self._dialer.fact("next start", partial(in_thread, reader, self._dialer.limits.disks))
-        self._facts[number]["start"] = read.value or Fact(read.source, read.outcome, detail=read.detail)
+        source = f"next start@{self._targets[number].name}"
+        read = await self._dialer.fact(source, partial(in_thread, reader, self._dialer.limits.disks))
+        self._facts[number]["start"] = read.value or Fact("next start", read.outcome, detail=read.detail)
 
     def _ask_all(self, target: Target) -> None:
         number = self._answers.add(target)

@@ -15,9 +15,12 @@ from typing import Any
 
 from kazoo.protocol import serialization as wire
 
+from zkprov import debug_log
 from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered, unanswered
 from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
 from zkprov.connect.keyring import NO_KEYS, Keyring
+from zkprov.connect.logged_requests import request_text
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.acls import Acl, Identity, Right
 from zkprov.model.facts import NO_RIGHT, Outcome
 from zkprov.model.server import HostPort
@@ -220,6 +223,12 @@ class Session:
         self._waiting.clear()
 
     async def _call(self, request: Any, xid: int | None = None) -> bytes:
+        if not debug_log.is_on():
+            return await self._exchange(request, xid)
+        with Exchange(self.at, request_text(request), Shown.DETAIL):
+            return await self._exchange(request, xid)
+
+    async def _exchange(self, request: Any, xid: int | None) -> bytes:
         if xid is None:
             self._xid = xid = self._xid % 0x7FFFFFFF + 1
         future: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()

@@ -13,6 +13,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov import debug_log
+from zkprov.debug_log import Shown
 from zkprov.model.dependents import Dependent
 from zkprov.model.facts import ClientSession, ServerFacts, Survey
 from zkprov.observe.questions import WORDS, Questions
@@ -106,7 +108,15 @@ async def _survey(asked: SurveyRequest, timeout_s: float, clock: Callable[[], fl
     own = asked.sessions.own_ids | frozenset(asked.own_sessions)
     took = time.monotonic() - started
     servers = tuple(_without_own(s, own, local_ends) for s in servers)
+    if debug_log.is_on():
+        _log_survey(asked.ensemble, servers, took)
     return Survey(asked.ensemble, began, round(took, 3), servers, dependents=tuple(asked.dependents))
+
+
+def _log_survey(ensemble: str, servers: Sequence[ServerFacts], took_s: float) -> None:
+    subject = f"survey of {servers[0].name}" if len(servers) == 1 else f"survey of {len(servers)} servers"
+    modes = ", ".join(f"{one.name} {one.srvr.value.mode if one.srvr.value else one.srvr.outcome}" for one in servers)
+    debug_log.note(ensemble, subject, modes, f"took {took_s:.2f} s", shown=Shown.NOW_AND_THEN)
 
 
 def _without_own(server: ServerFacts, own: frozenset[str], local_ends: Collection[tuple[str, int]]) -> ServerFacts:

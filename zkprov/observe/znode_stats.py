@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from kazoo.protocol import serialization as wire
 
 from zkprov.connect.dial import Unanswered
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.server import HostPort
 from zkprov.model.znode_stats import Reading, Unread, Znode
@@ -47,7 +48,8 @@ class BatchSession(Session):
             raise Unanswered(Outcome.TRUNCATED, "the session is closed")
         complete = self._waiting[BATCH_XID] = asyncio.get_running_loop().create_future()
         self._writer.write(b"".join(questions))
-        await complete
+        with Exchange(self.at, f"read {len(questions)} znodes", Shown.DETAIL):
+            await complete
         replies, self._replies = self._replies, []
         return replies
 

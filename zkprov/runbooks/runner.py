@@ -304,6 +304,7 @@ class RunbookRunner:
             keep_open=self.locks,
             show=show,
             raw=True,
+            zkprov_command=words[0],
             meanwhile=meanwhile,
         )
 

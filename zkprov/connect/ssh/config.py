@@ -14,6 +14,8 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from zkprov import debug_log
+from zkprov.debug_log import Exchange
 from zkprov.model.environment import for_others
 from zkprov.model.inventory import CONFIG_FILE, Access
 
@@ -143,15 +145,17 @@ def _resolve_target(name: str, arguments: Sequence[str], client: Sequence[str], 
 def _ask(name: str, arguments: Sequence[str], client: Sequence[str]) -> dict[str, list[str]]:
     command = [*client, "-G", "-T", *arguments, "--", name]
     try:
-        done = subprocess.run(
-            command,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=_TIMEOUT_S,
-            check=False,
-            text=True,
-            env=for_others(os.environ),
-        )
+        with Exchange(name, "run ssh -G") as logged:
+            done = subprocess.run(
+                command,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                timeout=_TIMEOUT_S,
+                check=False,
+                text=True,
+                env=for_others(os.environ),
+            )
+            logged.answer(debug_log.exit_text(done.returncode))
     except FileNotFoundError:
         raise ConfigRefused(f"this machine has no `{client[0]}`, which reads ~/.ssh/config", _INSTALL) from None
     except (OSError, ValueError) as error:

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from zkprov import debug_log
 from zkprov.connect.ssh.config import ConfigRefused, SshTarget, target_of_access
 from zkprov.connect.ssh.connection import SshConnection, import_paramiko, open_connection
 from zkprov.connect.ssh.errors import changed, printable, unreachable
@@ -28,11 +29,13 @@ from zkprov.connect.ssh.run_program import (
     sudo_refused,
 )
 from zkprov.connect.ssh.sudo import FindPassword, SudoLogins
+from zkprov.debug_log import Exchange, Shown
 from zkprov.model.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Outcome
 from zkprov.model.inventory import Access, InventoryHost
 from zkprov.model.server import HostPort
+from zkprov.resources import program_name
 
 if TYPE_CHECKING:
     import paramiko
@@ -106,11 +109,15 @@ class Connections:
         marker = secrets.token_hex(8)
         script = script_of(program, arguments, marker).encode()
         sign = ReadySign(f"{marker}\n\n".encode(), ready) if ready else None
+        act = arguments.get("act", "")
+        question = f"run {program_name(program)} {act}".rstrip() + " over SSH"
         try:
-            answer = self._run_script(host, script, marker, deadline, sign)
-            if lacks_python3(host, answer, marker):
-                self._searched.add(host.access)
+            with Exchange(host.name, question, Shown.ALWAYS if act else Shown.IF_CHANGED) as logged:
                 answer = self._run_script(host, script, marker, deadline, sign)
+                if lacks_python3(host, answer, marker):
+                    self._searched.add(host.access)
+                    answer = self._run_script(host, script, marker, deadline, sign)
+                logged.answer("ended by a signal" if answer.status < 0 else debug_log.exit_text(answer.status))
         except UnreachableError as problem:
             self._sudo.forget(host)
             raise self._with_host(problem, host) from None
@@ -133,7 +140,9 @@ class Connections:
         return self._answer(host, script, deadline + time.monotonic() - began, ready, password)
 
     def _try_password(self, host: InventoryHost, password: str) -> Answer:
-        answer = self._answer(host, b"", time.monotonic() + self.timeout_s, None, password)
+        with Exchange(host.name, "log in to sudo") as logged:
+            answer = self._answer(host, b"", time.monotonic() + self.timeout_s, None, password)
+            logged.answer("refused" if answer.is_refused_by_sudo else "accepted")
         self._last_opened = time.monotonic(), 0.0
         return answer
 
@@ -254,7 +263,8 @@ class Connections:
                 self._close(connection)
             opening_at = time.monotonic()
             try:
-                connection = self._open(target, deadline)
+                with Exchange(target, _login_text(target)):
+                    connection = self._open(target, deadline)
             except UnreachableError as problem:
                 place.failed, place.failed_at = problem, time.monotonic()
                 raise
@@ -330,6 +340,13 @@ class _Place:
         self.connection: SshConnection | None = None
         self.failed: UnreachableError | None = None
         self.failed_at = 0.0
+
+
+def _login_text(target: SshTarget) -> str:
+    text = f"SSH login as {target.user}"
+    if target.via is not None:
+        return f"{text} through {target.via}"
+    return f"{text} through its ProxyCommand" if target.proxy_command else text
 
 
 def _depth(target: SshTarget) -> int:

@@ -7,6 +7,7 @@ import threading
 
 import msgspec
 
+from zkprov.debug_log import Exchange, Shown
 from zkprov.engine.notify.failure import NO_ANSWER, Failure, Kind
 from zkprov.engine.notify.message import Message, Summary
 from zkprov.engine.notify.receiver import Receiver
@@ -18,6 +19,14 @@ TIMEOUT_S = 20.0
 
 def deliver(to: Receiver, message: Message, stop: threading.Event, timeout_s: float = TIMEOUT_S) -> Failure | None:
     """Returns None if the receiver has accepted the message. Never raises."""
+    # `repr` of a receiver leaves out all that may be secret
+    with Exchange(repr(to), "send a notification", Shown.TWICE) as logged:
+        failure = _deliver(to, message, stop, timeout_s)
+        logged.answer(f"failed ({failure.kind.name.lower()})" if failure else "accepted")
+    return failure
+
+
+def _deliver(to: Receiver, message: Message, stop: threading.Event, timeout_s: float) -> Failure | None:
     if to.command:
         return _to_command(to.command, message.body, stop, timeout_s)
     if to.service:

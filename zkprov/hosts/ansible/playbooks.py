@@ -23,6 +23,8 @@ from typing import Any
 
 import msgspec
 
+from zkprov import debug_log
+from zkprov.debug_log import Exchange, Shown
 from zkprov.hosts.ansible.events import PlaySummary, condensed, message_of, part_of, read_event
 from zkprov.hosts.ansible.plain_values import as_plain_values
 from zkprov.hosts.ansible.ssh_args import VARIABLE, ssh_extra_args
@@ -149,6 +151,7 @@ class Plays:
         mark = f"{os.getpid()}-{time.monotonic_ns()}"
         try:
             with (
+                Exchange(place, f"run the hook {command}", Shown.TWICE) as logged,
                 tempfile.TemporaryFile() as said,
                 subprocess.Popen(
                     [str(command.absolute())],
@@ -167,6 +170,7 @@ class Plays:
                         _end_all(mark)
                         hook.wait()
                         break
+                logged.answer(debug_log.exit_text(hook.returncode))
                 said.seek(0)
                 last = condensed(said.read(100_000).decode(errors="replace").strip().rpartition("\n")[2])
         except OSError as error:
@@ -225,10 +229,12 @@ class Plays:
         options = ["--check"] * check + ["--diff"] * diff
         if answers:
             options.append("--ask-become-pass")
-        with self._recording(name, host) as keep:
+        logged = Exchange(host, " ".join(["run the playbook", playbook.name, *["--check"] * check]), Shown.TWICE)
+        with logged, self._recording(name, host) as keep:
 
             def heard(event: dict[str, Any]) -> bool:
                 line = read_event(event, summary)
+                _log_task(host, event, summary.task, line)
                 keep(None if line is None else {"play": part_of(name, event), **line})
                 return False
 
@@ -252,6 +258,7 @@ class Plays:
                 quiet=True,
                 suppress_env_files=True,
             )
+            logged.answer(str(runner.status), f"{summary.changed} changed")
             if runner.status in ("canceled", "timeout"):
                 _end_all(work.name)
             said = _last_words(work)
@@ -324,6 +331,14 @@ class Plays:
                         self._on_event(line)
 
             yield keep
+
+
+def _log_task(host: str, event: Mapping[str, Any], task: str, line: Mapping[str, Any] | None) -> None:
+    """Logs the start or the end of a task. `line`: what `read_event` has made of the event."""
+    if event.get("event") == "playbook_on_task_start":
+        debug_log.note(host, f"task `{task}` ...")
+    elif line is not None:
+        debug_log.note(host, f"task `{line['task']}`", "changed" if line["changed"] else line["outcome"])
 
 
 def has_hook(playbooks: Path | None, name: str) -> bool:

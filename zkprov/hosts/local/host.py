@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.debug_log import Exchange, Shown
 from zkprov.hosts.backup_programs import backup_here
 from zkprov.hosts.host import (
     checked_label,
@@ -252,9 +253,10 @@ class LocalHost:
             )
         self._keep_fence()
         if self.host.start_command:
-            self._server.start_by_command()
+            with Exchange(self.name, "run zkprov_start_command", Shown.TWICE):
+                self._server.start_by_command()
             return
-        with disk_of(self.host):
+        with Exchange(self.name, "start the server's process", Shown.TWICE), disk_of(self.host):
             make_folders(self._control)
             with host_state.control_locked(str(self._control)):
                 self._keep_fence()
@@ -270,7 +272,8 @@ class LocalHost:
 
     def stop(self, timeout_s: float) -> None:
         self._keep_fence()
-        self._server.stop(timeout_s)
+        with Exchange(self.name, "stop the server", Shown.TWICE):
+            self._server.stop(timeout_s)
 
     def stop_observer(self, server: int, version: int, wait_s: float, timeout_s: float, ready: Event) -> bool:
         return False

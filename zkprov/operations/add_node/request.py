@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from functools import partial
@@ -13,6 +12,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.inventory_mismatch import inventory_mismatches
 from zkprov.checks.topology import release_of, topology_of
 from zkprov.checks.verdict import first_stop
+from zkprov.connect.names import resolve
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.preflight import run_preflight
@@ -138,7 +138,7 @@ def check_resolves(host: InventoryHost) -> None:
     if host.tunnel:
         return  # only the far end of the tunnel must resolve its name
     try:
-        socket.getaddrinfo(host.address, host.client_port, type=socket.SOCK_STREAM)
+        resolve(host.address)
     except (OSError, UnicodeError) as error:
         what = f"{host.address} does not resolve: {getattr(error, 'strerror', None) or error}"
         remedy = "set its ansible_host or zkprov_address in the inventory, or correct your DNS"

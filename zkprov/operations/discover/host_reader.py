@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import socket
 import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+from zkprov.connect.names import addresses_of
 from zkprov.ensemble.ensemble import Ensemble, over_ssh
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput, NotHealthyError
@@ -45,17 +45,17 @@ class HostReader:
         """Raises `NotHealthyError` if several processes of a host look like one member."""
         with ThreadPoolExecutor(min(32, len(known) or 1)) as pool:
             ways = list(pool.map(lambda one: self._ways_to(*one), known))
-            resolves = list(pool.map(lambda one: one[0] is None or bool(_addresses(one[0].address.host)), known))
+            resolves = list(pool.map(lambda one: one[0] is None or bool(addresses_of(one[0].address.host)), known))
         wanted = [wanted_for(*one) for one in known]
         reaches = self._read_by_first_way(ways, wanted)
-        by_members = self._addresses_by_members([at for at in reaches if self._failed(at) and not _addresses(at)])
+        by_members = self._addresses_by_members([at for at in reaches if self._failed(at) and not addresses_of(at)])
         reaches = [by_members.get(at, at) for at in reaches]
         self._read_hosts(zip(reaches, wanted, strict=True))
         found = []
         for (line, facts), reach, here in zip(known, reaches, resolves, strict=True):
             host = self._read[reach]
             setup = only_server(reach or "this machine", host, line, facts.client if facts else None)
-            tunnel = bool(reach) and not (here and _addresses(reach))
+            tunnel = bool(reach) and not (here and addresses_of(reach))
             found.append(Member("", line, facts, reach, tunnel, host, setup))
         return tuple(found)
 
@@ -68,13 +68,13 @@ class HostReader:
         asked = facts.client.host if facts and facts.client else ""
         if not (facts and facts.up):
             ways = [self._read_with(line), written or asked]
-        elif _addresses(written) & _addresses(asked):
+        elif addresses_of(written) & addresses_of(asked):
             ways = sorted([written, asked], key=is_ip)
         else:
-            ways = [asked, "" if _addresses(written) else written]
+            ways = [asked, "" if addresses_of(written) else written]
         ways = list(dict.fromkeys(filter(None, ways))) or [""]
         if not self._access:
-            return ["" if any(map(is_local_address, _addresses(ways[0]))) else ways[0]]
+            return ["" if any(map(is_local_address, addresses_of(ways[0]))) else ways[0]]
         return ways
 
     def _read_with(self, line: Server | None) -> str:
@@ -139,14 +139,6 @@ def only_server(name: str, host: HostSetup, line: Server | None, client: HostPor
         remedy = "stop the process that is not the member, then repeat this command"
         raise NotHealthyError(f"{len(found)} processes look like {member}: {processes}", place=name, remedy=remedy)
     return found[0] if found else None
-
-
-def _addresses(host: str) -> set[str]:
-    """The addresses that a name has here; none if it does not resolve."""
-    try:
-        return {str(found[4][0]) for found in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)}
-    except (OSError, UnicodeError):
-        return set()
 
 
 def _ssh_hosts(addresses: Iterable[str], access: Mapping[str, Any]) -> tuple[InventoryHost, ...]:

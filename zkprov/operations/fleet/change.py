@@ -63,8 +63,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
     def __exit__(self, *_: object) -> None:
         end_all([child for child in self._children if child.code is None])
 
-    def _start(self, arguments: Sequence[str]) -> Child:
-        child = Child(arguments, self._folder / f"{len(self._children)}")
+    def _start(self, name: str, arguments: Sequence[str]) -> Child:
+        child = Child(arguments, self._folder / f"{len(self._children)}", name)
         self._children.append(child)
         return child
 
@@ -79,7 +79,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         while waiting or running:
             while waiting and len(running) < max(2, os.cpu_count() or 1):
                 name = waiting.pop(0)
-                running[name] = self._start(arguments(name, files[name]))
+                running[name] = self._start(name, arguments(name, files[name]))
             time.sleep(EVERY_S)
             for name, child in [(n, c) for n, c in running.items() if c.code is not None]:
                 del running[name]
@@ -124,7 +124,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
                 else:
                     events = self._folder / f"{len(self._children)}" / "events"
                     try:
-                        running[name] = self._start(arguments(name, events))
+                        running[name] = self._start(name, arguments(name, events))
                     except BadInput as wrong:
                         ends.append(EnsembleResult(name, 1, headline=str(wrong), next=(wrong.remedy,)))
             self.on_running(tuple(running))

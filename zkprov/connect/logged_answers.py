@@ -1,0 +1,79 @@
+"""Summaries of facts for the debug log. Only the fields named here are shown, so a new kind of answer shows nothing."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from zkprov.model.disk_facts import Disk
+from zkprov.model.facts import IN_WORDS, Conf, Digests, Fact, Identity, LeaderView, Outcome, Srvr, ZabState
+from zkprov.model.kafka import BrokerFacts
+from zkprov.model.ledger_entries import LedgerEntries
+from zkprov.model.members import Members
+
+_QUESTIONS = {
+    "zabstate": "AdminServer zabstate",
+    "leader": "AdminServer leader",
+    "hash": "AdminServer hash",
+    "voting_view": "AdminServer voting_view",
+    "monitor": "AdminServer monitor",
+    "connections": "AdminServer connections",
+    "identity": "read the oldest znode",
+    "next start": "read what would start",
+    "session": "open a session",
+    "disk": "read its files",
+    "dependents": "read the znodes of dependents",
+}
+_RUNNING = {True: "a server runs", False: "no server runs", None: ""}
+
+
+def connect_text(*, has_tls: bool, is_tunnelled: bool) -> str:
+    """How a connection is made."""
+    text = "connect with TLS" if has_tls else "connect"
+    return f"{text} through SSH" if is_tunnelled else text
+
+
+def place_and_question(source: str) -> tuple[str, str]:
+    """Splits the source of a fact, such as `srvr@10.0.0.1:2181`."""
+    question, _, place = source.rpartition("@")
+    if not question:
+        return "zkprov", source
+    return place, f"read {question}" if question.startswith("/") else _QUESTIONS.get(question, question)
+
+
+def summary_of(fact: Fact[Any]) -> tuple[str, str]:
+    """The state and the figures, as `debug_log.Exchange.answer` takes them."""
+    if fact.outcome is Outcome.TIMEOUT:
+        return IN_WORDS[fact.outcome], ""
+    if fact.outcome is not Outcome.OK:
+        return fact.detail or IN_WORDS[fact.outcome], ""
+    return summary_of(fact.value) if isinstance(fact.value, Fact) else _summary_of_value(fact.value)
+
+
+def _summary_of_value(value: object) -> tuple[str, str]:
+    state, figures = "ok", ""
+    match value:
+        case Srvr():
+            state = f"{value.mode}, {value.release}, epoch {value.epoch}"
+            figures = f"zxid {value.zxid:#x}, {value.znodes} znodes"
+        case ZabState():
+            state = f"id {value.server_id}, {value.phase}, {'voting' if value.voting else 'not voting'}"
+        case LeaderView():
+            state = "no leader" if value.leader_id < 0 else f"the leader is id {value.leader_id}"
+        case Conf():
+            state = f"id {value.server_id}, {value.members.config_text if value.members else 'standalone'}"
+        case Members():
+            state = value.config_text
+        case Identity():
+            state = f"{value.path}, czxid {value.czxid:#x}"
+        case Digests():
+            figures = f"{len(value.by_zxid)} checksums"
+        case LedgerEntries():
+            lock = f"locked by {value.lock_holder}" if value.lock_holder else "not locked"
+            state = f"{lock}, paused" if value.paused else lock
+        case Disk():
+            state = ", ".join(filter(None, (f"myid {value.my_id}", _RUNNING[value.active], *value.problems[:1])))
+        case BrokerFacts():
+            state = f"broker {value.id}, {value.mode}"
+        case dict() | tuple() | list():
+            figures = "1 entry" if len(value) == 1 else f"{len(value)} entries"
+    return state, figures

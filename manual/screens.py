@@ -50,6 +50,7 @@ SCENES = {
     "static": "zkprov lab up --name kafka_zk --static",
     "backup": "zkprov lab up --name kafka_zk && zkprov backup create",
     "fleet": "for n in hbase kafka solr; do zkprov lab up --name $n; done; zkprov lab break kill zk1 --name solr",
+    "down": "zkprov lab up --name kafka_zk && zkprov lab break kill zk2 --name kafka_zk",
     "outage": "zkprov lab break outage",
     "old-release": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5",
     # the runbook is made by the page's own commands

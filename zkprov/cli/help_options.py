@@ -37,7 +37,7 @@ HEADINGS = {
         "sasl_password_file",
     ),
     "Your own templates and playbooks": ("templates", "playbooks"),
-    "Output and CI": ("output", "detailed_exitcode", "events", "junit", "made_by", "help"),
+    "Output and CI": ("output", "detailed_exitcode", "events", "junit", "made_by", "verbose", "help"),
 }
 """Heading → the options below it, in the order of the help.
 

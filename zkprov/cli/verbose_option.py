@@ -16,6 +16,8 @@ _OFF = ("", "0", "false", "no", "off")
 
 def add_verbose_option(command: click.Command) -> None:
     """Gives the command `-v`. Its function does not get the value."""
+    if any(param.name == "verbose" for param in command.params):
+        return  # it shares the options of another command
     option = click.Option(
         ["-v", "--verbose"],
         count=True,

@@ -189,7 +189,7 @@ def test_exit_codes_are_told_alike() -> None:
 def test_every_variable_of_the_environment_is_told() -> None:
     files = [path for path in (ROOT / "zkprov").rglob("*.py") if "remote" not in path.parts]
     read = {name for path in files for name in re.findall(r"\b(?:ZKPROV|XDG)_[A-Z_]+", path.read_text())}
-    ours = {"ZKPROV_VALUES", "ZKPROV_PLAY", "ZKPROV_HOST", "ZKPROV_PHASE", "ZKPROV_RUN"}
+    ours = {"ZKPROV_VALUES", "ZKPROV_LOG_PIPE", "ZKPROV_PLAY", "ZKPROV_HOST", "ZKPROV_PHASE", "ZKPROV_RUN"}
     assert read - ours == set(man_page.ENVIRONMENT)
 
 

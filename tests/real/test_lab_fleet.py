@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.real.conftest import MakeLab
-from tests.real.driver import Zkprov, events_in, wait_for
+from tests.real.driver import Zkprov, edited_inventory, mode, wait_for
+from tests.real.test_slow_servers import held_java
 
 pytestmark = pytest.mark.real
 # one server is the cheapest ensemble, but its restart needs an override
@@ -18,23 +19,25 @@ RESTART = ("restart", "--yes", "--override", "R4", "--reason", "a test", "--samp
 
 def test_a_change_of_all_labs_is_resumed_by_its_suggested_command(make_lab: MakeLab, tmp_path: Path) -> None:
     a, b = make_lab(1, name="a", spares=0), make_lab(1, name="b", spares=0)
-    zkprov, events = Zkprov(a, tmp_path), tmp_path / "events.jsonl"  # its state folder is that of the labs
+    java, released = held_java(b, tmp_path)
+    edited_inventory(b, b.inventory_path, "zk1", zkprov_java=java)
+    zkprov = Zkprov(a, tmp_path)  # its state folder is that of the labs
     before_a, before_b = a.processes(), b.processes()
 
     seen = zkprov("check", "--all", "--output", "json", inventory=False).expect(0).json
     assert [(row["ensemble"], row["verdict"]) for row in seen["ensembles"]] == [("a", "safe"), ("b", "safe")]
 
-    waiting = ("--canary", "b", "--settle", "1h", "--events", str(events), "--output", "json")
-    running = zkprov.start(*RESTART, "--all", *waiting, inventory=False)
-    wait_for(lambda: [e for e in events_in(events) if e["kind"] == "settling"], 90, "the settling of the canary")
+    running = zkprov.start(*RESTART, "--all", "--canary", "b", "--output", "json", inventory=False)
+    wait_for(lambda: b.processes() not in ((), before_b), 90, "the start of the canary's server")
     running.signal(signal.SIGTERM)
     canary, other = running.wait().expect(7).json["ensembles"]
     assert (canary["ensemble"], other["outcome"]) == ("b", "not begun")
     assert a.processes() == before_a
-    assert b.processes() != before_b
 
+    released.touch()
+    wait_for(lambda: mode(b.host(1)) == "leader", 60, "a leader in b")
     suggested = shlex.split(canary["next"][0].partition("  ")[0])
     assert suggested == ["zkprov", "resume", "-E", "b"]
-    zkprov(*suggested[1:], "--settle", "0s", inventory=False).expect(0)
+    zkprov(*suggested[1:], inventory=False).expect(0)
     (run,) = zkprov("history", "-E", "b", "--output", "json", inventory=False).expect(0).json
     assert (run["id"], run["state"], run["inventory"]) == (canary["run"], "done", str(b.inventory_path))

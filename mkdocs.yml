@@ -32,7 +32,7 @@ nav:
       - Quick start: first.md
       - How zkprov keeps an ensemble safe: safety.md
   - Tasks:
-      - Rehearse in a busy lab: rehearsing.md
+      - Rehearse in a lab: rehearsing.md
       - Hosts and inventory: hosts.md
       - Adopt an existing ensemble: adopting.md
       - Add, remove and replace servers: members.md

@@ -120,7 +120,7 @@ def test_the_manual_page_has_every_command_and_option() -> None:
 def test_the_manual_page_is_troff(tmp_path: Path) -> None:
     page = man_page("1.2")
     macros = {line.split()[0] for line in page.splitlines() if line.startswith((".", "'"))}
-    assert macros <= {".TH", ".SH", ".SS", ".TP", ".PP", ".B", ".I", ".nf", ".fi", ".RS", ".RE"}
+    assert macros <= {".TH", ".SH", ".SS", ".TP", ".PP", ".B", ".I", ".nf", ".fi", ".RS", ".RE", ".br"}
     assert not re.search(r"\\(?![-e&]|\(aq|\(ti)", page), "no escape but those that are meant"
     assert not [line for line in page.splitlines() if not line.strip()], "an empty line is a paragraph nobody meant"
     if shutil.which("groff"):

@@ -103,10 +103,13 @@ refuses a change that could let a second leader be elected.
 \b
 Try it on this machine:  zkprov lab demo
 Look at your ensemble:   zkprov status --connect HOST:2181
-Help for a command:      zkprov COMMAND --help
+Help for a command:      zkprov help COMMAND
 """
 
-EXIT_CODES = """\b
+EXIT_CODES = """A DURATION is written as 30s, 15m, 1h or 7d. Names such as R2 are safety rules, which the manual
+explains in "Rules and evidence".
+
+\b
 Exit codes:
   0  done or safe          4  not healthy
   1  failed                5  busy or paused
@@ -198,7 +201,7 @@ class LazyGroup(click.Group):
 )
 @click.version_option(__version__, prog_name="zkprov")
 @sources_option("Ansible inventory; repeatable. [env: ZKPROV_INVENTORY]")
-@target_option("-E", "--ensemble", metavar="GROUP", help="Group of the ensemble in it. [env: ZKPROV_ENSEMBLE]")
+@target_option("-E", "--ensemble", metavar="GROUP", help="Inventory group of the ensemble. [env: ZKPROV_ENSEMBLE]")
 @sudo_option
 @click.option("--journal", metavar="FILE", help="File that records all runs. [env: ZKPROV_JOURNAL]")
 @click.pass_context

@@ -36,10 +36,14 @@ plan_add, add_node = plan_and_run_commands(
     click.option(
         "--role",
         type=click.Choice(["participant", "observer"]),
-        help="Role of the new servers. [default: their zkprov_role]",
+        help="Role of the new servers; a participant is a voter. [default: their zkprov_role]",
     ),
     season_option(),
-    click.option("--wait", is_flag=True, help="If there are too many newcomers (R2), wait instead of refusing."),
+    click.option(
+        "--wait",
+        is_flag=True,
+        help="If newcomers of earlier runs would be a quorum with the new server (R2), wait instead of refusing.",
+    ),
     plan="Plan to add servers, one at a time.",
     run=(
         "HOST is a host of the inventory. zkprov shows the plan, asks for confirmation and runs it.\n\n"

@@ -30,7 +30,11 @@ plan_adopt, adopt = plan_and_run_commands(
         is_flag=True,
         help="Leave units and releases as they are; `upgrade` may then refuse.",
     ),
-    duration_option("--soak", "60s", "If a newer release is needed, run it on one server for this long first."),
+    duration_option(
+        "--soak",
+        "60s",
+        "If a newer release is needed, run it on the first server for this long before the others get it.",
+    ),
     no_backup_option,
     no_handover_option,
     settle="0s",

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 def bootstrap(ctx: click.Context, /, **given: Any) -> None:
     """Create an ensemble on empty hosts.
 
-    zkprov uses the hosts of the inventory group. No ZooKeeper may run on them, and they may hold no ZooKeeper data.
+    zkprov uses the hosts of the inventory group. They must not run ZooKeeper, and must not hold ZooKeeper data.
 
     It starts one server, then adds the others one at a time. If it is interrupted, run the same command again.
     """

@@ -81,6 +81,7 @@ def plan_and_run_commands(
         plan_and_run(ctx, given, make)
 
     run = f"{COMMANDS[name][1]}\n\n{run}"
+    plan = f"{plan}\n\n`zkprov help {name}` explains the change and its arguments."
     plans = click.command(name, help=plan)(options(plan_options(click.pass_context(only))))
     if not fleet:
         return plans, click.command(name, help=run)(options(run_options(click.pass_context(whole))))

@@ -61,7 +61,7 @@ def report_options(command: F) -> F:
         type=click.Path(dir_okay=False, path_type=Path),
         expose_value=False,
         callback=lambda ctx, _, value: ctx.meta.update({JUNIT: value}),
-        help="Write the result of each step to FILE as JUnit XML.",
+        help="Write the results to FILE as JUnit XML, for CI.",
     )
     return cast(F, option(with_reports))
 

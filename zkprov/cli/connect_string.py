@@ -37,10 +37,12 @@ def checked_chroot(_ctx: click.Context, _param: click.Parameter, path: str | Non
     type=click.Choice(CLIENTS),
     default="java",
     show_default=True,
-    help="The client library. It decides which settings for TLS are named.",
+    help="Client library. With TLS, zkprov names the settings that it needs.",
 )
-@click.option("--chroot", metavar="PATH", callback=checked_chroot, help="Path below which the clients work: /kafka.")
-@click.option("--tls", is_flag=True, help="Print the TLS ports, although plain text works too.")
+@click.option(
+    "--chroot", metavar="PATH", callback=checked_chroot, help="Add this chroot to the string, such as /kafka."
+)
+@click.option("--tls", is_flag=True, help="Print the TLS ports, even if clients may also connect without TLS.")
 @click.option("--voters-only", is_flag=True, help="Leave out observers, such as those at another site.")
 @target_options(connect=True)
 @output_option
@@ -55,7 +57,7 @@ def connect_string(client: str, chroot: str, tls: bool, voters_only: bool, outpu
 
     Where clients must use TLS, the string has the TLS ports.
 
-    Exit codes: 0 printed, 3 the ensemble is unsafe (two leaders), 4 no quorum serves.
+    Exit codes: 0 printed, 3 the ensemble is unsafe (two leaders), 4 no quorum.
     """
     from zkprov.operations.connect_string.request import find_servers
     from zkprov.reports.connect_string import connect_string_document, notes

@@ -30,10 +30,16 @@ COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2
 @click.command(context_settings={"allow_extra_args": True})
 @target_options(connect=True)
 @click.option(
-    "--ssh-user", metavar="USER", help="Read the hosts over SSH as USER. Without it, only servers on this machine."
+    "--ssh-user",
+    metavar="USER",
+    help="Read the hosts over SSH as USER. Without it, zkprov reads only files on this machine.",
 )
-@click.option("--ssh-key", type=click.Path(exists=True, dir_okay=False), help="Private key for SSH. [default: as ssh]")
-@click.option("--out", type=click.Path(path_type=Path), help="Write the inventory to FILE. [default: print it]")
+@click.option(
+    "--ssh-key",
+    type=click.Path(exists=True, dir_okay=False),
+    help="Private key for SSH. [default: the one that ssh chooses]",
+)
+@click.option("--out", type=click.Path(path_type=Path), help="Write the inventory to this file. [default: print it]")
 @click.option("--overwrite", is_flag=True, help="Replace the file of --out if it exists.")
 @click.option(
     "--foreign-config-manager",
@@ -41,7 +47,9 @@ COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2
     type=click.Choice([STOPPED, RUNNING]),
     help="Whether Puppet, Chef, Ansible or Salt still writes zoo.cfg. [default: ask]",
 )
-@yes_option_with("Do not ask. Without --foreign-config-manager, that answer stays unknown.")
+@yes_option_with(
+    "Do not ask. Without --foreign-config-manager, it remains unknown whether another tool writes zoo.cfg."
+)
 @output_option
 @click.pass_context
 def discover(ctx: click.Context, /, **given: Any) -> None:
@@ -51,10 +59,6 @@ def discover(ctx: click.Context, /, **given: Any) -> None:
     an Ansible inventory. It never contains a password. -E names its group.
 
     With -i, it names each value that contradicts the running servers.
-
-    \b
-    zkprov discover --connect zk1:2181 --ssh-user ops --out hosts.yml
-    zkprov discover -i hosts.yml
 
     Exit codes: 0 complete or correct, 4 a server could not be read, or a value is wrong.
     """

@@ -56,17 +56,24 @@ def fleet_change(plan: click.Command | None = None) -> Callable[[F], F]:
     def add(command: F) -> F:
         @which_options
         @number_option(
-            "--parallel", click.IntRange(1, 100), 1, "With --all: change N ensembles at once, after the canary."
+            "--parallel",
+            click.IntRange(1, 100),
+            1,
+            "With --all or --limit: after the canary ensemble, change N ensembles at once.",
         )
         @number_option(
-            "--max-fail", click.IntRange(0, 10_000), 0, "With --all: start no more after more than N failures."
+            "--max-fail",
+            click.IntRange(0, 10_000),
+            0,
+            "Start no further ensemble when more than N have failed. A failed canary ensemble always stops the change.",
         )
         @click.option(
             "--canary",
             "canaries",
             multiple=True,
             metavar="GROUP",
-            help="With --all: change this ensemble first, alone. [default: zkprov_canary, or the first in the inventory]",
+            help="With --all or --limit: the canary ensemble, which is changed first and alone; repeatable. "
+            "[default: those with zkprov_canary, or the first]",
         )
         @wraps(command)
         def either(
@@ -243,7 +250,7 @@ class _FleetChange:
                 continue
             option = next((o for o in param.opts if o in known and o.startswith("--")), None)
             values = raw[param.name] if param.multiple else [raw[param.name]]
-            if param.name == "until" and self.until is not None:
+            if param.name == "finish_by" and self.until is not None:
                 # a duration counts from now, not from the start of each ensemble
                 values = [datetime.fromtimestamp(self.until, UTC).isoformat()]
             if option is not None:

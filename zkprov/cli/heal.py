@@ -36,7 +36,7 @@ options = with_options(
         shell_complete=completion.hosts,
         help="A server that zkprov cannot reach, and that you keep switched off; needs --reason.",
     ),
-    season_option("servers that return"),
+    season_option("a server that returns"),
     step_options("10s", "Not available here: no rule can be ignored."),
 )
 

@@ -72,7 +72,10 @@ def _options(group: OptionGroup, column: int, width: int) -> str:
         if len(start + INDENT) > column:
             lines.append(start)
             start = ""
-        lines.append(_wrapped(text, width, start.ljust(column), " " * column) or start)
+        first, *items = text.split("\n")
+        margin = " " * column
+        lines.append(_wrapped(first, width, start.ljust(column), margin) or start)
+        lines += [_wrapped(item, width, f"{margin}- ", f"{margin}  ") for item in items]
     return "\n".join(lines)
 
 

@@ -24,7 +24,7 @@ HEADINGS = {
         "step_timeout_s",
         "reboot_timeout_s",
         "lock_timeout_s",
-        "until",
+        "finish_by",
     ),
     "Accepting risks": ("accepted", "overrides", "outside_window", "no_backup", "no_handover", "reason"),
     "Reaching servers and hosts": (
@@ -52,7 +52,7 @@ _HEADING_OF = {name: heading for heading, names in HEADINGS.items() for name in 
 
 
 class OptionGroup(NamedTuple):
-    """`options`: each option as it is written, and its help."""
+    """`options`: each option as it is written, and its help. A line break in the help begins an item of a list."""
 
     heading: str
     options: tuple[tuple[str, str], ...]
@@ -77,7 +77,7 @@ def parameter_name(option: click.Option) -> str:
 
 def _position(option: click.Option) -> int:
     name = parameter_name(option)
-    return _ORDER.index(name) if name in _ORDER else -1
+    return _ORDER.index(name) if name in _ORDER and not option.required else -1
 
 
 def _described(option: click.Option, ctx: click.Context) -> tuple[str, str]:
@@ -87,7 +87,7 @@ def _described(option: click.Option, ctx: click.Context) -> tuple[str, str]:
     if isinstance(option.type, click.IntRange | click.FloatRange):
         shown.type = click.STRING
     written, text = shown.get_help_record(ctx) or ("", "")
-    return written, " ".join(text.split()).replace("[env var:", "[env:")
+    return written, text.replace("  [", " [").replace("[env var:", "[env:")
 
 
 def _placeholder(option: click.Option) -> str | None:

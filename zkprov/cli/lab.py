@@ -57,7 +57,7 @@ def lab() -> None:
 @click.option(
     "--posture",
     type=click.Choice(["plain", "quorum-tls", "tls-optional", "tls", "tls-only"]),
-    help="Use TLS between servers, also with clients, or for everything.  [default: plain]",
+    help="TLS mode, as zkprov_posture in an inventory.  [default: plain]",
 )
 @click.option(
     "--sasl",
@@ -174,7 +174,9 @@ def down(ctx: click.Context, /, name: str, everything: bool) -> None:
 
 
 @lab.command()
-@duration_option("--settle", "2s", "Wait until stable for this long after each added server.")
+@duration_option(
+    "--settle", "2s", "After each added server, wait until stable: the ensemble must stay healthy for this long."
+)
 def demo(settle_s: float) -> None:
     """Run a guided tour on real servers.
 

@@ -93,7 +93,7 @@ def _heading(text: str) -> tuple[str, str]:
 
 def _options(options: tuple[tuple[str, str], ...]) -> Iterator[str]:
     for option, text in options:
-        yield from (".TP", f".B {_escaped(option)}", _line(text))
+        yield from (".TP", f".B {_escaped(option)}", "\n.br\n".join(map(_line, text.splitlines())))
 
 
 def _examples(command: Command) -> Iterator[str]:

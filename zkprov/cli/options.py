@@ -23,6 +23,23 @@ Decorator = Callable[[Callable[..., object]], Callable[..., object]]
 LOCK_TIMEOUT = "zkprov.lock_timeout_s"
 UNTIL = "zkprov.until"
 
+RISKS = {
+    "other-release": "a server would start with another release",
+    "older-data": "acknowledged writes may be lost",
+    "digest-md5": "the release rejects clients that log in with DIGEST-MD5",
+    "next-start": "a server might not start again",
+    "unknown-release": "zkprov does not know the release",
+}
+"""Word for `--accept` → what the operator accepts with it."""
+
+OVERRIDE_HELP = (
+    "Ignore a rule; repeatable, and needs --reason.\n"
+    "R4: the other voters are a quorum.\n"
+    "R13: Kafka brokers know two members.\n"
+    "R14: the data fits.\n"
+    "R15: a new leader is ready within initLimit."
+)
+
 
 class Until(ParamType[float]):
     """Converts a time with its zone, `2026-11-29T03:00+01:00`, or a duration from now to seconds since 1970."""
@@ -98,31 +115,41 @@ def number_option(name: str, allowed: click.IntRange, default: int, text: str) -
 
 
 def season_option(newcomers: str = "a new voter") -> Decorator:
-    text = f"Newcomer period of {newcomers} (R2). [default: 15m]"
+    text = (
+        f"Newcomer period: how long {newcomers} counts as new. Newcomers must never be a quorum on their own (R2). "
+        "A shorter period needs --reason. [default: 15m]"
+    )
     return click.option("--season", "season_s", type=Duration(), default=None, help=text)
 
 
 def drain_option(server: str) -> Decorator:
-    return duration_option("--drain", "30s", f"Before {server} stops, wait this long for its clients to leave.")
+    return duration_option("--drain", "30s", f"Before {server} stops, wait at most this long for its clients to leave.")
 
 
 def accept_option(*risks: str) -> Decorator:
-    """`--accept`, for these risks."""
-    return click.option(
-        "--accept", "accepted", multiple=True, type=click.Choice(risks), help="Accept a risk that zkprov reported."
-    )
+    """`--accept`, for these keys of `RISKS`."""
+    meanings = [f"{risk}: {RISKS[risk]}." for risk in risks]
+    text = "\n".join(["Accept a risk that zkprov reported; repeatable.", *meanings])
+    return click.option("--accept", "accepted", multiple=True, type=click.Choice(risks), metavar="RISK", help=text)
 
 
 def pace_options(settle: str) -> Decorator:
     """Options for the pace of a run. `settle`: the default of `--settle`."""
     return with_options(
-        duration_option("--settle", settle, "Wait until stable for this long after each server."),
-        number_option(
-            "--samples", click.IntRange(1, 1000), 3, "Healthy checks in a row before each change of members."
-        ),
-        duration_option("--sample-interval", "0.5s", "Time between two checks."),
         duration_option(
-            "--step-timeout", "60s", "Stop the run if a wait shows no progress for this long. Large data adds to it."
+            "--settle", settle, "After each server, wait until stable: the ensemble must stay healthy for this long."
+        ),
+        number_option(
+            "--samples",
+            click.IntRange(1, 1000),
+            3,
+            "Healthy checks in a row that a step needs, such as before a promotion and after a restart.",
+        ),
+        duration_option("--sample-interval", "0.5s", "Time between the checks of --samples."),
+        duration_option(
+            "--step-timeout",
+            "60s",
+            "Stop the run if a wait shows no progress for this long. zkprov adds time for large data.",
         ),
     )
 
@@ -142,7 +169,7 @@ def real_reason(_ctx: click.Context, _param: click.Parameter, value: str) -> str
 
 def step_options(
     settle: str = "30s",
-    overridable: str = "Ignore one rule (R4, R13, R14 or R15); needs --reason.",
+    overridable: str = OVERRIDE_HELP,
     risks: tuple[str, ...] = (),
 ) -> Decorator:
     """The options for the steps of a plan. `overridable`: the help of `--override`. `risks`: more words for `--accept`."""
@@ -150,7 +177,12 @@ def step_options(
         pace_options(settle),
         click.option("--override", "overrides", multiple=True, metavar="RULE", help=overridable),
         accept_option(*risks, "digest-md5", "next-start", "unknown-release"),
-        click.option("--reason", default="", callback=real_reason, help="Reason, recorded with the plan and the run."),
+        click.option(
+            "--reason",
+            default="",
+            callback=real_reason,
+            help="Why you make the change. It is recorded with the plan and the run.",
+        ),
         source_options(),
         operator_option,
     )
@@ -180,10 +212,12 @@ ci_options = with_options(
     ),
     click.option(
         "--until",
+        "finish_by",
         type=Until(),
         expose_value=False,
         callback=lambda ctx, _, value: ctx.meta.update({UNTIL: value}),
-        help="Start no server that cannot finish by TIME; exit 7.",
+        help="Begin no server that cannot be finished by TIME; exit 7, or 5 before the first server. "
+        "TIME is a duration from now, or has the form 2030-01-31T04:00+01:00.",
     ),
     report_options,
 )

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 def recover(ctx: click.Context, /, **given: Any) -> None:
     """Rebuild an ensemble that lost its quorum for good.
 
-    Use it only if so many voters lost their data that the others are no quorum. If their disks still exist, start those
+    Use it only if so many voters lost their data that the others are not a quorum. If their disks still exist, start those
     servers instead.
 
     zkprov backs up the remaining data and moves it aside; it deletes nothing. It restarts the ensemble from the most recent

@@ -25,7 +25,7 @@ plan_replace, replace_node = plan_and_run_commands(
     "replace-node",
     _make_plan,
     click.argument("old", metavar="OLD", shell_complete=completion.hosts),
-    click.argument("new", metavar="NEW", required=False, shell_complete=completion.hosts),
+    click.argument("new", metavar="[NEW]", required=False, shell_complete=completion.hosts),
     click.option("--same-host", is_flag=True, help="OLD itself returns with a new, empty disk; give no NEW."),
     season_option("NEW"),
     drain_option("OLD"),

@@ -64,7 +64,7 @@ def list_retired(output: str, **given: Any) -> None:
 def clear(server_id: int, timeout_s: float, **given: Any) -> None:
     """Forget a removed server, so that its id can be used again.
 
-    First confirm what happened to its disk with `zkprov retired attest`.
+    ID is the id of the server. First confirm what happened to its disk with `zkprov retired attest`.
     """
     from zkprov.operations.remove_node.attest import clear_retired
 
@@ -84,7 +84,8 @@ def clear(server_id: int, timeout_s: float, **given: Any) -> None:
 def attest(server_id: int, timeout_s: float, fate: str | None, reason: str, **given: Any) -> None:
     """Confirm that the disk of a removed server is gone or wiped.
 
-    zkprov looks for the data, and refuses if it is still there. If it cannot look, it believes you.
+    ID is the id of the server. zkprov looks for its data, and refuses if the data is still there. If zkprov cannot read
+    the host, it accepts your statement.
     """
     from zkprov.operations.remove_node.attest import attest_retired
 

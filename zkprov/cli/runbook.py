@@ -36,7 +36,7 @@ runbook_target_options = with_options(
         "-E",
         "--ensemble",
         metavar="GROUP",
-        help="Group of the ensemble in the inventory. [default: the runbook's, or ZKPROV_ENSEMBLE]",
+        help="Inventory group of the ensemble. [default: the runbook's, or ZKPROV_ENSEMBLE]",
     ),
     sudo_option,
     set_option,
@@ -149,7 +149,10 @@ def approve(
     ctx: click.Context, /, file: Path, step: str, values: tuple[str, ...], refuse: bool, reason: str, made_by: str | None,
     run_id: str | None, **given: Any,
 ) -> None:  # fmt: skip
-    """Approve the step for which a runbook waits."""
+    """Approve the step for which a runbook waits.
+
+    FILE is the runbook, and STEP is the name of its `approve` step.
+    """
     from zkprov.cli.runbook_run import records_of
     from zkprov.ensemble.operator import operator_name
     from zkprov.runbooks.commands import typed
@@ -213,7 +216,7 @@ def status(ctx: click.Context, ensemble: str | None, limit: int, output: str) ->
 @runbook_target_options
 @click.option("--print", "shown", is_flag=True, required=True, help="Print the files; zkprov does not install them.")
 @click.option("--cron", is_flag=True, help="Print a line for /etc/cron.d instead of systemd units.")
-@click.option("--user", help="User that runs it. [default: you]")
+@click.option("--user", help="User that runs the runbook. [default: you]")
 @click.pass_context
 def schedule(
     ctx: click.Context, /, file: Path, values: tuple[str, ...], shown: bool, cron: bool, user: str | None, **given: Any

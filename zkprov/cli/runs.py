@@ -61,7 +61,7 @@ _ending = with_options(
     click.argument("run", required=False),
     target_options(),
     source_options("that the plan was made with"),
-    yes_option_with("Do not ask. A run that any client can have written must then be named: RUN."),
+    yes_option_with("Do not ask. If any client could have written the run, you must name RUN."),
     output_option,
     click.option(
         "--step-timeout",
@@ -91,7 +91,9 @@ def resume(ctx: click.Context, /, run: str | None, only: str, **given: Any) -> N
 
     A server that has restarted meanwhile is not stopped again.
 
-    A run that any client of the ensemble can have written is shown first. Without a terminal, name it: zkprov resume RUN.
+    RUN is the id of the run, and is usually not needed. But without credentials, any client of the ensemble can write a
+    run into the ledger. zkprov then asks before it continues a run that was not started on this machine. With --yes or
+    without a terminal, name RUN instead.
     """
     _end_run(ctx, given, lambda runner: runner.resume(one_run(run, only)))
 
@@ -99,9 +101,13 @@ def resume(ctx: click.Context, /, run: str | None, only: str, **given: Any) -> N
 @click.command()
 @_ending
 @click.option(
-    "--no-rollback", is_flag=True, help="After an upgrade or adoption: leave members on the release they run now."
+    "--no-rollback", is_flag=True, help="For an upgrade or adoption: leave members on the release they run now."
 )
-@click.option("--ledger-only", is_flag=True, help="Touch no host: for a run that another client wrote.")
+@click.option(
+    "--ledger-only",
+    is_flag=True,
+    help="End the run in the ledger, and touch no host. Use it for a run that none of your operators started.",
+)
 @ci_options
 @click.pass_context
 def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only: bool, **given: Any) -> None:
@@ -110,10 +116,12 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
     A server that was being added and has no vote yet is removed and stopped, and its data is moved aside. A former leader
     that is still an observer gets its vote back. Completed steps remain.
 
-    After an upgrade, members return to the former release one at a time, if it can read the new data. After an adoption
-    that changed units, they return to these too.
+    If the run is an upgrade, members return to the former release one at a time, if it can read the new data. If it is an
+    adoption that changed units, they return to the former units too.
 
-    An unfinished recovery can be ended until it has moved data aside.
+    An unfinished recovery can be ended only if it has not moved data aside yet.
+
+    RUN is the id of the run; see `zkprov help resume` for when it is needed.
     """
     from zkprov.operations.recover.abort import abort_recovery
     from zkprov.operations.recover.steps import unfinished_recovery
@@ -240,7 +248,7 @@ def _print_json(runs: Iterable[Run]) -> None:
     "--outcome",
     metavar="OUTCOME",
     callback=_known_word,
-    help="Only runs that ended so: done, undone, stopped, aborted, running or refused (exit 3).",
+    help="Only runs with this outcome: done, undone, stopped, aborted, running or refused (exit 3).",
 )
 @click.option(
     "--last",

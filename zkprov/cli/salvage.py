@@ -80,7 +80,8 @@ def salvage() -> None:
     multiple=True,
     type=folder_type,
     metavar="DIR",
-    help="Data folder of a server of the kept side from before the repair, such as a backup. Writes that it lost then are found too.",
+    help="Data folder of a server of the kept side from before the repair, such as a backup. "
+    "zkprov then also finds the writes that this server has lost since.",
 )
 @click.option(
     "--server-log",
@@ -110,7 +111,7 @@ def from_(
 ) -> None:  # fmt: skip
     """Find stranded writes and save them to FILE.
 
-    FROM is the RUN of a repair: its id, the beginning of one, or `last`. zkprov finds the data that it moved aside.
+    FROM is the RUN of `zkprov heal`: its id, the beginning of one, or `last`. zkprov finds the data that the run moved aside.
 
     Or FROM is a data folder of a server on the losing side: data that was moved aside, a backup, or a copy. Name the folders
     of several servers if you have them.
@@ -186,7 +187,7 @@ def compare(ctx: click.Context, /, here: Path, there: Path | None, limit: int, o
     "kinds",
     multiple=True,
     type=click.Choice(["create", "set", "delete", "acl", "stood"]),
-    help="Only writes of this kind.",
+    help="Only writes of this kind. `stood` is a znode of a snapshot whose writes are in no log.",
 )
 @click.option("--data", is_flag=True, help="With --output json: include the data, in base64.")
 @limit_option

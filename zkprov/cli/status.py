@@ -99,7 +99,8 @@ def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None)
     type=click.Choice(["text", "json", "nagios"]),
     default="text",
     show_default=True,
-    help="nagios: one line and the exit codes of a monitoring plugin (0 ok, 1 warning, 2 critical, 3 unknown).",
+    help="Format of the result. nagios prints one line, and has the exit codes of a monitoring plugin "
+    "(0 ok, 1 warning, 2 critical, 3 unknown).",
 )
 @click.option(
     "--trees",
@@ -111,7 +112,7 @@ def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None)
     "--max-znodes",
     type=click.IntRange(1),
     metavar="N",
-    help=f"With --trees: stop after so many znodes. [default: all; for nagios, {MOST_FOR_NAGIOS}]",
+    help=f"With --trees: stop after N znodes. [default: all; for nagios, {MOST_FOR_NAGIOS}]",
 )
 @metrics_options
 @plugin

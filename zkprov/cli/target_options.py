@@ -34,7 +34,7 @@ inventory_option = sources_option(
     "Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] [default: from the configuration file, or the running lab]"
 )
 ensemble_option = target_option(
-    "-E", "--ensemble", metavar="GROUP", help="Group of the ensemble in the inventory. [env: ZKPROV_ENSEMBLE]"
+    "-E", "--ensemble", metavar="GROUP", help="Inventory group of the ensemble. [env: ZKPROV_ENSEMBLE]"
 )
 timeout_option = click.option(
     "--timeout",
@@ -82,7 +82,7 @@ def connect_options(command: F) -> F:
         multiple=True,
         callback=remember_joined,
         metavar="HOST:PORT,…",
-        help="Ask these servers and the members they name; needs no inventory.",
+        help="Ask these servers, and the members that they name, without an inventory.",
     )
     @target_option("--ca-file", type=FILE, help="Use TLS with --connect, and trust these CA certificates (PEM).")
     @target_option("--cert-file", type=FILE, help="Client certificate (PEM), if the servers require one.")
@@ -95,7 +95,7 @@ def connect_options(command: F) -> F:
     @target_option(
         "--sasl-password-file",
         type=FILE,
-        help="File with the password of --sasl-user, readable only by its owner. [env: ZKPROV_SASL_PASSWORD, the password itself]",
+        help="File with the password of --sasl-user, readable only by its owner. Or set ZKPROV_SASL_PASSWORD.",
     )
     @wraps(command)
     def with_connect(

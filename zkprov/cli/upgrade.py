@@ -15,7 +15,7 @@ options = with_options(
         metavar="RELEASE",
         help="ZooKeeper release to run on all members, such as 3.9.5.",
     ),
-    duration_option("--soak", "60s", "Run each new release on one server for this long first."),
+    duration_option("--soak", "60s", "Run a release on the first server for this long before the others get it."),
     no_handover_option,
     no_backup_option,
 )

@@ -126,7 +126,9 @@ def show_planned(
     rows = []
     for number, one in enumerate(planned, 1):
         what = f"{one.headline}" if not one.code else f"no plan (exit {one.code}): {one.headline}"
-        turn = "not started" if one.ensemble in not_begun else "canary" if one.ensemble in canaries else ""
+        turn = "canary ensemble" if one.ensemble in canaries else ""
+        if one.ensemble in not_begun:
+            turn = "not started"
         rows.append([number, one.ensemble, turn, what])
     table(out, ["#", "ensemble", "order", "change"], rows)
     if left:

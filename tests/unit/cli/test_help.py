@@ -125,7 +125,7 @@ def test_a_command_with_few_options_has_one_list() -> None:
 
 
 def test_an_option_with_the_flag_of_a_shared_one_stays_with_its_command() -> None:
-    assert "--until" in options_by_heading(help_of("history"))["Options"]
+    assert options_by_heading(help_of("history"))["Options"][1:3] == ["--since", "--until"]
 
 
 def test_a_new_option_is_listed_first_without_further_edits() -> None:

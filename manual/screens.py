@@ -169,7 +169,18 @@ def public_names(home: str) -> dict[str, str]:
 
 
 def type_line(line: str, home: str) -> str:
-    """What the shell command prints on a terminal. Questions are answered with yes, or with their default."""
+    """What the shell command prints. Ends this program if the command is mistyped, or crashes."""
+    code, printed = run_on_terminal(line, home)
+    if code in (None, 1, 2):
+        sys.exit(f"{line}: exit code {code}\n{printed}")
+    return printed
+
+
+def run_on_terminal(line: str, home: str) -> tuple[int | None, str]:
+    """The exit code of the shell command (None after a signal), and what it prints on a terminal.
+
+    Questions are answered with yes, or with their default.
+    """
     environment = environment_of(home)
     printed = ""
     with pexpect.spawn("/bin/sh", ["-c", line], env=environment, cwd=home, encoding="utf-8", timeout=600) as shell:
@@ -177,11 +188,9 @@ def type_line(line: str, home: str) -> str:
             printed += shell.before + shell.after
             shell.sendline(("y", "")[asked])
         printed += shell.before
-    if shell.exitstatus in (None, 1, 2):
-        sys.exit(f"{line}: exit code {shell.exitstatus}\n{printed}")
     # this terminal cannot redraw, so it gets the lines of progress that are meant for logs
     kept = (line.rstrip() for line in printed.splitlines() if not line.startswith(LOG_MARK))
-    return renamed("\n".join(kept), public_names(home))
+    return shell.exitstatus, renamed("\n".join(kept), public_names(home))
 
 
 def _renew_page(page: Path, *, check: bool) -> bool:

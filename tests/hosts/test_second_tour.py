@@ -7,7 +7,6 @@ import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import NamedTuple
 
 import pexpect
 import pytest
@@ -15,32 +14,13 @@ import pytest
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machines
 from tests.pace import patient
+from tests.quick_start import PAGE, Place, Typed, commands_for
 
 pytestmark = pytest.mark.real
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs/first.md"
-HEADING = "## On your own machines\n"
 # In the example there is none that could be fetched, and no network to fetch it by.
 ARCHIVE, SUM = re.compile(r"https://mirror\.example/\S+"), re.compile(r'"0{128}"')
 ADDRESS = "10.0.0.1{}"
-
-
-class Typed(NamedTuple):
-    """A command of the page, and the lines that it must print, in this order."""
-
-    command: str
-    seen: tuple[str, ...]
-
-
-def the_tour(page: str) -> list[Typed]:
-    section = page.partition(HEADING)[2].partition("\n## ")[0]
-    blocks = re.findall(r"^```\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
-    assert blocks and all(block.startswith("$ ") for block in blocks), "a tour is commands, and what they print"
-    found = []
-    for part in re.split(r"^\$ ", "".join(blocks), flags=re.MULTILINE)[1:]:
-        command, *lines = part.splitlines()
-        found.append(Typed(command, tuple(" ".join(line.split()) for line in lines if line != "…")))
-    return found
 
 
 def program(path: Path, text: str) -> Path:
@@ -128,7 +108,7 @@ def reader(make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="the tour", among="stories on hosts")
 def test_the_tour_on_own_machines(reader: Callable[[], Reader]) -> None:
-    tour, follows = the_tour(PAGE.read_text()), reader()
+    tour, follows = commands_for(Place.HOSTS, PAGE.read_text()), reader()
     done = follows.follow(tour)
     for typed, (code, said) in zip(tour, done, strict=False):
         assert code == 0, f"$ {typed.command}\n{said}"
@@ -143,9 +123,3 @@ def test_the_tour_on_own_machines(reader: Callable[[], Reader]) -> None:
     for word in ("cp -r inventory/example", "ansible-vault", "bootstrap", "status", "add-node zk4", "plan configure"):
         assert word in commands
     assert (follows.home / ".kafka-vault").stat().st_mode & 0o077 == 0
-
-
-def test_a_tour_is_taken_apart_as_it_is_read() -> None:
-    first, second = "$ one  two\n  a   b\n…\nc\n$ three\n", "$ four\n"
-    text = f"## A\n```\n$ no\n```\n{HEADING}\nwords\n```\n{first}```\nmore\n```\n{second}```\n## B\n```\n$ no\n```\n"
-    assert the_tour(text) == [Typed("one  two", ("a b", "c")), Typed("three", ()), Typed("four", ())]

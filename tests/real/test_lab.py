@@ -142,9 +142,9 @@ def test_frozen_and_thawed_and_wiped(make_lab) -> None:
         freeze(lab, 1)
 
 
-@pytest.mark.parametrize("static", [False, True], ids=["dynamic", "static"])
-def test_the_outage_is_two_leaders_each_with_its_followers(make_lab, static: bool) -> None:
-    lab = make_lab(3, static=static)
+def test_the_outage_is_two_leaders_each_with_its_followers(make_lab) -> None:
+    """With a dynamic configuration. test_quick_start.py creates the outage on a static one."""
+    lab = make_lab(3)
     new = make_outage(lab)
     assert [h.id for h in new] == [4, 5, 6, 7]
     # a leader that was frozen says for a moment that it leads still

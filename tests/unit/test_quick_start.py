@@ -1,0 +1,37 @@
+"""Every block of the quick start is run by a test, or is listed here with the reason why not."""
+
+from __future__ import annotations
+
+from tests.quick_start import HOSTS_HEADING, LAB_SCREEN, PAGE, Block, Place, Typed, blocks, commands_for
+
+NOT_RUN = {
+    "zkprov status --connect zk1:2181,zk2:2181,zk3:2181\n": (
+        "It names the reader's own servers. tests/real/test_connect.py runs `status --connect` on a lab."
+    ),
+}
+
+
+def test_every_block_is_run_or_has_a_reason() -> None:
+    untested = [block.text for block in blocks(PAGE.read_text()) if block.place is Place.NOWHERE]
+    assert untested == list(NOT_RUN)
+
+
+def test_both_tests_find_their_commands() -> None:
+    page = PAGE.read_text()
+    assert commands_for(Place.LAB, page)[0].command == "zkprov lab up"
+    assert "zkprov bootstrap" in [typed.command for typed in commands_for(Place.HOSTS, page)]
+
+
+def test_reads_commands_and_their_output() -> None:
+    page = (
+        f"## A\n{LAB_SCREEN}\n```\n$ lab\n[…]\nup\n```\n"
+        f"## {HOSTS_HEADING}\n```\n$ one  two\n  a   b\n…\n\nc\n$ three\n```\nwords\n```\n$ four\n```\n"
+        "## B\n```\n$ no\n```\n"
+    )
+    assert commands_for(Place.LAB, page) == [Typed("lab", ("up",))]
+    assert commands_for(Place.HOSTS, page) == [Typed("one  two", ("a b", "c")), Typed("three", ()), Typed("four", ())]
+
+
+def test_finds_untested_blocks_in_lists_and_with_a_language() -> None:
+    page = "## A\n- item\n  ```sh\n  one\n  ```\n~~~\n## two\n~~~\n"
+    assert blocks(page) == [Block(Place.NOWHERE, "  one\n"), Block(Place.NOWHERE, "## two\n")]

@@ -282,6 +282,15 @@ def backs_up(zkprov: Planted) -> None:
     assert zkprov.start(f"salvage compare {data}").wait().code in (0, 4)
 
 
+@scenario("backup restore")
+def restores(zkprov: Planted) -> None:
+    zkprov("backup create")
+    zkprov("backup fetch to-restore")
+    name = next((zkprov.written / "to-restore").iterdir()).name
+    zkprov("backup restore --dry-run")
+    zkprov(f"backup restore {name} --from to-restore {RUN} --wait {SEASON} {RECORDED}")
+
+
 @scenario("runbook validate, runbook schedule, runbook schema, runbook run, runbook approve, runbook status")
 def runs_a_runbook(zkprov: Planted) -> None:
     text = RUNBOOK.format(webhook=zkprov.webhook_url())

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from zkprov.cli.backup_restore import restore
 from zkprov.cli.change_command import exit_refused
 from zkprov.cli.fleet_change import RememberingCommand, fleet_change
 from zkprov.cli.options import duration_option, operator_option, output_option
@@ -29,7 +30,7 @@ _say = partial(say, err=True)
 
 @click.group()
 def backup() -> None:
-    """Create, list, verify or fetch backups.
+    """Create, list, verify, fetch or restore backups.
 
     A backup has the configuration and epochs of all members and the data of one. It stays on their hosts.
     """
@@ -141,6 +142,9 @@ def fetch(
     with ensemble_of(given) as ensemble, showing_progress("listing the backups") as meters:
         done = fetched_ones(ensemble, choose_parts(find(ensemble), ensemble, name, hosts), folder, _say, meters)
     _print(ctx, fetched(ensemble.inventory.ensemble, done), output)
+
+
+backup.add_command(restore)
 
 
 def _print(ctx: click.Context, document: BackupDocument, output: str) -> None:

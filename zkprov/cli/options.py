@@ -26,6 +26,7 @@ UNTIL = "zkprov.until"
 RISKS = {
     "other-release": "a server would start with another release",
     "older-data": "acknowledged writes may be lost",
+    "other-history": "the backup belongs to another ensemble",
     "digest-md5": "the release rejects clients that log in with DIGEST-MD5",
     "next-start": "a server might not start again",
     "unknown-release": "zkprov does not know the release",
@@ -188,11 +189,11 @@ def step_options(
     )
 
 
-def founding_options(settle: str) -> Decorator:
-    """The options of `bootstrap` and `recover`, which start the first server without a plan."""
+def founding_options(settle: str, *risks: str) -> Decorator:
+    """The options of the commands that start a first server without a plan. `risks`: more words for `--accept`."""
     return with_options(
         pace_options(settle),
-        accept_option("unknown-release"),
+        accept_option(*risks, "unknown-release"),
         source_options(),
         yes_option,
         dry_run_option,

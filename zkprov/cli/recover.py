@@ -61,10 +61,10 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
     from zkprov.operations.recover.request import look
     from zkprov.operations.recover.steps import recover as carry_out
 
-    attested = _attested(given)
+    attested = attested_by(given)
     with ensemble_of(given) as ensemble:
-        made: Any = _unfinished_recovery(ctx, ensemble)
-        if made is None:
+        made: Any = begun_here(ctx, ensemble)
+        if made is None or made.recovery.restore:
             check_journal(ctx, ensemble)
             with working("checking the hosts"):
                 made = look(ensemble, attested)
@@ -73,14 +73,14 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
         show_and_found(ctx, ensemble, given, made, nothing=nothing, show=show, carry_out=carry_out)
 
 
-def _attested(given: dict[str, Any]) -> Attested:
+def attested_by(given: dict[str, Any]) -> Attested:
     """The operator's statements about lost servers. Raises `BadInput` unless each is HOST=WHY, with different hosts."""
     from zkprov.operations.recover.plan import Attested
 
     found: dict[str, dict[str, str]] = {}
     for kind in ("dead", "wiped"):
         words = found[kind] = {}
-        for text in given[kind]:
+        for text in given.get(kind, ()):
             host, equals, why = text.partition("=")
             host = host.strip()
             if not equals or not host or not why.strip() or not text.isprintable() or len(text) > 500:
@@ -95,7 +95,8 @@ def _attested(given: dict[str, Any]) -> Attested:
     return Attested(found["dead"], found["wiped"])
 
 
-def _unfinished_recovery(ctx: click.Context, ensemble: Ensemble) -> UnfinishedRecovery | None:
+def begun_here(ctx: click.Context, ensemble: Ensemble) -> UnfinishedRecovery | None:
+    """The recovery or restore that this machine has begun and not ended."""
     from zkprov.operations.recover.steps import unfinished_recovery
 
     with open_journal(ctx) as journal:
@@ -104,7 +105,6 @@ def _unfinished_recovery(ctx: click.Context, ensemble: Ensemble) -> UnfinishedRe
 
 def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
     from zkprov.model.recovery import Recovery
-    from zkprov.operations.recover.plan import joins_of
 
     recovery = made if isinstance(made, Recovery) else made.recovery
     going_on = "" if isinstance(made, Recovery) else f" (continues the recovery by {made.by})"
@@ -124,7 +124,14 @@ def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
     if not isinstance(made, Recovery) and made.restored:
         steps = []
     steps.append(f"start {recovery.host} as the only member, with a copy of its data")
-    joins = joins_of(recovery, ensemble.inventory, wait=wait)
+    show_steps(steps, recovery, ensemble, wait=wait)
+
+
+def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
+    """Print the steps up to the start of the first server, those that add the others, and the proof."""
+    from zkprov.operations.recover.plan import joins_of
+
+    steps, joins = list(first_steps), joins_of(recovery, ensemble.inventory, wait=wait)
     steps += [f"add {name}, with an empty disk" for name in joins.voters]
     steps += [f"add {name} as an observer, with an empty disk" for name in joins.observers]
     for number, step in enumerate(steps, 1):

@@ -119,7 +119,7 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
     If the run is an upgrade, members return to the former release one at a time, if it can read the new data. If it is an
     adoption that changed units, they return to the former units too.
 
-    An unfinished recovery can be ended only if it has not moved data aside yet.
+    An unfinished recovery or restore can be ended only if it has not moved data aside yet.
 
     RUN is the id of the run; see `zkprov help resume` for when it is needed.
     """
@@ -195,6 +195,7 @@ KINDS = {
     **CHANGES,
     "grant": ("grant",),
     "recover": ("recover",),
+    "restore": ("restore",),
     **{kinds[0]: kinds for kinds in CHANGES.values()},
     "renew": ("renew",),
     "start": ("start",),

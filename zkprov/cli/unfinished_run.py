@@ -29,23 +29,26 @@ def open_run_of(ctx: click.Context, ensemble: Ensemble) -> OpenRun | None:
 
 
 def check_journal(ctx: click.Context, ensemble: Ensemble, *, own_runs: bool = True) -> None:
-    """Raises `BusyError` if this machine has begun a recovery, or (`own_runs`) a run without a quorum, and not ended it."""
+    """Raises `BusyError` if this machine has begun a recovery, a restore or (`own_runs`) a run without a quorum, and not ended it."""
     from zkprov.engine.open_run import find_open_run, find_own_run, unfinished
     from zkprov.model.recovery import UNFINISHED
+    from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.registry import HANDLERS
 
-    name, is_recovering, found = ensemble.inventory.ensemble, False, None
+    name, is_recovering, begun, found = ensemble.inventory.ensemble, False, None, None
     # a journal that cannot be used is reported when a run needs it
     with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
         is_recovering = bool(journal.documents(UNFINISHED, name))
         if own_runs and find_own_run(journal, name, HANDLERS):
             found = find_open_run(None, journal, name, HANDLERS)
+        begun = unfinished_recovery(journal, name)
     if is_recovering:
+        noun, command = (begun.recovery.noun, begun.recovery.command) if begun else ("recovery", "zkprov recover")
         ways = (
-            "zkprov recover    continues it, unless the ensemble has changed",
+            f"{command}    continues it, unless the ensemble has changed",
             "zkprov abort    ends it, if it has moved no data",
         )
-        raise BusyError("its recovery is unfinished", place=name, remedy="\n".join(ways))
+        raise BusyError(f"its {noun} is unfinished", place=name, remedy="\n".join(ways))
     if found is not None:
         raise unfinished(found)
 

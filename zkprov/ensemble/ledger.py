@@ -236,6 +236,16 @@ class Ledger(LedgerRequests):
         found = self._get(f"{LEDGER}/paused")
         return None if found is None else printable(found[0][:LONGEST_TEXT].decode(errors="replace"))
 
+    def forget_runs(self) -> None:
+        """Delete the run, the lock, the pause and the brokers to restart. In restored data, they are those of the past."""
+        from kazoo.exceptions import NoNodeError
+
+        with self._translating_errors(LOCK), contextlib.suppress(NoNodeError):
+            for holder in self._answer(lambda: self._client.get_children_async(LOCK)):
+                self._delete(f"{LOCK}/{holder}")
+        for path in (RUN, f"{LEDGER}/paused", f"{LEDGER}/brokers"):
+            self._delete(path)
+
     def read_run(self) -> RunDocument | None:
         """The run in the ledger, whatever its state. Raises `ZkprovError` if this zkprov cannot read it."""
         found = self._get(RUN)

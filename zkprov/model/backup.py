@@ -10,6 +10,8 @@ from datetime import UTC, datetime
 import msgspec
 
 from zkprov.model.errors import BadInput
+from zkprov.model.facts import Identity
+from zkprov.model.members import Members
 
 BY_HAND = "by-hand"
 """Begins the last part of a backup's name if the backup was made manually, not by a run."""
@@ -121,6 +123,31 @@ class DataExtent(msgspec.Struct, frozen=True):
     snapshot: int = 0
     last_ms: int = 0
     damaged: str = ""
+
+    @property
+    def epoch(self) -> int:
+        """The highest epoch that the disk shows."""
+        return max(self.accepted or 0, self.current or 0, self.zxid >> 32)
+
+
+class BackupContent(msgspec.Struct, frozen=True):
+    """What a restore must know about the part of a backup that has the data.
+
+    `folder`: where it is on this machine; empty if it is on its host
+    `damaged`: a sentence for each file that differs from the manifest. If there is any, the rest was not read
+    `members`: the configuration that was saved with the data; None if there is none
+    `identity`: the znode that identifies its history; None if that cannot be read
+    `epoch`: the highest epoch in it
+    `compressed`: whether it has compressed snapshots
+    """
+
+    backup: Backup
+    folder: str = ""
+    damaged: tuple[str, ...] = ()
+    members: Members | None = None
+    identity: Identity | None = None
+    epoch: int = 0
+    compressed: bool = False
 
 
 class FileSum(msgspec.Struct, frozen=True):

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.model.backup import DataExtent
+from zkprov.model.backup import Backup, DataExtent
 from zkprov.model.durations import utc
+from zkprov.model.ledger_entries import Retired
 from zkprov.model.members import Members
 from zkprov.model.server import Server
+from zkprov.model.shell import shell_command
 
 
 class Survivor(msgspec.Struct, frozen=True):
@@ -46,8 +48,27 @@ class LostVoter(msgspec.Struct, frozen=True):
         return f"{self.host}: {self.fate}: {self.why}"
 
 
+class Restore(msgspec.Struct, frozen=True):
+    """What a recovery needs to know if its data comes from a backup.
+
+    `backup`: the part of the backup that has the data
+    `folder`: where that part is on this machine; empty if it is on its host
+    `served`: whether the ensemble served when the restore was planned
+    `epoch`: the highest epoch that was seen anywhere
+    `cleared`: the servers that keep no data in place, each with its host
+    `retired`: the removed servers in today's ledger; None if it could not be read
+    """
+
+    backup: Backup
+    folder: str
+    served: bool
+    epoch: int
+    cleared: tuple[tuple[str, Server], ...]
+    retired: tuple[Retired, ...] | None
+
+
 class Recovery(msgspec.Struct, frozen=True):
-    """What `recover` does.
+    """What `recover` or `backup restore` does.
 
     `base`: the highest configuration known
     `founder`: line of the first server, which starts alone in the new configuration
@@ -56,6 +77,7 @@ class Recovery(msgspec.Struct, frozen=True):
     `hosts`: the inventory hosts with something to move aside
     `others`: the servers that join again empty, in order
     `release`: the one that the first server ran last, and keeps; empty if unknown
+    `restore`: set if the data comes from a backup. Then there are no survivors
     """
 
     ensemble: str
@@ -70,6 +92,17 @@ class Recovery(msgspec.Struct, frozen=True):
     notes: tuple[str, ...] = ()
     format: int = 1
     release: str = ""
+    restore: Restore | None = None
+
+    @property
+    def noun(self) -> str:
+        """What messages call it."""
+        return "restore" if self.restore else "recovery"
+
+    @property
+    def command(self) -> str:
+        """The command that continues it."""
+        return shell_command("zkprov backup restore {}", self.restore.backup.name) if self.restore else "zkprov recover"
 
     @property
     def run(self) -> str:
@@ -78,10 +111,11 @@ class Recovery(msgspec.Struct, frozen=True):
         So if two operators choose different first servers, their recoveries block each other
         instead of running side by side.
         """
-        return f"{FENCE}{self.host}"
+        return f"{RESTORE_FENCE if self.restore else FENCE}{self.host}"
 
 
 FENCE = "recover-"
 """Begins the fence of a recovery. The host of the first server follows."""
+RESTORE_FENCE = "restore-"
 UNFINISHED = "recovery"
 """The kind of the journal's document for a recovery that has begun. Its key is the ensemble."""

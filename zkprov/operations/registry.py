@@ -61,5 +61,6 @@ HANDLERS: Mapping[str, Handler] = {
     HEAL: heal.HealHandler(EVERY | NEWCOMERS | heal.STEPS, own_run=heal.HealRun),
     "bootstrap": Handler({}, unfinished="zkprov bootstrap  continues it"),
     "recover": Handler({}, unfinished="zkprov recover  continues it, on the machine where it began"),
+    "restore": Handler({}, unfinished="zkprov backup restore  continues it, on the machine where it began"),
 }
-"""Kind of a plan → its handler. A bootstrap and a recovery have no plan, and their hosts are fenced."""
+"""Kind of a plan → its handler. A bootstrap, a recovery and a restore have no plan, and their hosts are fenced."""

@@ -62,6 +62,8 @@ GRANT = "grant"
 """The kind of a record, not of a plan: a right was given, and it has no steps."""
 RECOVERY = "recover"
 """The kind of another record without steps: the ensemble was rebuilt with the one server in `restarted`."""
+RESTORE = "restore"
+"""Like `RECOVERY`, but with the data of a backup."""
 
 
 class Options(msgspec.Struct, frozen=True):
@@ -203,7 +205,7 @@ class Plan(msgspec.Struct, frozen=True):
 
     @property
     def final(self) -> Members:
-        if self.kind == RECOVERY:
+        if self.kind in (RECOVERY, RESTORE):
             return Members.of(*(x.server for x in self.restarted))
         return self.steps[-1].after if self.steps else self.base
 

@@ -42,6 +42,7 @@ if "." in __name__:
         check_not_given_up,
         check_private,
         checked,
+        drop_received,
         folder_of_backup,
         give_up,
         in_order,
@@ -51,6 +52,7 @@ if "." in __name__:
         manifest,
         names,
         prune,
+        receive,
         remove_unfinished,
         sealed,
     )
@@ -262,7 +264,7 @@ def drop(p: Dict[str, Any]) -> None:
 def restore(p: Dict[str, Any]) -> Dict[str, Any]:
     """Copies the data of a complete backup to data_dir and data_log_dir, which must have no data. The copy belongs to the folders' owner.
 
-    The caller has the fence, and no server runs there.
+    The caller has the fence, and no server runs there. `epoch`, if given, replaces the accepted epoch of the copy.
     """
     files = [e for e in whole(p)["files"] if e["path"].startswith("data/version-2/")]
     if not any(SNAPSHOT.fullmatch(os.path.basename(e["path"])) for e in files):
@@ -286,6 +288,10 @@ def restore(p: Dict[str, Any]) -> Dict[str, Any]:
             raise Problem(
                 "unhealthy", f"{entry['path']} of {p['name']} has changed since the backup: its SHA-256 differs"
             )
+    if p.get("epoch"):
+        like = status_of(p["data_dir"])
+        accepted = os.path.join(p["data_dir"], UNFINISHED, "acceptedEpoch")
+        write_file(accepted, str(p["epoch"]).encode(), like.st_mode & 0o666, (like.st_uid, like.st_gid))
     # data_dir comes last: without its version-2, a server takes its disk for an empty one
     for folder in folders:
         unfinished, there = os.path.join(folder, UNFINISHED), os.path.join(folder, "version-2")
@@ -392,6 +398,8 @@ ACTS = {
     "reached": reached,
     "restore": restore,
     "history": history,
+    "receive": receive,
+    "drop_received": drop_received,
 }  # type: Dict[str, Any]
 
 

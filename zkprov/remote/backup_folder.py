@@ -3,6 +3,7 @@
 `p`: the arguments of `backup.py`.
 """
 
+import base64
 import contextlib
 import fcntl
 import json
@@ -14,7 +15,7 @@ import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 if "." in __name__:
-    from .file_changes import discard, make_folder, make_folders, remove_file, remove_tree, write_file
+    from .file_changes import append_file, discard, make_folder, make_folders, remove_file, remove_tree, write_file
     from .problem import Problem
     from .safe_files import Refused, entries, is_same_place, is_there, open_file, status_of
 
@@ -26,6 +27,8 @@ UNSEALED = "unsealed.json"
 GIVEN_UP = ".given-up"
 """File with the name of the last backup that was aborted here."""
 SEALED_WITHIN_S = 3600.0
+RECEIVED = ".received"
+"""Folder with the copy of a backup that was made elsewhere, while it is restored here."""
 BY_HAND = "by-hand"
 WAIT_S = 30.0
 
@@ -63,6 +66,9 @@ def check_private(folder: str) -> None:
 
 
 def folder_of_backup(p: Dict[str, Any]) -> str:
+    """The folder of the backup `name`, or `folder`: that of a copy which was fetched or received."""
+    if p.get("folder"):
+        return str(p["folder"])
     if not NAME.fullmatch(p["name"]):
         raise Problem("unhealthy", f"invalid name for a backup: {p['name']!r}", "zkprov backup list")
     return "{dir}/{name}".format(**p)
@@ -159,6 +165,21 @@ def remove_unfinished(p: Dict[str, Any]) -> None:
             if age < SEALED_WITHIN_S and (another or run == BY_HAND or name.partition("-")[2] != run):
                 continue
         discard(folder)
+
+
+def receive(p: Dict[str, Any]) -> None:
+    """Appends `piece`, in base64, to the file `path` of the copy in `RECEIVED`."""
+    path = MANIFEST if p["path"] == MANIFEST else checked(p["path"])
+    with locked(p["dir"]):
+        for folder in ("", *FOLDERS):
+            make_folders(os.path.join(p["dir"], RECEIVED, folder).rstrip("/"))
+        append_file(os.path.join(p["dir"], RECEIVED, path), base64.b64decode(p["piece"]))
+
+
+def drop_received(p: Dict[str, Any]) -> None:
+    if is_there(os.path.join(p["dir"], RECEIVED)):
+        with locked(p["dir"]):
+            remove_tree(os.path.join(p["dir"], RECEIVED))
 
 
 def checked(path: str) -> str:

@@ -85,6 +85,14 @@ def write_file(path: "Path", content: bytes, mode: int = 0o600, owner: "Owner" =
         _sync(folder, b".")
 
 
+def append_file(path: "Path", content: bytes) -> None:
+    """Appends to a file in a folder that only we can write to. Creates the file if necessary."""
+    with Place(path, follow=False) as (folder, name):
+        opened = os.open(name, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600, dir_fd=folder)
+        with os.fdopen(opened, "ab") as file:
+            file.write(content)
+
+
 def _sync(folder: int, name: bytes) -> None:
     opened = os.open(name, READ_FOLDER, dir_fd=folder)
     try:

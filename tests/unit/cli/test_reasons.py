@@ -5,14 +5,14 @@ import pytest
 
 from zkprov.cli import zkprov
 from zkprov.cli.options import is_placeholder, real_reason
-from zkprov.cli.recover import _attested
+from zkprov.cli.recover import attested_by
 from zkprov.model.errors import BadInput
 
 
 @pytest.mark.parametrize("word", ["WHY", "why", "…", '"..."', "TEXT", "<reason>", "how you know it"])
 def test_recover_refuses_a_placeholder(word):
     with pytest.raises(BadInput, match="is a placeholder"):
-        _attested({"dead": [f"zk3={word}"], "wiped": []})
+        attested_by({"dead": [f"zk3={word}"], "wiped": []})
 
 
 @pytest.mark.parametrize("reason", ["", "why not", "INC-7", "磁盘坏了"])

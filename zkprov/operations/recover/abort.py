@@ -1,4 +1,4 @@
-"""Ends an unfinished recovery that has moved no data."""
+"""Ends an unfinished recovery or restore that has moved no data."""
 
 from __future__ import annotations
 
@@ -18,18 +18,19 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
 
     Raises BusyError if the recovery is not what is meant, is running, or has moved data.
     """
-    name, go_on = begun.recovery.ensemble, "zkprov recover    continues it"
+    name, noun = begun.recovery.ensemble, begun.recovery.noun
+    go_on = f"{begun.recovery.command}    continues it"
     if ledger_only or only not in ("", begun.id):
         remedy = f"{go_on}\nzkprov abort {begun.id}    ends it, if it has moved no data"
-        raise BusyError("its recovery is unfinished", place=name, remedy=remedy)
+        raise BusyError(f"its {noun} is unfinished", place=name, remedy=remedy)
     record = runner.journal.get_run(begun.id)
     if record is not None:
         runner.take_process_lock(record.id, record.attempt)
-    if begun.restored or hosts_moved_aside(begun.recovery, runner.ensemble.survey(clients=False)):
-        raise BusyError("its recovery has moved data aside, and cannot be aborted", place=name, remedy=go_on)
+    if _has_moved_data(runner, begun):
+        raise BusyError(f"its {noun} has moved data aside, and cannot be aborted", place=name, remedy=go_on)
 
     left = RecoverRun(runner, begun, lambda _: None).give_up()
-    headline = f"Aborted recovery {begun.id}."
+    headline = f"Aborted {noun} {begun.id}."
     if record is not None:
         runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
         events = Events(record.id, runner.clock.now, [runner.journal.record])
@@ -38,3 +39,9 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     return Result(
         begun.id, State.ABORTED, 4 if left else 0, headline, tuple(left), stands=stands, next=("zkprov status",)
     )
+
+
+def _has_moved_data(runner: Runner, begun: UnfinishedRecovery) -> bool:
+    if begun.recovery.restore:
+        return begun.moving
+    return begun.restored or bool(hosts_moved_aside(begun.recovery, runner.ensemble.survey(clients=False)))

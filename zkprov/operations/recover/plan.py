@@ -335,6 +335,9 @@ class Joins(NamedTuple):
 
 def joins_of(recovery: Recovery, inventory: Inventory, *, wait: bool) -> Joins:
     """Which servers `recover` adds. Two newcomers would be a quorum of three voters, so the second must `wait` (R2)."""
-    observers = tuple(name for name in recovery.others if (h := inventory.host(name)) and h.role is Role.OBSERVER)
+    roles = {host.name: host.role for host in inventory.hosts}
+    if recovery.restore:
+        roles |= {name: server.role for name, server in recovery.restore.cleared}
+    observers = tuple(name for name in recovery.others if roles.get(name) is Role.OBSERVER)
     voters = tuple(name for name in recovery.others if name not in observers)
     return Joins(voters, observers, ()) if wait else Joins(voters[:1], observers, voters[1:])

@@ -10,7 +10,7 @@ from zkprov.engine.events import Events
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
 from zkprov.model.recovery import UNFINISHED, Recovery
-from zkprov.plan.plan import RECOVERY, Options, Plan, Restarted
+from zkprov.plan.plan import RECOVERY, RESTORE, Options, Plan, Restarted
 from zkprov.plan.run_state import State
 
 
@@ -26,12 +26,12 @@ def recorded(runner: Runner, run: str, recovery: Recovery, options: Options) -> 
         events.emit("run.resumed", head=1, attempt=attempt, first_by=plan.made_by)
     else:
         about = {"who": runner.who, "ensemble": plan.ensemble, "base": plan.base.version_hex}
-        events.emit("run.begun", plan=run, kind_of=RECOVERY, steps=0, titles=[], **about)
+        events.emit("run.begun", plan=run, kind_of=plan.kind, steps=0, titles=[], **about)
 
     def end(state: State, code: int, headline: str = "") -> None:
         with contextlib.suppress(ZkprovError):
             runner.journal.finish(run, state, runner.clock.now())
-        following = ["zkprov recover"] if code else []
+        following = [recovery.command] if code else []
         events.try_emit("run.ended", state=str(state), exit_code=code, headline=headline, next=following)
 
     try:
@@ -47,7 +47,7 @@ def _as_plan(runner: Runner, run: str, recovery: Recovery, options: Options) -> 
     """Its notes have what the operator has confirmed, and what was lost."""
     return Plan(
         id=run,
-        kind=RECOVERY,
+        kind=RESTORE if recovery.restore else RECOVERY,
         ensemble=recovery.ensemble,
         made_at=runner.clock.now(),
         made_by=runner.who,

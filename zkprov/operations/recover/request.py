@@ -7,7 +7,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BusyError, ZkprovError
-from zkprov.model.recovery import FENCE, Recovery
+from zkprov.model.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.shell import shell_command
 from zkprov.operations.recover.plan import Attested, plan_recovery
 from zkprov.operations.recover.release import with_release
@@ -32,7 +32,7 @@ def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
         try:
             holder = ensemble.host(host.name).fenced_by()
             if holder is not None:
-                _refuse_fenced(holder, host.name, ensemble.host(host.name).fence_file)
+                refuse_fenced(holder, host.name, ensemble.host(host.name).fence_file, "zkprov recover")
             reached[host.name] = backups.read_data_extent(ensemble.host(host.name))
         except BusyError:
             raise
@@ -41,11 +41,11 @@ def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
     made = plan_recovery(health, reached, ensemble.inventory, attested)
     if not isinstance(made, Recovery):
         return made
-    releases = {survivor.host: _release_on(ensemble, survivor.host) for survivor in made.survivors}
+    releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in made.survivors}
     return with_release(made, releases, ensemble.inventory_host(made.host).release or "")
 
 
-def _release_on(ensemble: Ensemble, name: str) -> str:
+def release_on(ensemble: Ensemble, name: str) -> str:
     """The release that the host would start now, otherwise the one that zkprov switched it to last; empty if unknown."""
     start = ensemble.next_start_of(name).value
     if start is not None and len(start.jars) == 1 and start.jars[0].release:
@@ -53,12 +53,14 @@ def _release_on(ensemble: Ensemble, name: str) -> str:
     return "" if ensemble.inventory_host(name).why_no_switch else ensemble.host(name).current()
 
 
-def _refuse_fenced(holder: str, name: str, file: str) -> None:
+def refuse_fenced(holder: str, name: str, file: str, command: str) -> None:
+    """Raises BusyError for a host that the run `holder` has fenced. `command`: what to type when the host is free."""
     remove = shell_command("rm {}", file)
-    if holder.startswith(FENCE):
+    if holder.startswith((FENCE, RESTORE_FENCE)):
+        begun_by = "zkprov recover" if holder.startswith(FENCE) else "zkprov backup restore"
         over = f"if it is certainly over: on {name}, {remove}"
-        remedy = f"zkprov recover    on the machine where it began\n{over}"
+        remedy = f"{begun_by}    on the machine where it began\n{over}"
         raise BusyError("another recovery is changing this host", place=name, remedy=remedy)
     # such a run can never continue, but the operator must say so
-    remedy = f"that run cannot continue without a quorum; end it: on {name}, {remove}, then: zkprov recover"
+    remedy = f"that run cannot continue without a quorum; end it: on {name}, {remove}, then: {command}"
     raise BusyError(f"run {holder} is unfinished", place=name, remedy=remedy)

@@ -48,6 +48,7 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
 
     `backup`: the name of the backup on each host with data
     `restored`: whether the first server has all its data
+    `moving`, `moved`: whether a restore has begun to move the data of the hosts aside, and has ended that
     """
 
     recovery: Recovery
@@ -56,6 +57,8 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
     season_s: float = SEASON_S
     restored: bool = False
     format: int = 1
+    moving: bool = False
+    moved: bool = False
 
     @property
     def id(self) -> str:
@@ -187,10 +190,7 @@ class RecoverRun(BaseRun):
             host.stop(STOP_S)
 
     def _checked_files(self, host: Host) -> dict[str, str]:
-        """The configuration files of the first server. Its backup is checked too, before any disk is moved.
-
-        Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions.
-        """
+        """The configuration files of the first server. Its backup is checked too, before any disk is moved."""
         name, saved = self.recovery.host, f"{host.host.backups}/{self.begun.backup}"
         self.meters.start("comparing checksums", name)
         if wrong := backups.damaged_files(host, self.begun.backup):
@@ -198,6 +198,11 @@ class RecoverRun(BaseRun):
             aside = f"its data is at {place_aside(host.host, self.begun.label)}"
             remedy = again if host.has_data() else aside
             raise NotHealthyError(f"its backup {self.begun.backup} is damaged: {wrong[0]}", place=name, remedy=remedy)
+        return self._first_files()
+
+    def _first_files(self) -> dict[str, str]:
+        """Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions."""
+        name = self.recovery.host
         files = render_first_server(
             self.ensemble, name, self.recovery.founder, self.ensemble.inventory_host(name).release or ""
         )
@@ -294,10 +299,10 @@ def recover(
             say(line)
 
         RecoverRun(runner, begun, act).recover()
-    return _add_others(runner, joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait), options)
+    return add_others(runner, joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait), options)
 
 
-def _add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
+def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     """Add the voters, then the observers. Returns the last result, or the first failed one."""
     result = None
     for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):

@@ -126,7 +126,7 @@ def _verdict(run: Run, attempts: Sequence[Attempt], steps: Sequence[StepRow], pa
 
 
 def _of_no_steps(run: Run, attempts: Sequence[Attempt]) -> str:
-    """The outcome of a run without steps: `grant` or `recover`."""
+    """The outcome of a run without steps: `grant`, `recover` or `restore`."""
     last = attempts[-1] if attempts else None
     reason = f": {last.headline.rstrip('.')}" if last and last.headline else ""
     match run.state:

@@ -1,0 +1,140 @@
+"""Reads one backup wherever it is, on a host or in a folder of this machine, and brings it to the host that restores it."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Callable, Iterator
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+import msgspec
+
+from zkprov.hosts.backup_programs import result_or_raise
+from zkprov.hosts.backups import MANIFEST, PIECE, DataHistory
+from zkprov.hosts.host import Host
+from zkprov.model.backup import Backup, BackupContent, DataExtent, Manifest, readable
+from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
+from zkprov.model.config.zoo_cfg import parse_zoo_cfg
+from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.facts import Identity
+from zkprov.model.members import Members
+from zkprov.remote import backup as program
+from zkprov.remote.backup_files import COMPRESSED
+from zkprov.remote.backup_folder import NAME, RECEIVED
+
+DATA = "data/version-2/"
+
+
+class BackupCopy:
+    """One host's part of the backup `name`, in `folder` on `host`; on this machine if `host` is None.
+
+    All methods raise `NotHealthyError` if it cannot be read.
+    """
+
+    def __init__(self, name: str, folder: str, host: Host | None = None) -> None:
+        self.name, self.folder, self.host = name, folder, host
+
+    @classmethod
+    def made_on(cls, host: Host, name: str) -> BackupCopy:
+        return cls(name, f"{host.host.backups}/{name}", host)
+
+    @classmethod
+    def received_by(cls, host: Host, name: str) -> BackupCopy:
+        """The copy that `send` has written."""
+        return cls(name, f"{host.host.backups}/{RECEIVED}", host)
+
+    def _ask(self, act: str, **given: Any) -> Any:
+        given |= {"name": self.name, "folder": self.folder}
+        if self.host is not None:
+            return self.host.backup(act, **given)
+        said = program.answer({"act": act, "dir": str(Path(self.folder).parent), **given})
+        return result_or_raise(said, act, self.folder)
+
+    def about(self) -> Backup:
+        """What its manifest says. Raises `BadInput` if this zkprov cannot read that."""
+        try:
+            found = msgspec.convert(self._ask("whole"), Backup)
+        except msgspec.ValidationError as wrong:
+            raise BadInput(f"its manifest cannot be read: {wrong}", place=self.folder) from None
+        readable(found.format, self.folder)
+        return msgspec.structs.replace(found, name=self.name)
+
+    def damaged_files(self) -> tuple[str, ...]:
+        """A sentence for each file that differs from the manifest."""
+        return msgspec.convert(self._ask("damaged"), tuple[str, ...])
+
+    def content(self, about: Backup) -> BackupContent:
+        """Compares the checksums. If they match, reads the configuration, the history and the epochs."""
+        folder = "" if self.host else self.folder
+        if damaged := self.damaged_files():
+            return BackupContent(about, folder, damaged)
+        paths = [entry.path for entry in self._manifest().files]
+        data = {"data_dir": f"{self.folder}/data", "data_log_dir": f"{self.folder}/data"}
+        reached = msgspec.convert(self._ask("reached", **data), DataExtent)
+        if reached.damaged:
+            return BackupContent(about, folder, (reached.damaged,))
+        compressed = any(path.startswith(DATA) and path.endswith(COMPRESSED) for path in paths)
+        history = None if compressed else msgspec.convert(self._ask("history", **data), DataHistory)
+        identity = Identity(history.path, history.czxid, history.ctime_ms) if history and history.path else None
+        return BackupContent(about, folder, (), self._members(paths), identity, reached.epoch, compressed)
+
+    def _manifest(self) -> Manifest:
+        return msgspec.convert(self._ask("whole"), Manifest)
+
+    def _members(self, paths: list[str]) -> Members | None:
+        if "config/zoo.cfg" not in paths:
+            return None
+        zoo_cfg = parse_zoo_cfg(self._text("config/zoo.cfg"), f"{self.folder}/config/zoo.cfg")
+        if zoo_cfg.dynamic_config_file is None:
+            return zoo_cfg.static
+        name = PurePosixPath(zoo_cfg.dynamic_config_file).name
+        if f"config/{name}" not in paths:
+            return None
+        return parse_members(self._text(f"config/{name}"), f"{self.folder}/config/{name}", version_from_file_name(name))
+
+    def _text(self, path: str) -> str:
+        return b"".join(self._pieces(path)).decode("latin-1")
+
+    def _pieces(self, path: str) -> Iterator[bytes]:
+        """The content of a file, in at least one piece."""
+        offset, size = 0, PIECE
+        while size == PIECE:
+            piece = base64.b64decode(self._ask("read", path=path, offset=offset, most=PIECE))
+            yield piece
+            size = len(piece)
+            offset += size
+
+    def send(self, target: Host, copied: Callable[[int], None]) -> None:
+        """Copies it to `target`, through this machine. `copied` is called with the bytes so far."""
+        drop_received(target)
+        size = 0
+        for path in (*(entry.path for entry in self._manifest().files), MANIFEST):
+            for piece in self._pieces(path):
+                target.backup("receive", path=path, piece=base64.b64encode(piece).decode())
+                size += len(piece)
+                copied(size)
+
+    def restore(self, epoch: int) -> None:
+        """Copies its data to the empty data folders of its host. The server's next epoch will be above `epoch`."""
+        self._ask("restore", epoch=epoch)
+
+
+def drop_received(host: Host) -> None:
+    """Removes the copy that `BackupCopy.send` has written, if there is one."""
+    host.backup("drop_received")
+
+
+def fetched_backups(folder: Path) -> dict[Path, Backup]:
+    """The parts of backups in `folder`, which may be DIR, DIR/NAME or DIR/NAME/HOST of `backup fetch`.
+
+    Raises `BadInput` if a manifest cannot be read.
+    """
+    folder = folder.resolve()
+    manifests = [path for depth in range(3) for path in sorted(folder.glob("*/" * depth + MANIFEST))]
+    found = {}
+    for part in (manifest.parent for manifest in manifests if NAME.fullmatch(manifest.parent.parent.name)):
+        try:
+            found[part] = BackupCopy(part.parent.name, str(part)).about()
+        except NotHealthyError as problem:
+            raise BadInput(problem.problem, place="--from", remedy=problem.remedy) from None
+    return found

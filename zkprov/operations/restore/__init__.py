@@ -1,0 +1,1 @@
+"""Replaces the data of an ensemble with that of a backup."""

@@ -48,9 +48,11 @@ SCENES = {
     + f' && setsid -f python -c "{_REGISTER_BILLING}" $(zkprov connect-string) >/dev/null 2>&1 </dev/null; sleep 5',
     "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "static": "zkprov lab up --name kafka_zk --static",
-    "backup": "zkprov lab up --name kafka_zk && zkprov backup create",
     "fleet": "for n in hbase kafka solr; do zkprov lab up --name $n; done; zkprov lab break kill zk1 --name solr",
     "down": "zkprov lab up --name kafka_zk && zkprov lab break kill zk2 --name kafka_zk",
+    "restore": "zkprov lab up --name kafka_zk",
+    "lost": "zkprov lab up --name kafka_zk && zkprov lab break kill 2 && zkprov lab break kill 3"
+    " && rm -r $(find ~ -path '*3/data*' -name version-2 -o -path '*2/data*' -name version-2) && sleep 5",
     "outage": "zkprov lab break outage",
     "old-release": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5",
     # the runbook is made by the page's own commands

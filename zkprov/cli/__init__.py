@@ -67,7 +67,7 @@ SECTIONS = {
         "lab": ("zkprov.cli.lab:lab", "Run a test ensemble on this machine."),
         "canary": ("zkprov.cli.canary:canary", "Check during maintenance that no write is lost."),
         "notify": ("zkprov.cli.notify:notify", "Test the receivers of notifications."),
-        "backup": ("zkprov.cli.backup:backup", "Create, list, verify or fetch backups."),
+        "backup": ("zkprov.cli.backup:backup", "Create, list, verify, fetch or restore backups."),
         "retired": ("zkprov.cli.retired:retired", "List removed servers; confirm that disks are wiped."),
         "grant": ("zkprov.cli.grant:grant", "Allow a user other than the super user to change members."),
         "config": ("zkprov.cli.config:config", "Check the configuration file, and show its defaults."),

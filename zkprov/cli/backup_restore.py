@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     "--from",
     "fetched",
     metavar="DIR",
-    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    type=click.Path(file_okay=False, path_type=Path),
     help="Take the backup from this folder, which backup fetch has written. [default: from the hosts]",
 )
 @click.option(

@@ -1,4 +1,4 @@
-"""The common part of `bootstrap` and `recover`, which start the first server without a plan."""
+"""The common part of `bootstrap`, `recover` and `backup restore`, which start the first server without a plan."""
 
 from __future__ import annotations
 

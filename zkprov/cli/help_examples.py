@@ -500,6 +500,14 @@ EXAMPLES = {
         "Copy only what zk2 has.":
             "zkprov backup fetch backups -i hosts.yml --host zk2",
     },
+    "zkprov backup restore": {
+        "Show what a restore of the newest backup would do, and change nothing.":
+            "zkprov backup restore -i hosts.yml --dry-run",
+        "Restore one backup, and wait until all members are back.":
+            "zkprov backup restore 20261222T113351Z-4f1c2a -i hosts.yml --wait",
+        "Restore a fetched copy, after the host that had the backup was destroyed.":
+            "zkprov backup restore -i hosts.yml --from backups --dead zk1='fire'",
+    },
     "zkprov retired": {
         "List the removed servers.":
             "zkprov retired list -i hosts.yml",

@@ -29,7 +29,7 @@ def open_run_of(ctx: click.Context, ensemble: Ensemble) -> OpenRun | None:
 
 
 def check_journal(ctx: click.Context, ensemble: Ensemble, *, own_runs: bool = True) -> None:
-    """Raises `BusyError` if this machine has begun a recovery, a restore or (`own_runs`) a run without a quorum, and not ended it."""
+    """Raises `BusyError` if this machine has an unfinished recovery, restore, or (`own_runs`) run without a quorum."""
     from zkprov.engine.open_run import find_open_run, find_own_run, unfinished
     from zkprov.model.recovery import UNFINISHED
     from zkprov.operations.recover.steps import unfinished_recovery

@@ -127,8 +127,12 @@ def drop_received(host: Host) -> None:
 def fetched_backups(folder: Path) -> dict[Path, Backup]:
     """The parts of backups in `folder`, which may be DIR, DIR/NAME or DIR/NAME/HOST of `backup fetch`.
 
-    Raises `BadInput` if a manifest cannot be read.
+    Raises `BadInput` if the folder or a manifest cannot be read.
     """
+    if not folder.is_dir():
+        raise BadInput(
+            f"no folder {folder}", place="--from", remedy="name the DIR that you gave to zkprov backup fetch"
+        )
     folder = folder.resolve()
     manifests = [path for depth in range(3) for path in sorted(folder.glob("*/" * depth + MANIFEST))]
     found = {}

@@ -38,7 +38,7 @@ from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 STATUS = ("zkprov status", "shows all servers")
 RECOVER = ("zkprov recover", AGAIN)
-BACKUPS = ("zkprov backup list", 'shows backups, to rebuild manually: docs, incidents, "No quorum"')
+BACKUPS = ("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
 DEAD, WIPED = "--dead", "--wiped"
 TRIED = 5000
 """How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""

@@ -21,6 +21,7 @@ from zkprov.engine.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.server_files import render_first_server
 from zkprov.hosts import backups
+from zkprov.hosts.backup_copies import drop_received
 from zkprov.hosts.host import STOP_S, Host, place_aside
 from zkprov.model.backup import BackupInfo, name_of
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
@@ -149,6 +150,8 @@ class RecoverRun(BaseRun):
                 host = self.ensemble.host(name)
                 if host.fenced_by() == self.recovery.run:
                     host.unfence(self.recovery.run, self.attempt)
+                    if self.recovery.restore:
+                        drop_received(host)
             except ZkprovError:
                 left.append(f'{name} could not be reached and may still have the fence: docs, "Interrupted runs"')
         self.journal.drop(UNFINISHED, self.recovery.ensemble)

@@ -127,9 +127,8 @@ class RestoreRun(RecoverRun):
                 self._send(first)
         self.meters.start("comparing checksums", first.name)
         if wrong := copy.damaged_files():
-            raise NotHealthyError(
-                f"{copy.folder} is damaged: {wrong[0]}", place=first.name, remedy="zkprov backup verify"
-            )
+            remedy = "put an undamaged copy there" if self.begun.moving else "zkprov abort    ends the restore"
+            raise NotHealthyError(f"{copy.folder} is damaged: {wrong[0]}", place=first.name, remedy=remedy)
         return copy
 
     def _send(self, first: Host) -> None:

@@ -34,7 +34,11 @@ def saved(**changed: Any) -> BackupContent:
 
 
 def planned(now: FakeSurvey, content: BackupContent = CONTENT, hosts: int = 3, **asked: Any) -> Recovery | Refusal:
-    usual = {"histories": {"zk1": OURS}, "releases": dict.fromkeys(NAMES, "3.9.5"), "free": dict.fromkeys(NAMES, 10**10)}
+    usual = {
+        "histories": {"zk1": OURS},
+        "releases": dict.fromkeys(NAMES, "3.9.5"),
+        "free": dict.fromkeys(NAMES, 10**10),
+    }
     return plan_restore(now.health(), inventory(hosts), RestoreRequest(content, **(usual | asked)))
 
 
@@ -145,7 +149,9 @@ def test_a_damaged_backup_is_refused() -> None:
         ("3.4.14", "3.4.14", False, False),
     ],
 )
-def test_the_installed_release_must_read_the_backup(written: str, installed: str, compressed: bool, is_read: bool) -> None:
+def test_the_installed_release_must_read_the_backup(
+    written: str, installed: str, compressed: bool, is_read: bool
+) -> None:
     content = saved(backup=msgspec.structs.replace(BACKUP, release=written), compressed=compressed)
     made = planned(healthy(3), content, releases={"zk1": installed})
     assert isinstance(made, Recovery) == is_read, made

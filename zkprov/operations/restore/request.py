@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 
 from zkprov.checks.backups import newest_first
-from zkprov.checks.health import Health
+from zkprov.checks.health import Health, check_health
 from zkprov.checks.newcomers import ledger_in
 from zkprov.engine.open_run import unfinished
 from zkprov.engine.write_access import paused
@@ -18,7 +18,6 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.host_files import read_capacities
 from zkprov.ensemble.reconfig_rights import rights_remedy
 from zkprov.ensemble.server_files import render_first_server
-from zkprov.ensemble.steady_health import steady_health
 from zkprov.ensemble.write_session import acting_session
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
@@ -74,7 +73,7 @@ def look(
     Raises BadInput; BusyError if the ensemble is paused or has an unfinished run; NotHealthyError if zkprov could not
     add the members again.
     """
-    health = steady_health(ensemble)
+    health = check_health(ensemble.whole_survey())
     survey = health.topology.survey
     listed = (survey.by_name(host.name) for host in ensemble.inventory.hosts)
     reachable = [facts.name for facts in listed if facts and facts.disk.outcome in (Outcome.OK, Outcome.ABSENT)]

@@ -12,7 +12,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=1, of="restores")]
 QUICK = ("--yes", "--settle", "0s", "--samples", "1", "--sample-interval", "0.1")
 ALL = ("--wait", "--season", "1s", "--reason", "a test")
 
@@ -54,7 +54,7 @@ def test_a_serving_ensemble_gets_the_backup_of_a_run_and_keeps_todays_members(ma
     zkprov("backup", "restore", name, *QUICK, *ALL).expect(0, "restart all clients")
     assert_restored(lab, zkprov, 1, 2, 3)
     assert epoch(lab.host(1)) > epoch_before
-    assert all(list(Path(lab.host(n).data_dir).parent.glob("data.recovered-*/version-2/log.*")) for n in (1, 2, 3))
+    assert all(list(Path(lab.host(n).data_dir).parent.glob("data.recovered-*/version-2/snapshot.*")) for n in (1, 2, 3))
     zkprov("retired", "list").expect(0, "zk4")
     zkprov("history").expect(0, "restore")
 

@@ -281,7 +281,6 @@ def _plan(
         *(f"{s.host} has older data (up to {s.reached.zxid:#x}); it is moved aside, not merged" for s in behind),
         *(note for host in here if host.name in others for note in lost_address_notes(host, base)),
     ]
-    configurations = f"{proved.lists} configuration{'s' * (proved.lists != 1)}"
     return Recovery(
         ensemble=inventory.ensemble,
         base=base,
@@ -291,9 +290,16 @@ def _plan(
         gone=tuple(gone),
         hosts=(best.host, *held),
         others=tuple(others),
-        proof=f"only one quorum can exist (proved for {proved.servers} servers and {configurations})",
+        proof=proof_text(proved.servers, proved.lists),
         notes=tuple(notes),
     )
+
+
+def proof_text(servers: int, configurations: int) -> str:
+    """The line of the plan about a proof that has covered so many servers and configurations."""
+    of_servers = f"{servers} server{'s' * (servers != 1)}"
+    of_configurations = f"{configurations} configuration{'s' * (configurations != 1)}"
+    return f"only one quorum can exist (proved for {of_servers} and {of_configurations})"
 
 
 def state_after(

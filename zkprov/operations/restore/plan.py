@@ -29,6 +29,7 @@ from zkprov.model.release import Release
 from zkprov.model.server import Role, Server
 from zkprov.model.shell import plain_name, shell_command
 from zkprov.model.upgrade_path import may_step
+from zkprov.operations.recover.plan import proof_text
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
@@ -142,7 +143,6 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         cleared=tuple((seat.name, seat.server) for seat in cleared),
         retired=ledger.retired if ledger else None,
     )
-    configurations = f"{proved.lists} configuration{'s' * (proved.lists != 1)}"
     return Recovery(
         ensemble=inventory.ensemble,
         base=base,
@@ -152,7 +152,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         gone=tuple(gone),
         hosts=tuple(seat.name for seat in cleared),
         others=tuple(seat.name for seat in returning[1:]),
-        proof=f"only one quorum can exist (proved for {proved.servers} servers and {configurations})",
+        proof=proof_text(proved.servers, proved.lists),
         notes=_notes(request, base, cleared, is_present=present is not None, is_foreign=bool(foreign)),
         restore=restore,
     )

@@ -265,8 +265,10 @@ def test_what_is_scheduled_is_read_by_systemd_and_cron_as_it_was_meant(tmp_path:
     assert 'ExecStart="/opt/z k/zkprov" runbook run /etc/100%%.yml' in service and "WorkingDirectory=/srv/$x" in service
     # whatever is no 0 needs somebody, and is a failed unit
     assert "SuccessExitStatus" not in service and "OnCalendar=*:0/5" in units["zkprov-r-kafka.timer"]
-    assert (
-        cron(["zkprov", "run", "a 100%.yml"], "/srv", "ops") == "*/5 * * * * ops cd /srv && zkprov run 'a 100\\%.yml'\n"
+    assert "EnvironmentFile=-/etc/zkprov/r-kafka.env" in service, "also if no secret was set when it was printed"
+    assert cron(["zkprov", "run", "a 100%.yml"], "/srv", "ops", "r") == (
+        "*/5 * * * * ops cd /srv && set -a && { [ ! -r /etc/zkprov/r.env ] || . /etc/zkprov/r.env; } && set +a && "
+        "zkprov run 'a 100\\%.yml'\n"
     )
 
 

@@ -90,10 +90,10 @@ WantedBy=timers.target
     return {f"{unit}.service": service, f"{unit}.timer": timer}
 
 
-def cron(words: Sequence[str], folder: str, user: str, name: str = "", environment: TimerEnvironment = NOTHING) -> str:
+def cron(words: Sequence[str], folder: str, user: str, name: str, environment: TimerEnvironment = NOTHING) -> str:
     """A line for /etc/cron.d. `%` is escaped, because it has a meaning for cron."""
     file = shlex.quote(secrets_file(name))
-    secrets = f"set -a && {{ [ ! -r {file} ] || . {file}; }} && set +a && " if environment.withheld else ""
+    secrets = f"set -a && {{ [ ! -r {file} ] || . {file}; }} && set +a && "
     given = "".join(f"{variable}={shlex.quote(value)} " for variable, value in environment.plain.items())
     command = f"cd {shlex.quote(folder)} && {secrets}{given}{shlex.join(words)}".replace("%", "\\%")
     return f"*/{EVERY_MIN} * * * * {user} {command}\n"
@@ -108,9 +108,8 @@ def _environment(name: str, environment: TimerEnvironment) -> str:
     for variable, value in environment.plain.items():
         said = f"{variable}={value}".replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
         lines.append(f'Environment="{said}"\n')
-    if environment.withheld:
-        # `-` lets the runbook start without this file, so that it can report what is missing
-        lines.append(f"EnvironmentFile=-{secrets_file(name)}\n")
+    # `-` lets the runbook start without this file, so that it can report what is missing
+    lines.append(f"EnvironmentFile=-{secrets_file(name)}\n")
     return "".join(lines)
 
 

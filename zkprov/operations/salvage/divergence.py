@@ -57,7 +57,7 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body]) -> Divergence:
     if not all(first):
         return Divergence(0, False, "one side has no log")
     if differs and max(z & 0xFFFFFFFF for z in first) <= 1 and max(z >> 32 for z in first) <= 1:
-        return Divergence(0, True, "both logs begin with a new ensemble, so there is no common history")
+        return Divergence(0, True, "both logs begin with a new ensemble")
     return Divergence(0, False, "the logs have no transaction in common")
 
 

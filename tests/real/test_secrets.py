@@ -100,7 +100,7 @@ def looks(zkprov: Planted) -> None:
 def grows(zkprov: Planted) -> None:
     """The inventory does not even name most of the members' lines, and the joiner gets them from a saved plan."""
     zkprov.write_inventory("unaware", zkprov_kept_settings=["vendor.password"])
-    zkprov(f"plan add zk4 {PLAN} --role observer --out add.plan", inventory="unaware").expect(0, "token=(hidden)")
+    zkprov(f"plan add-node zk4 {PLAN} --role observer --out add.plan", inventory="unaware").expect(0, "token=(hidden)")
     zkprov(f"apply add.plan --yes {RECORDED}", inventory="unaware")
     assert_has_members_lines(zkprov, 4)
     assert not zkprov.leaks(), "the next run replaces /zkprov/run"
@@ -113,7 +113,7 @@ def grows(zkprov: Planted) -> None:
 @scenario("plan add-node", sampled=True)
 def reads_each_source(zkprov: Planted) -> None:
     for source in SOURCES[1:]:
-        zkprov(f"plan add zk5 {PLAN} --output json --out {source}.plan", inventory=source)
+        zkprov(f"plan add-node zk5 {PLAN} --output json --out {source}.plan", inventory=source)
 
 
 @scenario("restart, plan restart")
@@ -243,7 +243,7 @@ def resumes(zkprov: Planted) -> None:
     zkprov.start("abort").wait()
     zkprov(f"plan set-role zk5 participant {PLAN} {SEASON}")
     zkprov(f"set-role zk5 observer {RUN}")
-    zkprov(f"plan remove zk5 {PLAN} --out remove.plan")
+    zkprov(f"plan remove-node zk5 {PLAN} --out remove.plan")
     zkprov(f"remove-node zk5 {RUN} --drain 0 --no-backup --reason test")
     in_both_forms(zkprov, "retired list")
     delete_moved_data(zkprov("retired attest 5 --wiped --reason test", 2))
@@ -259,7 +259,7 @@ def replaces_a_disk(zkprov: Planted) -> None:
     for folder in (host.config_dir, host.data_dir, host.data_log_dir):
         shutil.rmtree(folder)
     wait_for(lambda: sorted(map(mode, zkprov.lab.founders)) == ["", "follower", "leader"], 60, "a quorum")
-    zkprov(f"plan replace zk3 --same-host {PLAN} {SEASON}")
+    zkprov(f"plan replace-node zk3 --same-host {PLAN} {SEASON}")
     zkprov(f"replace-node zk3 --same-host {RUN} {SEASON} {RECORDED}")
     assert_has_members_lines(zkprov, 3)
     for line in (f"plan set-address zk1 {PLAN}", f"set-address zk1 {RUN}", f"plan adopt {PLAN}", f"adopt {RUN}"):

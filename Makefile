@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo test test-all soak series outcomes screens pages lint docs wheel dist bench lock clean
+.PHONY: setup demo test test-all soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -41,6 +41,10 @@ outcomes: $(STAMP)
 # The screens in README.md and docs/, copied from real runs: some minutes. PAGES=docs/first.md for one page.
 screens: $(STAMP)
 	@$(PY) -m manual.screens $(PAGES)
+
+# The pictures in docs/pictures/, from a real add-node. It needs Debian's chromium and chromium-driver.
+pictures: $(STAMP)
+	@$(PY) -m manual.pictures
 
 # The pages that are made from the code: commands, variables, releases, refusals, CI examples and the manual page.
 pages: $(STAMP)

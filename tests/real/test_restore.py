@@ -44,7 +44,8 @@ def test_a_serving_ensemble_gets_the_backup_of_a_run_and_keeps_todays_members(ma
         session.create("/after")
     name, epoch_before = name_of_backup(zkprov), epoch(lab.host(1))
 
-    zkprov("backup", "restore", "--dry-run").expect(0, "OUTAGE", "all writes after", "add zk2")
+    shown = zkprov("backup", "restore", "--dry-run").expect(0, "OUTAGE", "all writes after", "add zk2")
+    assert "only its name" not in shown.out, "the ledger in the backup is compared with the live one"
     zkprov("backup", "restore", "--yes").expect(2, f"zkprov backup restore {name} --yes")
     zkprov("pause", "--reason", "a freeze").expect(0)
     zkprov("backup", "restore", name, *QUICK).expect(5, "a freeze")

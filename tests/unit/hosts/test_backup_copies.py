@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.backups_made import NAME, either, host, made, server
+from tests.unit.backups_made import NAME, Server, either, host, made, server
 from zkprov.hosts import backup_copies, backups
 from zkprov.hosts.backup_copies import BackupCopy, drop_received, fetched_backups
 from zkprov.hosts.host import Host
@@ -19,7 +19,7 @@ __all__ = ["either", "host", "server"]
 
 
 @pytest.fixture
-def part(host: InventoryHost, tmp_path: Path) -> Path:
+def part(host: InventoryHost, server: Server, tmp_path: Path) -> Path:
     """One host's part of a backup, where `backup fetch` writes it."""
     made(LocalHost(host))
     folder = tmp_path / "fetched" / NAME / "zk1"

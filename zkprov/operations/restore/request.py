@@ -97,6 +97,8 @@ def look(
             refuse_fenced(holder, name, host.fence_file, request.command)
     made = with_release(made, request.releases, ensemble.inventory_host(made.host).release or "")
     notes = complete_first_host(ensemble, health, made)
+    if not serves(health) and not ensemble.has_credentials:
+        notes += ("the inventory has no super user; without one, zkprov may be unable to add the other members",)
     return msgspec.structs.replace(made, notes=(*made.notes, *notes)), request
 
 

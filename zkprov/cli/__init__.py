@@ -15,7 +15,7 @@ import click
 
 from zkprov import __version__
 from zkprov.cli.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
-from zkprov.cli.json_error import error_document
+from zkprov.cli.json_error import error_document, requested_output
 from zkprov.cli.repeated_options import refuse_repeated
 from zkprov.cli.shared_options import HelpContext, prepare
 from zkprov.cli.sudo_option import sudo_option
@@ -239,6 +239,8 @@ def _run_command() -> object:
     except click.exceptions.Exit as end:
         code = end.exit_code
     except click.ClickException as wrong:
+        if _is_plugin():
+            return _report_as_plugin(wrong.format_message())
         wrong.show()
         code = wrong.exit_code
         ctx = getattr(wrong, "ctx", None)
@@ -257,9 +259,24 @@ def _run_command() -> object:
     return code
 
 
+def _is_plugin() -> bool:
+    return "check" in sys.argv and requested_output(sys.argv[1:]) == "nagios"
+
+
+def _report_as_plugin(problem: str) -> int:
+    """For an error before `check` has begun. Nagios would take exit code 2 for a critical ensemble."""
+    from zkprov.reports.monitoring import nagios_failed
+
+    line, code = nagios_failed(problem)
+    click.echo(line)
+    return code
+
+
 def _report_error(wrong: Exception) -> int:
     from zkprov.model.errors import ZkprovError
 
+    if isinstance(wrong, ZkprovError) and _is_plugin():
+        return _report_as_plugin(str(wrong))
     if isinstance(wrong, ZkprovError):
         from zkprov.reports.text import show_error
 

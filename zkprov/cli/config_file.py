@@ -53,6 +53,14 @@ def configured_value(ctx: click.Context, key: str) -> str | None:
     return defaults.shared.get(key) if defaults else None
 
 
+def path_in_use(ctx: click.Context) -> str | None:
+    """The full path of the configuration file; None without one. Raises `BadInput`."""
+    defaults = configured(ctx)
+    if defaults is None or defaults.path == os.devnull:
+        return None
+    return os.path.abspath(defaults.path)  # noqa: PTH100 — Path does not take `..` out
+
+
 def _find() -> Path | None:
     from zkprov.model.environment import chosen
 
@@ -142,9 +150,9 @@ def default_map(defaults: Defaults, command: click.Command, path: tuple[str, ...
 
 
 def _options_with_defaults(command: click.Command) -> dict[str, click.Parameter]:
-    from zkprov.model.defaults import FOLDERS, PER_COMMAND
+    from zkprov.model.defaults import OPTIONS
 
-    return {key: param for param in command.params for key in (*FOLDERS, *PER_COMMAND) if f"--{key}" in param.opts}
+    return {key: param for param in command.params for key in OPTIONS if f"--{key}" in param.opts}
 
 
 def _check_table(defaults: Defaults, name: str, commands: list[click.Command]) -> None:

@@ -9,7 +9,9 @@ from itertools import pairwise
 
 from zkprov.reports.terminal import Guarded
 
-_JOINED = re.compile(r"(?:--output=|-o)(.+)")
+_OPTION = re.compile(r"--output|-[yvK]*o")
+"""Also at the end of a group of short flags, as in `-yo json`."""
+_JOINED = re.compile(r"(?:--output=|-[yvK]*o)(.+)")
 
 
 def error_document(problem: str, remedy: str, exit_code: int) -> None:
@@ -26,12 +28,16 @@ def error_document(problem: str, remedy: str, exit_code: int) -> None:
 
 
 def wants_json(words: Sequence[str]) -> bool:
-    """Whether the arguments request JSON. They are not parsed, because a parsing error may be what is printed."""
+    return requested_output(words) == "json"
+
+
+def requested_output(words: Sequence[str]) -> str | None:
+    """The value of `--output`. The arguments are not parsed, because a parsing error may be what is printed."""
     options = list(words[: words.index("--")]) if "--" in words else list(words)
     given = []
     for before, word in pairwise(["", *options]):
-        if before in ("-o", "--output"):
+        if _OPTION.fullmatch(before):
             given.append(word)
         elif joined := _JOINED.fullmatch(word):
             given.append(joined[1])
-    return given[-1:] == ["json"]
+    return given[-1] if given else None

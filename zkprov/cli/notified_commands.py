@@ -10,13 +10,14 @@ from pathlib import Path
 import click
 
 from zkprov.cli import COMMANDS
+from zkprov.cli.config_file import VARIABLE, path_in_use
 from zkprov.cli.run_command import journal_path
 from zkprov.cli.suggested import completed
 from zkprov.model.errors import BadInput
 from zkprov.model.shell import shell_command
 from zkprov.runbooks.commands import is_usual_journal
 
-SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE", "ZKPROV_CONFIG")
+SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE")
 _COMMAND = re.compile(r"(?:^|(?<=: ))(?=(?:[A-Z_]+=\S+ )?zkprov (?P<first>[\w-]+))")
 """The place where a command begins: at the start of the text, or after a colon."""
 
@@ -41,6 +42,9 @@ def _prefix(*, names_journal: bool) -> str:
         journal = journal_path(click.get_current_context())
         if not names_journal and not is_usual_journal(journal):
             variables["ZKPROV_JOURNAL"] = str(journal)
+    with contextlib.suppress(BadInput):
+        if file := path_in_use(click.get_current_context()):
+            variables[VARIABLE] = file
     assignments = "".join(f"{name}={shell_command('{:text}', value)} " for name, value in variables.items())
     try:
         return shell_command("cd {} && ", str(Path.cwd())) + assignments

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from functools import partial
 from importlib import import_module
 from typing import Any
@@ -11,6 +12,7 @@ import click
 from zkprov.cli import CHANGES, COMMANDS, completion
 from zkprov.cli.options import output_option
 from zkprov.cli.output import print_document
+from zkprov.cli.suggested import typed_target
 from zkprov.cli.target_options import ensemble_of, source_options, target_options
 from zkprov.live.line import working
 
@@ -28,7 +30,8 @@ class _Plans(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Raises `UsageError` with the right command for a change whose plan cannot be saved."""
         if args[0] in WITHOUT_PLAN_FILE and not ctx.resilient_parsing:
-            raise click.UsageError(f"To see this plan, run: zkprov {args[0]} --dry-run", ctx)
+            command = f"zkprov{typed_target()} {shlex.join(args)} --dry-run"
+            raise click.UsageError(f"To see this plan, run: {command}", ctx)
         return super().resolve_command(ctx, args)
 
 

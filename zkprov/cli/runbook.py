@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from zkprov.cli.config_file import VARIABLE, path_in_use
 from zkprov.cli.options import operator_option, output_option, real_reason, with_options, yes_option_with
 from zkprov.cli.output import print_json
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import target_option
-from zkprov.cli.target_options import inventory_of, inventory_option
+from zkprov.cli.target_options import NoEnsemble, inventory_of, inventory_option
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory_sources import joined_sources, sources_of
 from zkprov.model.shell import shell_command
@@ -251,7 +252,8 @@ def schedule(
     ]
     words += [*(f"--set={one}" for one in values), "--scheduled"]
     user = user or getpass.getuser()
-    environment = timer_environment(os.environ)
+    # the timer's user may have another configuration file
+    environment = timer_environment({**os.environ, VARIABLE: path_in_use(ctx) or os.devnull})
     unit = f"{book.name}-{read.ensemble}"
     if environment.withheld:
         names = ", ".join(environment.withheld)
@@ -325,8 +327,8 @@ def _timeline(ctx: click.Context, book: Runbook, given: dict[str, Any], output: 
 
     try:
         read: Inventory | None = inventory_for(book, given)
-    except BadInput:
-        if any(given.values()):
+    except NoEnsemble:
+        if given["ensemble"]:
             raise
         read = None  # without an ensemble, there are no measured durations
     found = timeline_of(ctx, book, read)

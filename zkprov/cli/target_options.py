@@ -19,6 +19,7 @@ from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import F, remember_joined, sources_option, target_option
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory_sources import inventory_options, joined_sources, sources_of
+from zkprov.model.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 FILE = click.Path(dir_okay=False)
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 OVERRIDING = "that override the shipped ones"
+ONLY_READ = ("backup list", "backup fetch", "retired list", "salvage from", "salvage compare", "runbook validate")
+"""Commands of other sections that change nothing either."""
 
 inventory_option = sources_option(
     "Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] [default: from the configuration file, or the running lab]"
@@ -54,6 +57,10 @@ def target_options(connect: bool = False) -> Callable[[F], F]:
         return connect_options(command) if connect else command
 
     return add
+
+
+class NoEnsemble(BadInput):
+    """No option, variable, file or lab selects an ensemble."""
 
 
 class Connect(NamedTuple):
@@ -184,7 +191,7 @@ def named_inventory(typed: str | None) -> str | None:
     ctx = click.get_current_context()
     configured = configured_value(ctx, "inventory")
     if configured and _changes_ensemble(ctx):
-        _refuse_beside_labs(configured)
+        _refuse_beside_labs(configured, configured_value(ctx, "ensemble"))
     return configured
 
 
@@ -198,12 +205,15 @@ def _explicit_inventory(typed: str | None) -> str | None:
 
 
 def _changes_ensemble(ctx: click.Context) -> bool:
-    asks = any(param.name == "yes" for param in ctx.command.params)
-    only_looks = ctx.find_root().invoked_subcommand in SECTIONS[LOOKING]
-    return asks and not only_looks
+    """Whether the command may write to the ensemble or its hosts. A new command counts as one that does."""
+    words: list[str] = []
+    while ctx.parent is not None:
+        words.insert(0, ctx.command.name or "")
+        ctx = ctx.parent
+    return words[0] not in (*SECTIONS[LOOKING], "plan", "lab") and " ".join(words) not in ONLY_READ
 
 
-def _refuse_beside_labs(configured: str) -> None:
+def _refuse_beside_labs(configured: str, group: str | None) -> None:
     """Raises `BadInput` while a lab runs. A command that was meant as a rehearsal must not change production."""
     from zkprov.lab.fleet import running_labs
 
@@ -211,7 +221,8 @@ def _refuse_beside_labs(configured: str) -> None:
     if not labs or set(sources_of(configured)) <= set(labs.values()):
         return
     ways = [f"add {inventory_options(path)}  # for the lab {name}" for name, path in labs.items()]
-    ways.append(f"add {inventory_options(configured)}  # for the inventory of that file")
+    own = inventory_options(configured) + (shell_command(" -E {:text}", group) if group else "")
+    ways.append(f"add {own}  # for the inventory of that file")
     raise BadInput("a lab is running, but the configuration file names an inventory", remedy="\n".join(ways))
 
 
@@ -235,7 +246,7 @@ def inventory_path(typed: str | None, group: str | None = None) -> str:
     if lab := default_lab(group, has_all=has_all):
         return lab
     own = "-i INVENTORY or --connect HOST:2181" if "connect" in options else "-i INVENTORY"
-    raise BadInput("no ensemble is selected", remedy=f"add {own}, or start a test ensemble: zkprov lab up")
+    raise NoEnsemble("no ensemble is selected", remedy=f"add {own}, or start a test ensemble: zkprov lab up")
 
 
 def endpoints_of(text: str) -> tuple[HostPort, ...]:

@@ -17,6 +17,8 @@ SELECTING = ("inventory", "ensemble")
 """Keys that select the ensemble. They are the same for all commands."""
 FOLDERS = ("templates", "playbooks")
 """Options that a plan and its run must share, so they are the same for all commands too."""
+OF_EACH_CALL = ("timeout", "lock-timeout")
+"""Options that no plan stores. Fleets and runbooks run a change through `apply`, which would miss its table."""
 PER_COMMAND = (
     "season",
     "settle",
@@ -24,13 +26,12 @@ PER_COMMAND = (
     "drain",
     "samples",
     "sample-interval",
-    "timeout",
     "step-timeout",
     "reboot-timeout",
-    "lock-timeout",
 )
 """Options that a table such as `[restart]` may set for one command."""
-KEYS = (*SELECTING, *FOLDERS, *PER_COMMAND)
+OPTIONS = (*FOLDERS, *OF_EACH_CALL, *PER_COMMAND)
+KEYS = (*SELECTING, *OPTIONS)
 TYPED_ONLY = ("yes", "override", "accept", "reason", "no-backup")
 """Options that give up a protection. The operator must decide that for each change."""
 

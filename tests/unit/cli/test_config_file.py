@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import os
 import re
+import subprocess
+import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import click
 import pytest
@@ -76,8 +79,8 @@ def test_an_option_overrides_a_table_which_overrides_the_shared_key() -> None:
 
 
 def test_a_table_reaches_the_commands_of_a_group() -> None:
-    write("[backup]\ntimeout = 9")
-    assert values("backup list")["timeout_s"] == 9
+    write("[backup]\nstep-timeout = 9")
+    assert values("backup restore")["step_timeout_s"] == 9
 
 
 def test_options_with_another_meaning_keep_their_defaults() -> None:
@@ -109,13 +112,17 @@ def test_only_the_first_file_counts_and_its_paths_begin_in_its_folder(
     assert values("status")["timeout_s"] == 3
 
 
-def test_a_change_is_refused_while_a_lab_could_be_meant(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write('inventory = "production.yml"')
+@pytest.mark.parametrize("line", ["add-node zk4 --yes", "unpause", "canary", "backup create", "retired clear 4"])
+def test_a_change_is_refused_while_a_lab_could_be_meant(
+    line: str, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write('inventory = "production.yml"\nensemble = "kafka"')
     monkeypatch.setattr("zkprov.lab.fleet.running_labs", lambda: {"lab": "/labs/lab/hosts.yml"})
     with pytest.raises(BadInput, match="a lab is running") as refused:
-        values("add-node zk4 --yes")
+        values(line)
     assert "-i /labs/lab/hosts.yml" in refused.value.remedy
-    assert values("status")["target"][0] == str(folder / "production.yml")
+    assert "production.yml -E kafka" in refused.value.remedy
+    assert values("status")["target"] == values("backup list")["target"] == (str(folder / "production.yml"), "kafka")
     assert values("add-node zk4 -i production.yml")["target"][0] == "production.yml"
 
 
@@ -153,6 +160,7 @@ def test_files_are_read_as_people_write_them(content: bytes) -> None:
         ("[add-nod]", "write [add-node]"),
         ("[defaults]", "above the first table"),
         ("[restart]\ndrain = 1", "restart has no option --drain"),
+        ("[restart]\nlock-timeout = 5", "the same for all commands"),
         ('[restart]\ninventory = "a"', "move it above"),
         ("#" * 70_000, "the limit is 64 kB"),
     ],
@@ -209,3 +217,35 @@ def test_a_named_file_must_exist(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ZKPROV_CONFIG", "missing.toml")
     with pytest.raises(BadInput, match="No such file"):
         values("status")
+
+
+def test_a_broken_file_is_unknown_for_nagios() -> None:
+    write("setle = 1")
+    done = subprocess.run(
+        [sys.executable, "-m", "zkprov", "check", "-o", "nagios"], check=False, capture_output=True, text=True
+    )
+    assert done.returncode == 3
+    assert "UNKNOWN" in done.stdout and "setle" in done.stdout
+
+
+RUNBOOK = """
+runbook: r
+window: {time_zone: UTC, start: 2020-01-01T00:00:00, recurrence: FREQ=DAILY, length: 8h}
+steps: [{wait: {for: 1s}}]
+"""
+
+
+def test_a_dry_run_of_a_runbook_reports_a_missing_inventory_of_the_file() -> None:
+    write(RUNBOOK, "r.yml")
+    line = ["runbook", "run", "r.yml", "--dry-run", "-y"]
+    assert CliRunner().invoke(zkprov, line).exit_code == 0
+    write('inventory = "missing.yml"')
+    assert "missing.yml" in str(CliRunner().invoke(zkprov, line).exception)
+
+
+def test_a_timer_keeps_the_file(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(RUNBOOK, "r.yml")
+    write("settle = 1", "own/zkprov/config.toml")
+    monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: SimpleNamespace(path="hosts", ensemble="kafka"))
+    printed = CliRunner().invoke(zkprov, ["runbook", "schedule", "r.yml", "--print", "--user", "other"]).stdout
+    assert f'Environment="ZKPROV_CONFIG={folder}/own/zkprov/config.toml"' in printed

@@ -64,7 +64,15 @@ def test_commands_that_can_ask_accept_yes(line: str) -> None:
 
 @pytest.mark.parametrize(
     ("line", "wanted"),
-    [("-o json", True), ("-ojson", True), ("--output=json", True), ("-o json -o text", False), ("-- -o json", False)],
+    [
+        ("-o json", True),
+        ("-yo json", True),
+        ("-vojson", True),
+        ("-ojson", True),
+        ("--output=json", True),
+        ("-o json -o text", False),
+        ("-- -o json", False),
+    ],
 )
 def test_errors_are_json_with_each_form_of_the_option(line: str, wanted: bool) -> None:
     assert wants_json(["status", *line.split()]) is wanted
@@ -78,7 +86,7 @@ def test_a_change_has_one_name_for_running_planning_and_runbooks(command: str) -
 
 
 def test_plan_of_a_change_without_a_plan_file_names_the_dry_run() -> None:
-    assert "zkprov recover --dry-run" in printed("plan recover", 2)
+    assert "zkprov -i a.yml recover -E b --dry-run" in printed("-i a.yml plan recover -E b", 2)
 
 
 def test_servers_of_a_restart_need_one_ensemble() -> None:

@@ -235,8 +235,8 @@ def test_the_command_says_where_everything_is(make_lab, lab_home: Path) -> None:
         return subprocess.run([*COMMAND, *arguments], check=True, capture_output=True, text=True).stdout
 
     try:
-        assert "zk1 are up" in run("up", "--servers", "1")
-        assert "were up already" in run("up", "--servers", "1")
+        assert "zk1 is up" in run("up", "--servers", "1")
+        assert "was up already" in run("up", "--servers", "1")
         document = json.loads(run("status", "--output", "json"))
         assert Path(document["inventory"]).is_file() and document["connect"].startswith("127.0.0.1:")
         server = document["servers"][0]

@@ -101,8 +101,8 @@ def up(
     if load and not has_this_load:
         start_load(found, load)
     status = found.status()
-    ids = ", ".join(s.name for s in status.servers if s.up)
-    click.echo(f"lab {found.name}: ZooKeeper {status.release}, {ids} {'are up' if started else 'were up already'}")
+    names = [server.name for server in status.servers if server.up]
+    click.echo(f"lab {found.name}: ZooKeeper {status.release}, {_up_text(names, started=bool(started))}")
     click.echo(f"  inventory  {status.inventory}")
     click.echo(f"  connect    {status.connect}")
     if filled:
@@ -110,6 +110,12 @@ def up(
     if status.load:
         click.echo(f"  load       {lab_busy.load_text(status.load)}")
     click.echo(f"next   {status_words(found)}")
+
+
+def _up_text(names: list[str], *, started: bool) -> str:
+    if len(names) == 1:
+        return f"{names[0]} is up" if started else f"{names[0]} was up already"
+    return ", ".join(names) + (" are up" if started else " were up already")
 
 
 @lab.command()

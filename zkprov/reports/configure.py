@@ -101,4 +101,5 @@ def _next(drift: Drift) -> Iterator[str]:
         yield f"zkprov restart --config  {writes}, one at a time{last}: {', '.join(h.host for h in helped)}"
     releases = [h.host for h in drift.restarts if any(f.file == RELEASE for f in h.remaining)]
     if releases:
-        yield f"a restart does not change the release on {', '.join(releases)}: see zkprov upgrade --help"
+        yield f"a restart does not change the release on {', '.join(releases)}"
+        yield "after an upgrade, set zkprov_release in the inventory; for a new one, see zkprov upgrade --help"

@@ -73,7 +73,7 @@ def _burnt(lab: Lab, path: Path) -> Path:
     document = yaml.safe_load(lab.inventory_path.read_text())
     hosts = document["all"]["children"][lab.name]["hosts"]
     for name in ("zk4", "zk5"):
-        hosts[name] |= {"ansible_connection": "ssh", "ansible_port": 1}
+        hosts[name] |= {"ansible_connection": "ssh", "ansible_host": "127.0.0.1", "ansible_port": 1}
     path.write_text(yaml.safe_dump(document, sort_keys=False))
     path.chmod(0o600)
     return path

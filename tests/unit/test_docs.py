@@ -197,4 +197,20 @@ def code(text: str) -> str:
     """Blocks and what stands in backticks, a line each, without comments."""
     blocks = re.findall(r"^```[^\n]*\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
     rest = re.sub(r"^```.*?^```", "", text, flags=re.DOTALL | re.MULTILINE)
-    return re.sub(r"\s#\s.*", "", "\n".join([*blocks, *re.findall(r"`[^`\n]+`", rest)]))
+    return re.sub(r"\s#\s.*", "", "\n".join([*map(without_output, blocks), *re.findall(r"`[^`\n]+`", rest)]))
+
+
+def without_output(block: str) -> str:
+    """Of a block with `$ ` commands, only those, their continuations, and the suggestions after `next`."""
+    if not re.search(r"^\$ ", block, re.MULTILINE):
+        return block
+    command = r"^\$ (?:.*\\\n)*.*"
+    suggestion = r"^ *next\b.*(?:\n {6,}\S.*)*"
+    return "\n".join(re.findall(f"{command}|{suggestion}", block, re.MULTILINE))
+
+
+def test_output_is_not_taken_for_a_command() -> None:
+    kept = ["$ zkprov status \\", "  --all", "next     bring zk2 back", "         zkprov restart"]
+    block = "\n".join([*kept[:2], "no ledger: zkprov never changed it", *kept[2:], "zkprov has ended"])
+    assert without_output(block).splitlines() == kept
+    assert without_output("zkprov status\n") == "zkprov status\n"

@@ -17,8 +17,10 @@ import time
 import traceback
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
-from typing import NamedTuple, Self, TextIO
+from typing import NamedTuple, Self
 
+from zkprov import log_writer
+from zkprov.log_writer import LogWriter, MakeRoom
 from zkprov.model.disclosure import public_text
 from zkprov.model.errors import ZkprovError
 from zkprov.model.printable import harmless
@@ -54,20 +56,24 @@ class Shown(Enum):
     DETAIL = auto()  # never, because it is a part of a question that has its own line
 
 
-def turn_on(verbosity: int) -> None:
-    """Starts the log, or raises its verbosity. 1 is `-v`, and 2 is `-vv`."""
+def turn_on(verbosity: int, above_live_area: MakeRoom = contextlib.nullcontext) -> None:
+    """Starts the log, or raises its verbosity. 1 is `-v`, and 2 is `-vv`.
+
+    `above_live_area`: surrounds each write to a terminal.
+    """
     global _verbosity  # noqa: PLW0603 — a process has one log
     pipe = None
     if given := os.environ.pop(PIPE, ""):
         with contextlib.suppress(ValueError, OSError):
             descriptor, verbosity = map(int, given.split(","))
             os.set_inheritable(descriptor, False)
-            pipe = os.fdopen(descriptor, "w", encoding="utf-8", errors="replace")
+            pipe = descriptor
     if verbosity and not _verbosity:
         _logger.setLevel(logging.DEBUG)
-        _logger.addHandler(handler := _Handler(pipe))
+        handler = _Handler(_writer_for(pipe, above_live_area), with_time=pipe is None)
+        log_writer.activate(handler.writer)
+        _logger.addHandler(handler)
         threading.Thread(target=_watch, args=(handler,), daemon=True, name="zkprov-log").start()
-        # Python aborts if a daemon thread writes to stderr while it shuts down
         atexit.register(turn_off)
     _verbosity = max(_verbosity, verbosity)
 
@@ -77,6 +83,8 @@ def turn_off() -> None:
     global _verbosity  # noqa: PLW0603
     _verbosity = 0
     _logger.handlers.clear()
+    log_writer.drain_before_exit()
+    log_writer.activate(None)
     with _lock:
         for remembered in (_unanswered, _last_answers, _server_names):
             remembered.clear()
@@ -85,6 +93,11 @@ def turn_off() -> None:
 def is_on() -> bool:
     """Whether it is worth making a summary."""
     return _verbosity > 0
+
+
+def verbosity() -> int:
+    """0 if the log is off, 1 for `-v`, and more for `-vv`."""
+    return _verbosity
 
 
 def name_server(address: object, name: str) -> None:
@@ -100,10 +113,15 @@ def note(place: object, subject: str, state: str = "", figures: str = "", *, sho
 
 
 def note_traceback(error: BaseException) -> None:
-    """Logs where `error` was raised. Its message, and those of its causes, may quote any value."""
-    for part in traceback.format_exception(error):
-        is_code = part.startswith('  File "')
-        _logger.debug("%s", harmless(part if is_code else public_text(part)).rstrip("\n"))
+    """Logs where `error` and its causes were raised. Their messages are left out, because they may quote any value."""
+    chain: list[BaseException] = []
+    cause: BaseException | None = error
+    while cause is not None and cause not in chain:
+        chain.append(cause)
+        cause = cause.__cause__ or cause.__context__
+    for one in reversed(chain):
+        frames = "".join(traceback.format_tb(one.__traceback__))
+        _logger.debug("Traceback (most recent call last):\n%s%s", harmless(frames), type(one).__name__)
 
 
 class Exchange:
@@ -256,20 +274,44 @@ def _watch(handler: logging.Handler) -> None:
             exchange.report_if_late(time.monotonic())
 
 
-class _Handler(logging.Handler):
-    """Writes to the parent's pipe, or to the present `sys.stderr`, which makes room above the live area."""
+def _writer_for(pipe: int | None, above_live_area: MakeRoom) -> LogWriter | None:
+    """The writer to the parent's pipe, or to stderr. None if stderr has no descriptor."""
+    if pipe is not None:
+        return LogWriter(pipe, _about_dropped)
+    try:
+        descriptor = sys.stderr.fileno()
+    except (AttributeError, OSError, ValueError):
+        # if stderr was closed at the start, descriptor 2 may be a connection or the journal by now
+        return None
+    make_room = above_live_area if os.isatty(descriptor) else contextlib.nullcontext
+    return LogWriter(descriptor, lambda count: _with_time(_about_dropped(count)), make_room, sys.stderr.encoding)
 
-    def __init__(self, pipe: TextIO | None) -> None:
+
+def _about_dropped(count: int) -> str:
+    return f"zkprov  lines dropped, because the log was read too slowly: {count}"
+
+
+def _with_time(line: str) -> str:
+    now = time.time()
+    return f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03d} {line}"
+
+
+class _Handler(logging.Handler):
+    """Hands each line to the writer. It never waits and never raises.
+
+    `with_time`: False in a child. Its lines get their time from the parent, so that all times are in order.
+    """
+
+    def __init__(self, writer: LogWriter | None, *, with_time: bool) -> None:
         super().__init__()
-        self._pipe = pipe
+        self.writer, self._with_time = writer, with_time
 
     def emit(self, record: logging.LogRecord) -> None:
-        line = record.getMessage()
-        if self._pipe is None:
-            # the lines of a child get their time here too, so that all times are in order
-            line = f"{time.strftime('%H:%M:%S', time.gmtime(record.created))}.{int(record.msecs):03d} {line}"
-        stream = self._pipe or sys.stderr
-        # a log that cannot be written must not end a change
-        with contextlib.suppress(OSError, ValueError):
-            stream.write(f"{line}\n")
-            stream.flush()
+        line = _with_time(record.getMessage()) if self._with_time else record.getMessage()
+        if self.writer:
+            self.writer.put(line)
+            return
+        # stderr is closed, or it is a stream in memory, which cannot block
+        with contextlib.suppress(AttributeError, OSError, ValueError):
+            sys.stderr.write(f"{line}\n")
+            sys.stderr.flush()

@@ -8,6 +8,8 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from zkprov.log_writer import drain_before_exit
+
 if TYPE_CHECKING:
     from sys import UnraisableHookArgs
 
@@ -52,7 +54,9 @@ def exit_interrupted() -> None:
 
     All work was undone or recorded. A normal exit might wait for a thread that waits for a server.
     """
-    for stream in (sys.stdout, sys.stderr):
+    drain_before_exit()
+    # a stream is None if it was closed at the start
+    for stream in filter(None, (sys.stdout, sys.stderr)):
         try:
             stream.flush()
         except (OSError, ValueError):

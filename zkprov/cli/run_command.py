@@ -19,6 +19,7 @@ from zkprov.cli.options import LOCK_TIMEOUT, UNTIL
 from zkprov.cli.output import print_json
 from zkprov.cli.suggested import completed_result, typed_target
 from zkprov.live.area import AREA
+from zkprov.log_writer import drain_before_exit
 from zkprov.model.errors import BadInput, ZkprovError
 
 if TYPE_CHECKING:
@@ -163,6 +164,7 @@ class SignalHandler:
     def _give_up(self) -> None:
         for last_act in self.last_acts:
             last_act()
+        drain_before_exit()
         AREA.interject(f"interrupted\nnext   {self._again}", last=True)
         os._exit(7)
 

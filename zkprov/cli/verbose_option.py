@@ -40,9 +40,10 @@ def _turn_on(ctx: click.Context, _option: click.Parameter, count: int) -> None:
     if ctx.resilient_parsing or not (verbosity or is_child):
         return
     from zkprov import debug_log
+    from zkprov.live.area import AREA
 
     was_on = debug_log.is_on()
-    debug_log.turn_on(verbosity)
+    debug_log.turn_on(verbosity, AREA.suspended)
     if not was_on:
         python = ".".join(map(str, sys.version_info[:3]))
         debug_log.note("zkprov", f"version {__version__}, Python {python}, process {os.getpid()}; times are in UTC")

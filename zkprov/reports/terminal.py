@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import IO, Any, TextIO
 
 from zkprov.live.area import AREA
+from zkprov.log_writer import drain_before_output
 from zkprov.model.printable import harmless, printable, uncommanding
 
 
@@ -27,6 +28,7 @@ class Guarded:
 
     def write(self, text: str) -> int:
         self.wrote = True
+        drain_before_output()
         with _above_live_area(self.original, text):
             self.original.write(self._made(text))
         return len(text)
@@ -53,6 +55,7 @@ class GuardedBytes:
 
     def write(self, data: bytes) -> int:
         text = self._made(bytes(data).decode(self._encoding, "surrogateescape"))
+        drain_before_output()
         with _above_live_area(self._buffer, text):
             self._buffer.write(text.encode(self._encoding, "surrogateescape"))
         return len(data)

@@ -22,8 +22,9 @@ from tests.unit.peers import SRVR, Stubs, config, one, says, stubs, tree
 from tests.unit.receivers import Webhook, hook_fixture, wait_for
 from tests.unit.ssh_peer import ECHO, Keys, Make, connections, keys, sshds
 from zkprov import cli, debug_log
+from zkprov.cli import lab_demo
 from zkprov.cli.shared_options import with_subcommands
-from zkprov.connect.logged_requests import log_requests
+from zkprov.connect.logged_requests import log_requests, request_text
 from zkprov.connect.ssh.connections import Connections
 from zkprov.debug_log import Exchange, Shown
 from zkprov.engine.events import Events
@@ -31,6 +32,10 @@ from zkprov.engine.notify.attempt import deliver
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.engine.subprocesses import run
 from zkprov.engine.zkprov_process import Child, this_zkprov
+from zkprov.ensemble import znode_writes
+from zkprov.hosts.ansible.playbooks import PlayFailed, Plays, _log_task
+from zkprov.hosts.local.host import LocalHost
+from zkprov.model.errors import UnreachableError
 
 __all__ = ["connections", "hook_fixture", "keys", "sshds", "stubs"]  # fixtures
 
@@ -160,17 +165,83 @@ def test_a_program_on_a_host_is_logged_without_its_arguments(
     log: Log, keys: Keys, sshds: Make, connections: Connections
 ) -> None:
     arguments = {"act": "write", "text": SECRET}
-    assert connections.run(keys.host(sshds()), ECHO, arguments) == arguments
+    host = keys.host(sshds())
+    assert connections.run(host, ECHO, arguments) == arguments
     assert re.search(r"SSH login as \w+ -> ok", log())
-    assert "run a program write over SSH -> exit code 0" in log()
+    assert "run a program write over SSH -> ok" in log()
     assert SECRET not in log()
+    connections.run(host, ECHO, {"act": "fence", "problem": "busy", "text": "run r1 has it"})
+    assert "run a program fence over SSH -> failed: run r1 has it" in log()
+    with pytest.raises(UnreachableError):
+        connections.run(host, "print('junk')", {"act": "look"})
+    assert "run a program look over SSH -> the answer is not JSON" in log()
 
 
-def test_a_notification_shows_only_the_host_of_its_webhook(log: Log, hook: Webhook) -> None:
+def test_a_notification_shows_no_part_of_its_webhook(log: Log, hook: Webhook) -> None:
     to = Receiver(webhook=f"http://user:{SECRET}@127.0.0.1:{hook.server_port}/{SECRET}?token={SECRET}")
     assert deliver(to, SimpleNamespace(body=SECRET.encode()), threading.Event()) is None
-    assert re.search(r"127\.0\.0\.1\S*  send a notification -> accepted", log())
+    assert "the webhook  send a notification -> accepted" in log()
+    assert "127.0.0.1" not in log()
     assert SECRET not in log()
+
+
+def test_a_create_of_any_kind_is_called_create() -> None:
+    assert request_text(znode_writes._request(znode_writes.CREATE_TTL, "/a", b"", (), 5, 1000)) == "create /a"
+
+
+def test_changes_on_a_local_host_are_logged(log: Log, tmp_path: Path) -> None:
+    host = LocalHost(SimpleNamespace(name="zk1", config_dir=str(tmp_path / "conf"), zoo_cfg="zoo.cfg"))
+    host.fence("r1")
+    host.disable()
+    assert log().splitlines() == ["zk1  take the fence -> ok", "zk1  disable the server -> ok"]
+    changes = "install configure replace_files edit_zoo_cfg write_list write_dynamic_file put_back switch set_aside"
+    assert [name for name in changes.split() if not hasattr(getattr(LocalHost, name), "__wrapped__")] == []
+
+
+HOOK = """\
+- hosts: all
+  gather_facts: false
+  tasks:
+    - name: "open {{ shown }}"
+      debug: {msg: a}
+    - name: "skipped {{ hidden }}"
+      debug: {msg: a}
+      when: false
+      no_log: true
+    - name: "loop {{ hidden }}"
+      debug: {msg: a}
+      loop: [1]
+      no_log: true
+    - name: "failing {{ hidden }}"
+      fail:
+      no_log: true
+"""
+
+
+def test_rendered_names_of_an_operators_tasks_are_hidden(log: Log, tmp_path: Path) -> None:
+    (tmp_path / "own").mkdir()
+    (tmp_path / "own/stop.yml").write_text(HOOK)
+    (tmp_path / "hosts").write_text(f"zk1 ansible_connection=local shown=plain-marker hidden={SECRET}\n")
+    lines: list[dict[str, object]] = []
+    plays = Plays(str(tmp_path / "hosts"), playbooks=tmp_path / "own", artifacts=tmp_path / "a", on_event=lines.append)
+    with pytest.raises(PlayFailed, match=r"task `fail at stop\.yml:14`"):
+        plays.play("stop", "zk1")
+    tasks = ["open plain-marker", "debug at stop.yml:6", "debug at stop.yml:10", "fail at stop.yml:14"]
+    assert [line["task"] for line in lines] == tasks
+    assert "task `debug at stop.yml:4` ...\nzk1  task `debug at stop.yml:4` -> ok" in log()
+    assert "marker" not in log()
+
+
+def test_our_own_tasks_are_logged_by_name(log: Log) -> None:
+    data = {"task": "Stop it", "task_action": "zkprov_service", "task_path": "/a/.play-x/project/stop.yml:9"}
+    _log_task("zk1", {"event": "playbook_on_task_start", "event_data": data}, None, None)
+    assert log() == "zk1  task `Stop it` ...\n"
+
+
+def test_the_commands_of_the_demo_log_too(capfd: pytest.CaptureFixture[str]) -> None:
+    debug_log.turn_on(1)
+    lab_demo._run(["version"], None)
+    assert "zkprov  version" in capfd.readouterr().err
 
 
 def test_a_wait_says_what_it_waits_for_once(log: Log) -> None:
@@ -228,9 +299,10 @@ def test_help_does_not_import_the_log() -> None:
 def test_an_unexpected_error_shows_its_traceback_without_secrets(log: Log, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("ZKPROV_TRACEBACK", raising=False)
     try:
-        raise KeyError("x") from ValueError(f"password={SECRET}")
+        raise KeyError("x") from ValueError(SECRET)
     except KeyError as wrong:
         assert cli._report_error(wrong) == 1
+    assert "\nValueError\n" in log() and "\nKeyError\n" in log()
     assert "Traceback" in log() and __file__ in log() and "again with -v" in log()
     assert SECRET not in log()
 

@@ -12,6 +12,8 @@ from collections.abc import Sequence
 
 import click
 
+from zkprov import debug_log
+from zkprov.cli.verbose_option import VERBOSE
 from zkprov.model.environment import for_others
 
 _BUSY = ("--znodes", "50000", "--load", "200", "--sessions", "100")
@@ -48,9 +50,13 @@ def _remove(*names: str) -> list[str]:
     from zkprov.lab.lab import Lab
 
     for name in {found.name for found in Lab.list()} & set(names):
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError), debug_log.child_log("lab down") as log:
             subprocess.run(
-                _argv(["lab", "down", "--name", name]), env=for_others(os.environ), check=False, capture_output=True
+                _argv(["lab", "down", "--name", name]),
+                env=for_others(os.environ, log.environment),
+                pass_fds=log.descriptors,
+                check=False,
+                capture_output=True,
             )
     return [found.name for found in Lab.list() if found.name in names]
 
@@ -102,6 +108,7 @@ def _run(command: list[str], inventory: str | None, expect: int = 0) -> None:
     # nor its name, hooks or waits
     environment.pop("ZKPROV_ENSEMBLE", None)
     environment["ZKPROV_CONFIG"] = os.devnull
+    environment[VERBOSE] = str(min(debug_log.verbosity(), 2))
     sys.stdout.flush()
     done = subprocess.run(_argv(command), env=environment, stdin=subprocess.DEVNULL, check=False)
     if done.returncode != expect:

@@ -23,6 +23,7 @@ _READS = {
 _OPERATIONS = _READS | {
     "Create": "create",
     "Create2": "create",
+    "CreateOfAnyKind": "create",  # of `ensemble/znode_writes.py`
     "Delete": "delete",
     "SetData": "set",
     "SetACL": "setAcl",

@@ -65,7 +65,7 @@ def catch_up(client: KazooClient) -> None:
 _Base = namedtuple("_Base", "type path data acl flags ttl")
 
 
-class _Request(_Base):
+class CreateOfAnyKind(_Base):
     """`CreateRequest`, or `CreateTTLRequest` if `ttl` is not None.
 
     kazoo cannot create containers or znodes with a time to live.
@@ -90,5 +90,5 @@ class _Request(_Base):
         return str(wire.read_string(found, offset)[0])
 
 
-def _request(kind: int, path: str, data: bytes | None, acl: Acl, flags: int, ttl: int | None = None) -> _Request:
-    return _Request(kind, path, data, kazoo_acls(acl), flags, ttl)
+def _request(kind: int, path: str, data: bytes | None, acl: Acl, flags: int, ttl: int | None = None) -> CreateOfAnyKind:
+    return CreateOfAnyKind(kind, path, data, kazoo_acls(acl), flags, ttl)

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.debug_log import Exchange
 from zkprov.hosts.ansible.programs import ProgramRunner
 from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.hosts.host import Host
@@ -44,7 +45,7 @@ class StandaloneHost:
         paths = {"control": control, "zoo_cfg": host.zoo_cfg, "config_dir": host.config_dir, "data_dir": host.data_dir}
         arguments = {"act": act, **paths, **more}
         if host.connection == "local":
-            said = standalone.answer(arguments)
-        else:
-            said = self._connections().run(host, program("standalone"), arguments)
+            with Exchange(host.name, f"run standalone {act}"):
+                return result_or_raise(standalone.answer(arguments), act, host.name)
+        said = self._connections().run(host, program("standalone"), arguments)
         return result_or_raise(said, act, host.name)

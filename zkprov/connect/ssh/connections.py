@@ -14,7 +14,6 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from zkprov import debug_log
 from zkprov.connect.ssh.config import ConfigRefused, SshTarget, target_of_access
 from zkprov.connect.ssh.connection import SshConnection, import_paramiko, open_connection
 from zkprov.connect.ssh.errors import changed, printable, unreachable
@@ -111,17 +110,18 @@ class Connections:
         sign = ReadySign(f"{marker}\n\n".encode(), ready) if ready else None
         act = arguments.get("act", "")
         question = f"run {program_name(program)} {act}".rstrip() + " over SSH"
-        try:
-            with Exchange(host.name, question, Shown.ALWAYS if act else Shown.IF_CHANGED) as logged:
+        with Exchange(host.name, question, Shown.ALWAYS if act else Shown.IF_CHANGED) as logged:
+            try:
                 answer = self._run_script(host, script, marker, deadline, sign)
                 if lacks_python3(host, answer, marker):
                     self._searched.add(host.access)
                     answer = self._run_script(host, script, marker, deadline, sign)
-                logged.answer("ended by a signal" if answer.status < 0 else debug_log.exit_text(answer.status))
-        except UnreachableError as problem:
-            self._sudo.forget(host)
-            raise self._with_host(problem, host) from None
-        return document_of(host, answer, marker)
+            except UnreachableError as problem:
+                self._sudo.forget(host)
+                raise self._with_host(problem, host) from None
+            document = document_of(host, answer, marker)
+            logged.answer(_outcome_of(document))
+        return document
 
     def _run_script(
         self, host: InventoryHost, script: bytes, marker: str, deadline: float, ready: ReadySign | None
@@ -347,6 +347,13 @@ def _login_text(target: SshTarget) -> str:
     if target.via is not None:
         return f"{text} through {target.via}"
     return f"{text} through its ProxyCommand" if target.proxy_command else text
+
+
+def _outcome_of(document: Any) -> str:
+    """For the debug log: the problem that a program has reported (see `remote.problem.result_of`), or `ok`."""
+    if isinstance(document, dict) and document.get("problem"):
+        return f"failed: {document.get('text') or document['problem']}"
+    return "ok"
 
 
 def _depth(target: SshTarget) -> int:

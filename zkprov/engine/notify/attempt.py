@@ -19,8 +19,9 @@ TIMEOUT_S = 20.0
 
 def deliver(to: Receiver, message: Message, stop: threading.Event, timeout_s: float = TIMEOUT_S) -> Failure | None:
     """Returns None if the receiver has accepted the message. Never raises."""
-    # `repr` of a receiver leaves out all that may be secret
-    with Exchange(repr(to), "send a notification", Shown.TWICE) as logged:
+    # the host of a webhook may be its secret
+    place = "the webhook" if to.webhook else repr(to)
+    with Exchange(place, "send a notification", Shown.TWICE) as logged:
         failure = _deliver(to, message, stop, timeout_s)
         logged.answer(f"failed ({failure.kind.name.lower()})" if failure else "accepted")
     return failure

@@ -11,6 +11,9 @@ import msgspec
 from zkprov.model.disclosure import public_text
 from zkprov.model.line_diff import line_diff
 
+_PROJECT = re.compile(r".*/\.play-[^/]+/project/")
+"""The temporary folder with the copies of all playbooks."""
+
 
 class PlaySummary(msgspec.Struct):
     changed: int = 0
@@ -32,6 +35,9 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
         return None
     result = data.get("res")
     result = result if isinstance(result, dict) else {}
+    # Ansible renders the name of a task, also if the task has `no_log`; the event of a skipped task does not say that
+    may_be_secret = outcome == "skipped" or _is_censored(result)
+    task = unnamed_task(event) if may_be_secret else str(data.get("task") or "")
     changed = outcome == "ok" and result.get("changed") is True
     summary.changed += changed
     if outcome == "ok":
@@ -41,17 +47,36 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
         summary.diff += diff_of(result.get("diff"))
     elif outcome in ("failed", "unreachable") and not data.get("ignore_errors"):
         summary.failed, summary.unreachable = result, outcome == "unreachable"
-        summary.task = str(data.get("task") or summary.task)
+        summary.task = task or summary.task
     line = {
         "time": str(event.get("created", "")),
         "host": str(data.get("host", "")),
-        "task": str(data.get("task", "")),
+        "task": task,
         "outcome": outcome,
         "changed": changed,
     }
     if outcome in ("failed", "unreachable"):
         line["message"] = message_of(result)
     return line
+
+
+def _is_censored(result: Mapping[str, Any]) -> bool:
+    """Whether the task has `no_log`, for any item of its loop."""
+    items = result.get("results")
+    results = [result, *items] if isinstance(items, list) else [result]
+    return any(isinstance(one, dict) and one.get("censored") for one in results)
+
+
+def place_of_task(event: Mapping[str, Any]) -> str:
+    """`FILE:LINE`. The file is relative to the folder of playbooks, if it is in that folder."""
+    return _PROJECT.sub("", str((event.get("event_data") or {}).get("task_path") or ""))
+
+
+def unnamed_task(event: Mapping[str, Any]) -> str:
+    """Such as `command at before-stop.yml:4`. Unlike the name of the task, it has no values of variables."""
+    module = str((event.get("event_data") or {}).get("task_action") or "a task")
+    place = place_of_task(event)
+    return f"{module} at {place}" if place else module
 
 
 def part_of(name: str, event: Mapping[str, Any]) -> str:

@@ -25,7 +25,15 @@ import msgspec
 
 from zkprov import debug_log
 from zkprov.debug_log import Exchange, Shown
-from zkprov.hosts.ansible.events import PlaySummary, condensed, message_of, part_of, read_event
+from zkprov.hosts.ansible.events import (
+    PlaySummary,
+    condensed,
+    message_of,
+    part_of,
+    place_of_task,
+    read_event,
+    unnamed_task,
+)
 from zkprov.hosts.ansible.plain_values import as_plain_values
 from zkprov.hosts.ansible.ssh_args import VARIABLE, ssh_extra_args
 from zkprov.hosts.own_files import plain_files
@@ -234,7 +242,7 @@ class Plays:
 
             def heard(event: dict[str, Any]) -> bool:
                 line = read_event(event, summary)
-                _log_task(host, event, summary.task, line)
+                _log_task(host, event, line, self.playbooks)
                 keep(None if line is None else {"play": part_of(name, event), **line})
                 return False
 
@@ -333,12 +341,25 @@ class Plays:
             yield keep
 
 
-def _log_task(host: str, event: Mapping[str, Any], task: str, line: Mapping[str, Any] | None) -> None:
+def _log_task(host: str, event: Mapping[str, Any], line: Mapping[str, Any] | None, playbooks: Path | None) -> None:
     """Logs the start or the end of a task. `line`: what `read_event` has made of the event."""
-    if event.get("event") == "playbook_on_task_start":
+    is_start = event.get("event") == "playbook_on_task_start"
+    if not debug_log.is_on() or not (is_start or line):
+        return
+    # the name of an operator's task may have a vault value
+    task = event["event_data"].get("task") if _is_our_task(event, playbooks) else unnamed_task(event)
+    if line is None:
         debug_log.note(host, f"task `{task}` ...")
-    elif line is not None:
-        debug_log.note(host, f"task `{line['task']}`", "changed" if line["changed"] else line["outcome"])
+    else:
+        debug_log.note(host, f"task `{task}`", "changed" if line["changed"] else line["outcome"])
+
+
+def _is_our_task(event: Mapping[str, Any], playbooks: Path | None) -> bool:
+    """Whether the task is in a file that comes with zkprov, and that the operator's folder does not replace."""
+    file = Path(place_of_task(event).rpartition(":")[0])
+    if file.is_absolute() or ".." in file.parts or (playbooks and (playbooks / file).exists()):
+        return False
+    return (resource_folder("playbooks") / file).is_file()
 
 
 def has_hook(playbooks: Path | None, name: str) -> bool:

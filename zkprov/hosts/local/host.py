@@ -22,6 +22,7 @@ from zkprov.hosts.host import (
     transaction_log_dir,
 )
 from zkprov.hosts.local import releases as local_releases
+from zkprov.hosts.local.logged import logged
 from zkprov.hosts.local.processes import ServerProcess, running_servers
 from zkprov.hosts.local.server import LocalServer, disk_of
 from zkprov.hosts.private_files import ZOO_CFG, Privacy
@@ -56,6 +57,7 @@ class LocalHost:
     def name(self) -> str:
         return self.host.name
 
+    @logged("take the fence")
     def fence(self, run: str, attempt: int = 0) -> bool:
         with disk_of(self.host):
             make_folders(self._control)
@@ -65,6 +67,7 @@ class LocalHost:
         self._holder = run, attempt
         return had
 
+    @logged("release the fence")
     def unfence(self, run: str, attempt: int = 0) -> None:
         self._holder = None
         with disk_of(self.host):
@@ -92,6 +95,7 @@ class LocalHost:
         with disk_of(self.host):
             host_state.check_fence(self._private_control(), run, attempt)
 
+    @logged("check its release and Java")
     def install(self) -> None:
         if self.host.start_command:
             return
@@ -100,6 +104,7 @@ class LocalHost:
         local_releases.check(self.host, source)
         local_releases.check_java(self.host, source, self.host.release or "")
 
+    @logged("write the files of a new server")
     def configure(self, files: Mapping[str, str | bytes], run: str, attempt: int = 0) -> None:
         places = {place_of(self.host, name): content for name, content in files.items()}
         self._check_fence(run, attempt)
@@ -123,12 +128,14 @@ class LocalHost:
                 write_file(place, content.encode() if isinstance(content, str) else content)
         self.mark_disk()
 
+    @logged("write its dynamic configuration")
     def write_list(self, path: str, text: str, run: str, attempt: int = 0) -> None:
         place = dynamic_file(self.host, path)
         self._check_stopped(run, attempt)
         with disk_of(self.host):
             server_files.lay_list(place, text.encode(), self.host.dynamic_file_dirs)
 
+    @logged("replace its files")
     def replace_files(self, files: Mapping[str, str], run: str, attempt: int = 0) -> None:
         places = places_of(self.host, files)
         self._check_stopped(run, attempt)
@@ -141,6 +148,7 @@ class LocalHost:
         with self._naming_path():
             server_files.check_files(list(places_of(self.host, files)))
 
+    @logged("edit zoo.cfg")
     def edit_zoo_cfg(self, settings: Mapping[str, str], run: str, attempt: int = 0) -> bool:
         self._check_fence(run, attempt)
         place = self.host.zoo_cfg
@@ -161,6 +169,7 @@ class LocalHost:
         found = repair_files.newest_dynamic_file(self.host.zoo_cfg, self.host.dynamic_file_dirs)
         return (found["path"], found["text"]) if found else None
 
+    @logged("write a new dynamic file")
     def write_dynamic_file(self, config: Members, run: str, attempt: int = 0) -> str:
         self._check_fence(run, attempt)
         with self._naming_path():
@@ -171,6 +180,7 @@ class LocalHost:
             found = repair_files.logged_transaction(transaction_log_dir(self.host), zxid)
         return (found[0], found[1]) if found else None
 
+    @logged("put its former files back")
     def put_back(self, run: str, attempt: int = 0, *, running: bool = False) -> bool:
         if running:
             self._check_fence(run, attempt)
@@ -182,6 +192,7 @@ class LocalHost:
     def has_replaced_files(self, run: str) -> bool:
         return bool(server_files.index_of(self._kept_files(run)))
 
+    @logged("remove its former files")
     def drop_replaced_files(self, run: str, attempt: int = 0) -> None:
         self._check_fence(run, attempt)
         with disk_of(self.host):
@@ -203,6 +214,7 @@ class LocalHost:
     def releases(self) -> tuple[str, ...]:
         return local_releases.installed_releases(self.host)
 
+    @logged("check the new release and Java")
     def install_release(self, release: str, run: str, attempt: int = 0, *, any_unit: bool = False) -> None:
         self._check_fence(run, attempt)
         source = local_releases.source_of(self.host, release)
@@ -213,6 +225,7 @@ class LocalHost:
         with disk_of(self.host):
             return local_releases.current_release(self._control) or self.host.release or ""
 
+    @logged("switch its release")
     def switch(self, release: str, run: str, attempt: int = 0) -> None:
         self._check_stopped(run, attempt)
         local_releases.check(self.host, local_releases.source_of(self.host, release))
@@ -298,15 +311,18 @@ class LocalHost:
     def reboot(self, boot: str, timeout_s: float) -> None:
         raise this_machine(self.host)
 
+    @logged("disable the server")
     def disable(self) -> None:
         with disk_of(self.host):
             make_folders(self._control)
             write_file(self._control / "disabled", b"")
 
+    @logged("enable the server")
     def enable(self) -> None:
         with disk_of(self.host):
             _remove(self._control / "disabled")
 
+    @logged("move its data aside")
     def set_aside(self, label: str) -> str:
         checked_label(label)
         if self.is_active():
@@ -320,6 +336,7 @@ class LocalHost:
         # unlike Ansible, zkprov creates no empty folders at the installation, so an empty one counts; a mount point always exists
         return any(host_state.content_of_folder(f) if _is_mount(f) else Path(f).exists() for f in paths)
 
+    @logged("mark its disk")
     def mark_disk(self) -> str:
         # a user other than root may not be allowed to write into version-2; then only the disk has the mark
         with disk_of(self.host):

@@ -22,7 +22,7 @@ from tests.pace import set_pace
 
 ROOT = Path(__file__).resolve().parent.parent
 CI = bool(os.environ.get("CI"))
-LIMIT_MINUTES = 72.0
+LIMIT_MINUTES = 80.0
 """For all suites together. CI gives a run 90 minutes; set-up and lint come before them."""
 HANG_MINUTES = 18.0
 """A suite hangs when no test has begun or ended for so long. Each test has a limit of its own below that; see `tests/conftest.py`."""

@@ -226,7 +226,7 @@ def schedule(
 
     The timer starts zkprov often, and zkprov runs the steps only while a window is open. With --cron, print a line for cron.
     """
-    from zkprov.model.environment import chosen
+    from zkprov.model.environment import chosen, for_zkprov
     from zkprov.runbooks import schedule as made
     from zkprov.runbooks.schedule import timer_environment
     from zkprov.runbooks.select_run import has_window
@@ -253,7 +253,7 @@ def schedule(
     words += [*(f"--set={one}" for one in values), "--scheduled"]
     user = user or getpass.getuser()
     # the timer's user may have another configuration file
-    environment = timer_environment({**os.environ, VARIABLE: path_in_use(ctx) or os.devnull})
+    environment = timer_environment(for_zkprov(os.environ) | {VARIABLE: path_in_use(ctx) or os.devnull})
     unit = f"{book.name}-{read.ensemble}"
     if environment.withheld:
         names = ", ".join(environment.withheld)

@@ -22,7 +22,11 @@ from zkprov.plan.run_state import State
 
 
 def test_each_kind_of_plan_is_made_by_a_command() -> None:
-    assert {kind for kinds in CHANGES.values() for kind in kinds} == HANDLERS.keys() - {"bootstrap", "recover"}
+    assert {kind for kinds in CHANGES.values() for kind in kinds} == HANDLERS.keys() - {
+        "bootstrap",
+        "recover",
+        "restore",
+    }
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,9 @@ def joiner_of(
     taken = {j.server.id for j in before}
     try:
         seen = ids_seen(health.topology, host)
-        server_id = host.id if host.id is not None else free_id(live, ledger, inventory, taken, seen.keys())
+        server_id = host.id if host.id is not None else _id_before_recovery(host, live, ledger, inventory, taken)
+        if server_id is None:
+            server_id = free_id(live, ledger, inventory, taken, seen.keys())
     except BadInput as none_free:
         why = f"ids in {none_free.place}, of members and removed servers, and on disks are taken"
         return Refusal("R5", f"{none_free.problem}.", (why,), (("", none_free.remedy),))
@@ -60,6 +62,18 @@ def joiner_of(
         return refusal
     server = Server(server_id, host.server_addresses, role, host.client_part)
     return refuse_line(host, server, health.topology) or Joiner(host.name, server)
+
+
+def _id_before_recovery(
+    host: InventoryHost, live: Members, ledger: LedgerEntries | None, inventory: Inventory, taken: set[int]
+) -> int | None:
+    """The id that the host had until a recovery or a restore moved its data aside, if no other server wants it."""
+    wanted = set(live.ids) | taken | {other.id for other in inventory.hosts}
+    for retired in ledger.retired if ledger else ():
+        is_cleared = retired.fate in GONE and retired.label.startswith("recovered-")
+        if retired.host == host.name and is_cleared and retired.id not in wanted:
+            return retired.id
+    return None
 
 
 def free_id(

@@ -1,6 +1,8 @@
 """Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
 
+import glob
 import json
+import os
 import re
 from typing import Any, Dict, List, Optional
 
@@ -9,6 +11,7 @@ if "." in __name__:
     from .host_state import text_in, unit_state
     from .java import heap_of, memory_kb
     from .java_command import OURS, command_of_server, expanded
+    from .start_paths import drop_in_path
     from .zoo_cfg import zoo_cfg_in_use
 
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
@@ -35,9 +38,15 @@ def suitable(flags: List[str]) -> List[str]:
 
 
 def has_own_unit(unit: str) -> bool:
-    """Whether the host has a unit of this name that zkprov did not write."""
+    """Whether a new server on this host would be started by a unit that zkprov did not write.
+
+    A unit with one of zkprov's drop-ins belongs to an adopted or removed server. The playbook `install` replaces it.
+    """
     path = unit_state(unit).get("FragmentPath", "") if unit else ""
-    return bool(path) and OURS not in text_in(path)
+    if not path:
+        return False
+    drop_ins = glob.glob(os.path.join(glob.escape(os.path.dirname(drop_in_path(unit))), "zkprov-*.conf"))
+    return not any(OURS in text_in(file) for file in (path, *drop_ins))
 
 
 def answer(a: Dict[str, Any]) -> Dict[str, Any]:

@@ -215,3 +215,10 @@ def test_a_host_on_which_nobody_can_tell_what_runs_is_not_taken_for_empty() -> N
     assert isinstance(plan, Refusal) and (plan.rule, plan.exit_code) == ("R5", 4)
     assert plan.evidence == ("cannot determine whether a server uses its files",)
     assert isinstance(add(stopped(healthy(3), "zk5", msgspec.structs.replace(files, active=False)), 5), Plan)
+
+
+@pytest.mark.parametrize(("label", "keeps_id"), [("recovered-20261226t130545z", True), ("retired-4-6b5fd1", False)])
+def test_a_host_returns_from_a_recovery_with_its_id(label: str, keeps_id: bool) -> None:
+    former = Retired(4, "zk4", None, 1, f"/var/lib/zookeeper.{label}", "wiped")
+    made = healthy(3).ledger((1, 2, 3), retired=(former,)).spare("zk4")
+    assert (given_id(add(made, 4)) == 4) is keeps_id

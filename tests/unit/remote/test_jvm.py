@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from zkprov.remote.java import heap_of, memory_kb
 from zkprov.remote.java_command import expanded
-from zkprov.remote.jvm import flags_of_server, suitable
+from zkprov.remote.jvm import flags_of_server, has_own_unit, suitable
 
 SUITABLE = ["-Xmx2g", "-Xms512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djute.maxbuffer=4194304",
             "-Dzookeeper.extendedTypesEnabled=true", "-Djava.net.preferIPv4Stack=true"]  # fmt: skip
@@ -31,3 +33,16 @@ def test_flags_in_a_file(tmp_path: Path) -> None:
 
 def test_no_server(tmp_path: Path) -> None:
     assert flags_of_server(str(tmp_path / "zoo.cfg"), "", []) is None
+
+
+@pytest.mark.parametrize(("drop_in", "stays"), [("limits.conf", True), ("zkprov-release.conf", False)])
+def test_an_adopted_unit_does_not_decide_the_flags_of_a_new_server(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, drop_in: str, stays: bool
+) -> None:
+    unit = tmp_path / "zk.service"
+    unit.write_text("[Service]\nExecStart=/opt/zk/start\n")
+    (tmp_path / "zk.service.d").mkdir()
+    (tmp_path / "zk.service.d" / drop_in).write_text("" if stays else "# Written by zkprov\n")
+    monkeypatch.setattr("zkprov.remote.start_paths.UNIT_FOLDER", str(tmp_path))
+    monkeypatch.setattr("zkprov.remote.jvm.unit_state", lambda _: {"FragmentPath": str(unit)})
+    assert has_own_unit("zk") is stays

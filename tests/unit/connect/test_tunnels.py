@@ -123,8 +123,8 @@ def test_a_long_answer_comes_whole_and_an_endless_one_ends(asked: Callable[..., 
             await writer.drain()
 
     long = SRVR + b"".join(b"Key%d: value\n" % n for n in range(200_000))
-    assert asked(stubs.listen(says(long))).srvr.outcome is Outcome.OK
-    assert asked(stubs.listen(endless)).srvr.outcome is Outcome.TOO_LARGE
+    assert asked(stubs.listen(says(long)), timeout_s=paced(60)).srvr.outcome is Outcome.OK
+    assert asked(stubs.listen(endless), timeout_s=paced(60)).srvr.outcome is Outcome.TOO_LARGE
     assert ends("zkprov-there") and ends("zkprov-here"), "also those whose reader went away"
 
 

@@ -60,7 +60,7 @@ def reader(monkeypatch: pytest.MonkeyPatch, reachable: set[str], resolves: dict[
 
     monkeypatch.setattr(host_reader, "read_hosts", read_hosts)
     monkeypatch.setattr(host_reader, "read_reachability", read_reachability)
-    monkeypatch.setattr(host_reader, "_addresses", addresses)
+    monkeypatch.setattr(host_reader, "addresses_of", addresses)
     monkeypatch.setattr(host_reader, "_ssh_hosts", lambda names, _: [SimpleNamespace(name=name) for name in names])
     ensemble: Any = SimpleNamespace(connections=None)
     return HostReader(ensemble, ACCESS)

@@ -22,7 +22,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
-      - run: zkprov upgrade --to "$RELEASE" -E "$CANARY" --yes
+      # with exec, zkprov gets the signal if the job is cancelled
+      - run: exec zkprov upgrade --to "$RELEASE" -E "$CANARY" --yes
       - id: others
         run: |
           zkprov status --limit "all:!$CANARY" --output json >fleet.json
@@ -44,4 +45,4 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
-      - run: timeout --signal=TERM 110m zkprov upgrade --to "$RELEASE" --yes --lock-timeout 5m --junit upgrade.xml
+      - run: exec timeout --signal=TERM 110m zkprov upgrade --to "$RELEASE" --yes --lock-timeout 5m --junit upgrade.xml

@@ -1,11 +1,12 @@
 # GitHub Actions: plan a change, wait for approval, apply it. Copy it to .github/workflows/zookeeper.yml.
 # The reviewers of the environment `zookeeper` give the approval.
 name: zookeeper
+run-name: ${{ inputs.change }}
 on:
   workflow_dispatch:
     inputs:
       change:
-        description: "What follows zkprov plan: upgrade --to 3.9.5, add-node zk4, remove-node zk2, …"
+        description: "What follows zkprov plan: upgrade --to 3.9.5, add-node zk4, … For an unfinished run: resume or abort"
         required: true
 
 # one change at a time; one that is under way is never cancelled for a newer one
@@ -24,6 +25,7 @@ env:
 
 jobs:
   plan:
+    if: ${{ !startsWith(inputs.change, 'resume') && !startsWith(inputs.change, 'abort') }}
     runs-on: [self-hosted, zookeeper]
     timeout-minutes: 10
     outputs:
@@ -68,9 +70,18 @@ jobs:
       - name: apply
         id: apply
         run: |
-          code=0
           timeout --preserve-status --kill-after=30s "$LIMIT" \
-            zkprov apply plan.json --yes --lock-timeout 10m --junit apply.xml || code=$?
+            zkprov apply plan.json --yes --lock-timeout 10m --junit apply.xml &
+          pid=$!
+          # if the job is cancelled, only this shell gets the signal
+          trap 'kill -TERM $pid || true' INT TERM
+          code=0
+          wait $pid || code=$?
+          if [ $code -gt 128 ]; then
+            # the signal ended the wait, but zkprov is still stopping
+            code=0
+            wait $pid || code=$?
+          fi
           echo "code=$code" >>"$GITHUB_OUTPUT"
           exit $code
       - uses: actions/upload-artifact@v4
@@ -99,3 +110,25 @@ jobs:
         with:
           name: resume-junit
           path: resume.xml
+
+  # for a run that an earlier workflow run left unfinished, for example because it was cancelled
+  unfinished:
+    if: startsWith(inputs.change, 'resume') || startsWith(inputs.change, 'abort')
+    runs-on: [self-hosted, zookeeper]
+    environment: zookeeper
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - name: install
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+      - name: resume or abort
+        env:
+          CHANGE: ${{ inputs.change }}
+        run: |
+          exec timeout --preserve-status --kill-after=30s "$LIMIT" \
+            zkprov $CHANGE --yes --lock-timeout 10m --junit unfinished.xml
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: unfinished-junit
+          path: unfinished.xml

@@ -69,3 +69,21 @@ resume:
     when: always
     reports:
       junit: resume.xml
+
+# instead of resume: ends the unfinished run, and undoes what is safe to undo
+abort:
+  stage: resume
+  needs: []
+  when: manual
+  allow_failure: true
+  environment: zookeeper
+  resource_group: zookeeper
+  timeout: 1 hour
+  script:
+    - >-
+      timeout --preserve-status --kill-after=30s "$LIMIT"
+      zkprov abort --yes --lock-timeout 10m --junit abort.xml
+  artifacts:
+    when: always
+    reports:
+      junit: abort.xml

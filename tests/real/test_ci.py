@@ -219,7 +219,7 @@ def held(session: KazooClient) -> Any:
 def test_the_files_of_github_played_step_by_step(lab: Lab, tmp_path: Path) -> None:
     runner = Github(lab, tmp_path)
     jobs = GITHUB["jobs"]
-    assert list(jobs) == ["plan", "apply", "resume"] and jobs["apply"]["environment"]
+    assert list(jobs) == ["plan", "apply", "resume", "unfinished"] and jobs["apply"]["environment"]
     assert "needs.apply.outputs.code == '7'" in jobs["resume"]["if"]
 
     # planned, and a second change planned for the same state

@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import jinja2
@@ -52,8 +54,10 @@ def test_a_failed_apply_fails_the_pipeline_of_gitlab_and_can_be_resumed() -> Non
     jobs = {name: job for name, job in yaml.safe_load(GITLAB).items() if "script" in job}
     # GitLab's default for `allow_failure` is true for manual jobs
     may_fail = [name for name, job in jobs.items() if job.get("allow_failure", job.get("when") == "manual")]
-    assert may_fail == ["resume"]
-    assert jobs["resume"]["needs"] == [], "GitLab skips a job that needs a failed one"
+    assert may_fail == ["resume", "abort"]
+    for name in may_fail:
+        assert jobs[name]["needs"] == [], "GitLab skips a job that needs a failed one"
+        assert jobs[name]["environment"] == jobs["apply"]["environment"]
 
 
 @pytest.mark.parametrize(
@@ -77,7 +81,7 @@ def scripts() -> dict[str, str]:
             for number, step in enumerate(job["steps"]):
                 assert "continue-on-error" not in {**job, **step}
                 found[f"{file} {name} {number}"] = step.get("run", "")
-    return {name: script for name, script in found.items() if re.search(r"zkprov \w", script)}
+    return {name: script for name, script in found.items() if re.search(r"zkprov [\w$]", script)}
 
 
 @pytest.mark.parametrize(("name", "script"), scripts().items(), ids=list(scripts()))
@@ -92,6 +96,47 @@ def test_no_script_hides_a_failure(name: str, script: str, tmp_path: Path) -> No
             (tmp_path / program).chmod(0o755)
         done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, env=environment, check=False)
         assert done.returncode == 3, f"{name} hides the failure of {failing}"
+
+
+STOPS_AT_A_SIGNAL = """#!/bin/sh
+trap 'trap "" INT TERM; echo Stopped; exit 7' INT TERM
+echo "$1 $PPID"
+for _ in $(seq 600); do sleep 0.1; done
+"""
+
+
+@pytest.mark.parametrize(("job", "command"), [("apply", "apply"), ("resume", "resume"), ("unfinished", "abort")])
+def test_cancelling_a_job_of_github_stops_zkprov(job: str, command: str, tmp_path: Path) -> None:
+    """The runner sends SIGINT only to the shell of the step."""
+    jobs = yaml.safe_load(GITHUB)["jobs"]
+    assert jobs[job]["environment"] == "zookeeper", "each of these jobs needs an approval"
+    (script,) = (step["run"] for step in jobs[job]["steps"] if "$LIMIT" in step.get("run", ""))
+    (tmp_path / "zkprov").write_text(STOPS_AT_A_SIGNAL)
+    (tmp_path / "zkprov").chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:{os.defpath}", "LIMIT": "10m", "GITHUB_OUTPUT": "output", "CHANGE": "abort"}
+    # a test that runs in the background inherits an ignored SIGINT, which bash cannot trap
+    shell = ["env", "--default-signal=INT", "bash", "-e", "-c", script]
+    with subprocess.Popen(shell, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, text=True) as step:
+        assert step.stdout is not None
+        called, parent = step.stdout.readline().split()
+        assert called == command
+        _wait_until_ready(int(parent))
+        _wait_until_ready(step.pid)
+        step.send_signal(signal.SIGINT)
+        assert (step.stdout.read(), step.wait()) == ("Stopped\n", 7)
+    if job == "apply":
+        assert (tmp_path / "output").read_text() == "code=7\n"
+
+
+def _wait_until_ready(pid: int) -> None:
+    """Wait until the process catches SIGTERM and sleeps. `timeout` loses a signal that comes while it starts its child."""
+    deadline = time.monotonic() + patient(10)
+    while time.monotonic() < deadline:
+        status = Path(f"/proc/{pid}/status").read_text()
+        caught = int(status.partition("SigCgt:")[2].split()[0], 16)
+        if "(sleeping)" in status and caught & 1 << (signal.SIGTERM - 1):
+            return
+        time.sleep(0.01)
 
 
 def test_the_projects_workflows_fit_the_schema() -> None:

@@ -12,7 +12,7 @@ from zkprov.cli.ci_reports import account
 from zkprov.cli.output import print_document
 from zkprov.cli.repeated_options import only_value
 from zkprov.cli.suggested import F
-from zkprov.cli.target_options import inventory_path, named_inventory
+from zkprov.cli.target_options import inventory_path, named_inventory, naming_origin
 
 if TYPE_CHECKING:
     from zkprov.inventory.fleet import Fleet
@@ -68,7 +68,8 @@ def requested_fleet(ctx: click.Context, given: dict[str, Any], limit: str | None
     named = named_inventory(given["inventory"])
     if labs := labs_in(named) if named else own_labs():
         return read_labs(labs, limit, named=named)
-    return read_fleet(inventory_path(given["inventory"]), limit)
+    with naming_origin(given["inventory"]):
+        return read_fleet(inventory_path(given["inventory"]), limit)
 
 
 def _look(ctx: click.Context, fleet: Fleet, timeout_s: float, output: str) -> None:

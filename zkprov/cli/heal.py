@@ -125,5 +125,6 @@ def heal(ctx: click.Context, /, only: bool, **given: Any) -> None:
 
     No data is merged or deleted. `zkprov salvage` shows the writes that only the other sides accepted.
     """
-    given["dry_run"] = given["dry_run"] or only
+    # suggested commands look for it in the context
+    ctx.params["dry_run"] = given["dry_run"] = given["dry_run"] or only
     plan_and_run(ctx, given, _make_plan)

@@ -102,10 +102,49 @@ def _completed_part(text: str) -> str:
     return text + "".join(words for name, words in typed.items() if name in known and name not in given)
 
 
+def as_preview(text: str) -> str:
+    """The suggestion with the typed `plan` and `--out`, or `--dry-run`, if it repeats the typed change.
+
+    Otherwise an operator who asked only for a plan would paste a command that makes the change.
+    """
+    ctx = click.get_current_context(silent=True)
+    found = _COMMAND.search(text)
+    if ctx is None or found is None:
+        return text
+    path = _command_path(ctx)
+    is_plan = path[:1] == ["plan"]
+    change = path[1:] if is_plan else path
+    words = found[1].split()
+    if not (is_plan or ctx.params.get("dry_run")) or words[: len(change)] != change:
+        return text
+    if {"--dry-run", "--plan"} & set(words):
+        return text
+    if not is_plan or not _accepts(ctx.command, " ".join(words[len(change) :])):
+        return f"{text} --dry-run"
+    out = ctx.params.get("out")
+    saving = f" --out {shlex.quote(str(out))}" if out else ""
+    return f"{text[: found.start(1)]} plan{found[1]}{saving}"
+
+
+def _command_path(ctx: click.Context) -> list[str]:
+    """The names of the running command and its groups, without `zkprov`."""
+    return [*_command_path(ctx.parent), ctx.command.name or ""] if ctx.parent else []
+
+
+def _accepts(command: click.Command, arguments: str) -> bool:
+    """Whether the command has all options among the arguments."""
+    try:
+        command.make_parser(click.Context(command)).parse_args(shlex.split(arguments))
+    except (ValueError, click.UsageError):
+        return False
+    return True
+
+
 def completed_refusal(refused: Refusal) -> Refusal:
     import msgspec
 
-    return msgspec.structs.replace(refused, next=tuple((completed(c), completed(what)) for c, what in refused.next))
+    ways = tuple((as_preview(completed(c)), as_preview(completed(what))) for c, what in refused.next)
+    return msgspec.structs.replace(refused, next=ways)
 
 
 def completed_result(ended: Result) -> Result:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
@@ -13,7 +14,7 @@ import click
 
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.cli.ci_reports import account
-from zkprov.cli.config_file import configured_value
+from zkprov.cli.config_file import configured_value, path_in_use
 from zkprov.cli.duration_types import Duration
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import F, remember_joined, sources_option, target_option
@@ -170,10 +171,30 @@ def inventory_of(given: Mapping[str, Any], *, check_passwords: bool = True) -> I
     if group is None and _explicit_inventory(given["inventory"]) is None:
         # that group belongs to the inventory of the same file
         group = configured_value(click.get_current_context(), "ensemble")
-    read = read_inventory(inventory_path(given["inventory"], group), group, check_passwords=check_passwords)
+    with naming_origin(given["inventory"]):
+        read = read_inventory(inventory_path(given["inventory"], group), group, check_passwords=check_passwords)
     if (known := account()) is not None:
         known.ensemble = read.ensemble
     return read
+
+
+@contextmanager
+def naming_origin(typed: str | None) -> Iterator[None]:
+    """Add to the error about a missing inventory where its path comes from, unless it was typed."""
+    try:
+        yield
+    except BadInput as wrong:
+        ctx = click.get_current_context()
+        is_typed = typed or (ctx.find_root().obj or {}).get("inventory")
+        if is_typed or not wrong.place or os.path.exists(wrong.place):  # noqa: PTH110 — Path raises for a long name
+            raise
+        if variable := os.environ.get("ZKPROV_INVENTORY"):
+            path, origin = variable, "ZKPROV_INVENTORY"
+        else:
+            path, origin = configured_value(ctx, "inventory") or "", f"the configuration file {path_in_use(ctx)}"
+        if wrong.place in sources_of(path):
+            wrong.remedy = f"the path comes from {origin}; correct it there, or use -i"
+        raise
 
 
 def _named_ensemble(typed: str | None) -> str | None:

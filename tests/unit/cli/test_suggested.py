@@ -13,7 +13,7 @@ from tests.unit.facts_made import healthy
 from tests.unit.plans_made import plan
 from zkprov.cli import zkprov
 from zkprov.cli.status import status
-from zkprov.cli.suggested import completed, completed_refusal, remember, typed_target
+from zkprov.cli.suggested import as_preview, completed, completed_refusal, remember, typed_target
 from zkprov.engine.resume.ledger_run import already_unfinished
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.ensemble.lock import busy_with
@@ -118,3 +118,51 @@ def test_commands_for_a_disk_that_can_still_vote() -> None:
     with context(**TARGET):
         commands = [completed(step).partition(": ")[2] for step in following[-2:]]
     assert commands == [f"zkprov retired attest 6 --{fate} --reason …{ADDED}" for fate in ("destroyed", "wiped")]
+
+
+@pytest.mark.parametrize(
+    ("typed", "suggested", "shown"),
+    [
+        ("plan upgrade --to 3.9.4 --out p", "upgrade --to 3.9.4", "plan upgrade --to 3.9.4 --out p"),
+        ("plan add zk4 -E kafka", "add-node zk4", "plan add-node zk4 -E kafka"),
+        ("plan add-node zk4", "add-node zk4 --yes", "add-node zk4 --yes --dry-run"),
+        ("plan add-node zk4", "status", "status"),
+        ("add-node zk4 --dry-run", "add-node zk4", "add-node zk4 --dry-run"),
+        ("add-node zk4 --dry-run", "add-node zk4 --dry-run", "add-node zk4 --dry-run"),
+        ("backup restore --dry-run", "backup restore b1", "backup restore b1 --dry-run"),
+        ("backup restore --dry-run", "backup list", "backup list"),
+        ("add-node zk4", "add-node zk4", "add-node zk4"),
+    ],
+)
+def test_a_refused_preview_suggests_a_preview(typed: str, suggested: str, shown: str) -> None:
+    with typed_context(typed):
+        refused = completed_refusal(Refusal("R8", "no", next=((f"zkprov {suggested}", "again"),)))
+    assert refused.next == ((f"zkprov {shown}", "again"),)
+    typed_context(shown)  # raises for an option that the command lacks
+
+
+def test_heal_with_plan_is_a_preview(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zkprov.cli.heal.plan_and_run", lambda *_: click.echo(as_preview("zkprov heal --keep A")))
+    assert CliRunner().invoke(zkprov, ["heal", "--plan"]).output == "zkprov heal --keep A --dry-run\n"
+
+
+def typed_context(line: str) -> click.Context:
+    ctx, words = click.Context(zkprov, info_name="zkprov"), line.split()
+    while isinstance(ctx.command, click.Group):
+        name, command, words = ctx.command.resolve_command(ctx, words)
+        assert command is not None
+        is_group = isinstance(command, click.Group)
+        ctx = click.Context(command, ctx, name) if is_group else command.make_context(name, words, ctx)
+    return ctx
+
+
+@pytest.mark.parametrize("origin", ["-i", "ZKPROV_INVENTORY", "config.toml"])
+def test_a_missing_inventory_says_where_its_path_is_from(origin: str, tmp_path: Path) -> None:
+    missing, config = str(tmp_path / "missing"), tmp_path / "config.toml"
+    config.write_text(f'inventory = "{missing}"\n')
+    config.chmod(0o600)
+    environment = {"ZKPROV_CONFIG": str(config), "ZKPROV_INVENTORY": None if origin == "config.toml" else missing}
+    typed = ["-i", missing] if origin == "-i" else []
+    done = CliRunner().invoke(zkprov, ["status", *typed], env=environment, standalone_mode=False)
+    assert isinstance(done.exception, BadInput) and origin in done.exception.remedy
+    assert ("comes from" in done.exception.remedy) is (origin != "-i")

@@ -206,7 +206,9 @@ def _no_way(
     ]
     if unnamed:
         others = tuple(f"the upgrade path also needs {r}" for r in unnamed[1:])
-        return Refusal("", f"{unnamed[0]} is not in zkprov_releases.", others, (name_it, again), exit_code=2)
+        listed = dict.fromkeys(release for _, host in known for release in host.releases)
+        evidence = (f"zkprov_releases has {', '.join(listed) or 'no release'}", *others)
+        return Refusal("", f"{unnamed[0]} is not in zkprov_releases.", evidence, (name_it, again), exit_code=2)
     lacking = [
         f"{host.name}: {why}"
         for _, host in known

@@ -55,6 +55,13 @@ class Salvages(click.Group):
         return super().parse_args(ctx, args)
 
 
+def _file_to_write(ctx: click.Context, _param: click.Parameter, typed: str | None) -> Path | None:
+    """The file after `-o`. Raises `UsageError` for a format, which is what `-o` takes in other commands."""
+    if typed in ("json", "text") and not ctx.resilient_parsing:
+        raise click.UsageError(f"here -o names the file; use `--output {typed}`, or `-o ./{typed}`", ctx)
+    return None if typed is None else Path(typed)
+
+
 @click.group(cls=Salvages)
 def salvage() -> None:
     """Find and replay writes that only the losing side has.
@@ -97,7 +104,8 @@ def salvage() -> None:
 @click.option(
     "-o",
     "--out",
-    type=folder_type,
+    type=click.Path(),
+    callback=_file_to_write,
     metavar="FILE",
     help="File to write the stranded writes to. [default with RUN: stranded-RUN, in this folder]",
 )
@@ -249,6 +257,7 @@ def apply(
         raise click.BadParameter(f"{relative!r} must begin with /", param_hint="--only")
     read = inventory_of(given)
     with ReplayCommand(file, read, timeout_s, operator_name(made_by), lock_timeout_s) as applying:
+        applying.check_matching(only)
         if not dry_run:
             count = applying.open(only)
             click.echo(

@@ -257,7 +257,6 @@ class Journal:
             ids = ", ".join(r[0] for r in found[:5]) + (", …" if len(found) > 5 else "")
             raise BadInput(
                 f"{len(found)} runs begin with {run!r}: {ids}",
-                place="RUN",
                 remedy="give more characters of the id, or last",
             )
         return self._decoded(found[0])

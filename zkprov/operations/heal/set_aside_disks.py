@@ -317,7 +317,7 @@ def find_moved_data(named: str, letter: str, ensemble: Ensemble, journal: Journa
     what = f"heal {runs[0].id} moved no data aside"
     if places:
         what = f"there is no data that heal {runs[0].id} moved aside; it would be at {', '.join(places)}"
-    raise BadInput(what, place="RUN", remedy="zkprov history --kind heal")
+    raise BadInput(what, remedy="zkprov history --kind heal")
 
 
 def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal) -> MovedData:
@@ -360,10 +360,13 @@ def _heals(named: str, ensemble: Ensemble, journal: Journal) -> Sequence[Run]:
         what = f"this machine and {ensemble.inventory.ensemble} have no record of "
         what += "a heal" if named == LAST else f"heal {named}, and there is no folder {named}"
         remedy = "name the folders: zkprov salvage from HOST:DATADIR … -o FILE"
-        raise BadInput(what, place="RUN", remedy=f"zkprov history --kind heal\n{remedy}")
+        first = (
+            "zkprov heal --plan  # shows whether there is a split" if named == LAST else "zkprov history --kind heal"
+        )
+        raise BadInput(what, remedy=f"{first}\n{remedy}")
     if len(found) > 1:
         what = f"{len(found)} heals begin with {named!r}: {', '.join(run.id for run in found[:5])}"
-        raise BadInput(what, place="RUN", remedy="give more characters of the id")
+        raise BadInput(what, remedy="give more characters of the id")
     return found
 
 

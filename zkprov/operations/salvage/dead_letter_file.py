@@ -17,6 +17,7 @@ import msgspec
 from zkprov.engine import database
 from zkprov.model.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
+from zkprov.model.shell import shell_command
 
 FORMAT = 1
 APPLICATION = 0x7A6B646C
@@ -220,6 +221,21 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         """The numbers of the writes to these paths, in order."""
         where, paths = _where_clause(list(only))
         return [n for (n,) in self._rows(f"SELECT number FROM letter l WHERE {where} ORDER BY number", paths)]  # noqa: S608
+
+    def check_matching(self, only: Iterable[str]) -> None:
+        """Raises `BadInput` if one of these paths has no write, replayed or not. `/` is always accepted."""
+        for path in only:
+            if not path.strip("/") or self.numbers([path]):
+                continue
+            shortest = self._rows("SELECT DISTINCT path FROM letter ORDER BY length(path), path LIMIT 5")
+            examples = ", ".join(f"{one!r:.100}" for (one,) in shortest)
+            has = f"its paths include {examples}" if examples else "it has no writes"
+            listing = shell_command("zkprov salvage show {}", str(self.path))
+            raise BadInput(
+                f"{path!r} matches no write in {self.path}; {has}",
+                place="--only",
+                remedy=f"{listing}  # lists the writes",
+            )
 
     def letter(self, number: int) -> tuple[DeadLetter, Outcome]:
         return self._read(next(self._rows(f"{_SELECT} WHERE l.number = ?", (number,))))

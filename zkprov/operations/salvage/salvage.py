@@ -238,6 +238,10 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         self._ensemble.close()
         self._file.close()
 
+    def check_matching(self, only: Sequence[str]) -> None:
+        """Raises `BadInput` if the file has no write to one of these paths, which is probably mistyped."""
+        self._file.check_matching(only)
+
     def open(self, only: Sequence[str]) -> int:
         """How many writes to these paths are not settled yet."""
         return sum(outcome.fate not in (*SETTLED, Fate.NEVER) for _, outcome in self._file.letters(only))

@@ -109,8 +109,9 @@ def test_an_unfinished_heal(journal: Journal) -> None:
 
 
 def test_a_heal_from_another_machine(journal: Journal, ledger: list[Run]) -> None:
-    with pytest.raises(BadInput, match="no record of a heal"):
+    with pytest.raises(BadInput, match=r"^this machine .* no record of a heal") as raised:
         find_moved_data("last", "", everything("aaa"), journal)
+    assert raised.value.remedy.startswith("zkprov heal --plan")
     more: Any = (0.0, None, State.DONE, 9, 0)
     ledger.append(Run("aaa", "kafka", HEAL, "", a_heal("aaa"), "ann@desk", *more))
     ended(journal, a_heal("bbb"), State.DONE, 9, at=-1)  # an older one, from here

@@ -278,3 +278,23 @@ def test_what_became_of_letters_is_damaged(tmp_path: Path, damage: str) -> None:
     with pytest.raises(BadInput, match="damaged") as refused, DeadLetterFile(file) as found:
         list(found.letters())
     assert refused.value.remedy
+
+
+def test_a_path_without_writes_is_an_error(tmp_path: Path) -> None:
+    file, inventory = made(tmp_path / "stranded", LETTERS), tmp_path / "hosts.yml"
+    with DeadLetterFile(file, to_apply=True) as letters:
+        letters.record(3, Outcome(Fate.REPLAYED))
+        letters.check_matching(["/", "/a/", "/a/*", "/s"])
+    with DeadLetterFile(made(tmp_path / "empty")) as letters:
+        letters.check_matching(["/"])
+
+    inventory.write_text("zookeeper: {hosts: {zk1: {ansible_host: 127.0.0.1}}}\n")
+    typed = ["salvage", "apply", str(file), "--only", "/a", "--only", "/aa", "--yes", "-i", str(inventory)]
+    wrong = CliRunner().invoke(zkprov, typed, standalone_mode=False).exception
+    assert isinstance(wrong, BadInput) and "'/aa' matches no write" in str(wrong) and "include '/a', " in str(wrong)
+
+
+@pytest.mark.parametrize(("out", "is_refused"), [("json", True), ("text", True), ("./json", False)])
+def test_a_format_is_not_taken_for_the_file(out: str, is_refused: bool, tmp_path: Path) -> None:
+    done = CliRunner().invoke(zkprov, ["salvage", "from", str(tmp_path / "missing"), "-o", out])
+    assert ("here -o names the file" in done.output) is is_refused

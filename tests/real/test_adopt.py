@@ -197,7 +197,7 @@ def test_what_is_refused(make_lab: Any, tmp_path: Path) -> None:
         )
         return Zkprov(lab, tmp_path / name, path)
 
-    with_another("nobody", zkprov_auth_file=None)("adopt", *QUICK).expect(3, "Refused (R12)", "zkprov_super_password")
+    with_another("nobody", zkprov_auth_file=None)("adopt", *QUICK).expect(3, "Refused (R12)", "ZKPROV_SUPER_PASSWORD")
     with_another("perhaps", zkprov_foreign_config_manager="perhaps")("adopt", *QUICK).expect(2, "write stopped")
     # another hand between plan and apply
     plan = str(tmp_path / "plan.json")

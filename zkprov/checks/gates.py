@@ -16,7 +16,7 @@ from zkprov.checks.newcomers import invalid_entries
 from zkprov.checks.quorum_state import QuorumState, quorum_state
 from zkprov.checks.server_reports import client_of, is_standalone, list_in_force, reported_release, reports_mode
 from zkprov.checks.standalone import how_to_convert, lone_standalone
-from zkprov.checks.topology import ASK_ALL, ServerStanding, Topology, how_to_bring_back
+from zkprov.checks.topology import ServerStanding, Topology, how_to_ask_all, how_to_bring_back
 from zkprov.checks.verdict import OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
 from zkprov.model.facts import NO_RIGHT, Fact, Mode, Outcome, ServerFacts
 from zkprov.model.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear
@@ -63,7 +63,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         f"{len(asked)} of {len(asked)} members serve",
         ("srvr", "zabstate", "client session"),
         remedy=remedy,
-        to_know=ASK_ALL if unknown else "",
+        to_know=how_to_ask_all(topology) if unknown else "",
     )
 
 
@@ -204,7 +204,7 @@ def tolerates_failures(topology: Topology, purpose: Purpose, excused: Set[int] =
         tolerated_text(now),
         ("members that serve", "the quorum rule of the configuration"),
         remedy=how_to_bring_back(topology, excused),
-        to_know=ASK_ALL if topology.unasked else "",
+        to_know=how_to_ask_all(topology) if topology.unasked else "",
     )
 
 

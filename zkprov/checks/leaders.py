@@ -16,7 +16,7 @@ import msgspec
 from zkprov.checks.observer_masters import leader_followed
 from zkprov.checks.server_reports import epoch_of, leads, own_list, reported_list, reports_mode, two_histories
 from zkprov.checks.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
-from zkprov.checks.topology import ASK_ALL, ServerStanding, Topology, how_to_bring_back
+from zkprov.checks.topology import ASK_ALL, ServerStanding, Topology, how_to_ask_all, how_to_bring_back
 from zkprov.checks.verdict import COMPARE_SIDES, OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, Verdict, listed
 from zkprov.model.facts import Mode, Outcome, ServerFacts, Survey
 from zkprov.model.members import Members
@@ -299,7 +299,8 @@ def _no_leader(topology: Topology, purpose: Purpose) -> GateResult:
     )
     if silent := topology.unasked:
         names = ", ".join(f.name for f in silent)
-        return result(Verdict.UNKNOWN, f"no leader among the servers asked; not asked: {names}", ASK_ALL, evidence)
+        summary = f"no leader among the servers asked; not asked: {names}"
+        return result(Verdict.UNKNOWN, summary, how_to_ask_all(topology), evidence)
     if any(f.up for f in topology.members):
         return result(Verdict.FAIL, "no leader", remedy, evidence)
     return result(Verdict.UNKNOWN, "no member answers", remedy, evidence)

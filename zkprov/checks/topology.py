@@ -40,7 +40,7 @@ MOMENTARY = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.REFUSED, Outc
 
 ASK_ALL = (
     "name the client port of each member, at an address that works from this machine: "
-    "--connect zk1:2181,zk2:2181,zk3:2181, or zkprov_address in the inventory"
+    "--connect ADDRESS:PORT,ADDRESS:PORT,…, or zkprov_address in the inventory"
 )
 """What to do if members could not be asked."""
 
@@ -128,6 +128,16 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
         """How documents for programs name a server: `4 (zk4)`, or its name if the id is unknown."""
         ident = self.member_id(facts)
         return facts.name if ident < 0 else f"{ident} ({facts.name})"
+
+
+def how_to_ask_all(topology: Topology) -> str:
+    """What to do about members that were not asked. One with a known client port has a name that does not resolve."""
+    names = dict.fromkeys(f.client.host for f in topology.unasked if f.client and not _is_address(f.client.host))
+    return f"this machine cannot resolve {', '.join(names)}; {ASK_ALL}" if names else ASK_ALL
+
+
+def _is_address(host: str) -> bool:
+    return ":" in host or host.replace(".", "").isdigit()
 
 
 def how_to_bring_back(topology: Topology, excused: Set[int] = frozenset()) -> str:

@@ -33,6 +33,7 @@ def bootstrap(ctx: click.Context, /, **given: Any) -> None:
     from zkprov.live.line import working
     from zkprov.operations.bootstrap.request import look
     from zkprov.operations.bootstrap.steps import bootstrap as carry_out
+    from zkprov.operations.local_archives import check_new_hosts
     from zkprov.plan.plan import Refusal
 
     with ensemble_of(given) as ensemble:
@@ -50,6 +51,8 @@ def bootstrap(ctx: click.Context, /, **given: Any) -> None:
             if code := run_with_journal(ctx, ensemble, lambda runner: runner.resume(), given):
                 ctx.exit(code)
             made, given["yes"] = look(ensemble), True
+        if made is not None and not isinstance(made, Refusal):
+            made = check_new_hosts(ensemble, (made.host, *made.others)) or made
         nothing = "every host is a member; nothing to do"
         show_and_found(ctx, ensemble, given, made, nothing=nothing, show=_show, carry_out=carry_out)
 

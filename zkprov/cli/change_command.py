@@ -97,6 +97,7 @@ def _make_plan(ctx: click.Context, ensemble: Ensemble, given: dict[str, Any], ma
     from zkprov.live.line import working
     from zkprov.operations.capacity import check_capacity
     from zkprov.operations.clients import check_clients
+    from zkprov.operations.local_archives import check_archives
     from zkprov.operations.start_checks import check_starts
     from zkprov.plan.host_changes import with_host_changes
     from zkprov.plan.plan import Refusal
@@ -107,6 +108,8 @@ def _make_plan(ctx: click.Context, ensemble: Ensemble, given: dict[str, Any], ma
     ensemble.read_credential()
     with working("planning"):
         made = make(TypedChange(ensemble, given))
+        if made is not None and not isinstance(made, Refusal) and made.steps:
+            made = check_archives(ensemble, made)
         if made is not None and not isinstance(made, Refusal) and made.steps:
             made = check_brokers(ensemble, made)
         if made is not None and not isinstance(made, Refusal) and made.steps:
@@ -124,10 +127,23 @@ def _make_plan(ctx: click.Context, ensemble: Ensemble, given: dict[str, Any], ma
         nothing_to_do(ensemble, given["output"])
     # the commands below `plan` have no such option
     check_no_open_run(ctx, ensemble, made, runs=not given.get("dry_run", True))
-    made = with_host_changes(made, ensemble.inventory, ensemble.last)
+    made = with_host_changes(made, ensemble.inventory, ensemble.last, _joiners_without_unit(ensemble, made))
     made = with_release_notes(made)
     check_pythons(ensemble, hosts_of(note_for_ci(made)))
     return made
+
+
+def _joiners_without_unit(ensemble: Ensemble, made: Plan) -> set[str]:
+    """The new hosts over SSH that have no unit of the operator. A host that cannot be read reports no memory."""
+    from zkprov.ensemble.host_files import read_jvms
+
+    hosts = (ensemble.inventory.host(joiner.host) for joiner in made.joiners)
+    names = [host.name for host in hosts if host is not None and host.connection != "local"]
+    return (
+        {name for name, jvm in read_jvms(ensemble, names).items() if jvm.memory_kb and not jvm.own_unit}
+        if names
+        else set()
+    )
 
 
 def _with_open_run(ctx: click.Context, ensemble: Ensemble, refused: Refusal) -> Refusal:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 GROUP = "zookeeper"
 STOPPED, RUNNING = "stopped", "running"
+NONE = "none"
 COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2:2181"
 
 
@@ -44,8 +45,8 @@ COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2
 @click.option(
     "--foreign-config-manager",
     "manager",
-    type=click.Choice([STOPPED, RUNNING]),
-    help="Whether Puppet, Chef, Ansible or Salt still writes zoo.cfg. [default: ask]",
+    type=click.Choice([STOPPED, RUNNING, NONE]),
+    help="Whether Puppet, Chef, Ansible or Salt still writes zoo.cfg; none means the same as stopped. [default: ask]",
 )
 @yes_option_with(
     "Do not ask. Without --foreign-config-manager, it remains unknown whether another tool writes zoo.cfg."
@@ -142,7 +143,7 @@ def _check_out(out: Path, overwrite: bool) -> None:
 def _stopped(manager: str | None, found: Found, *, may_ask: bool) -> bool | None:
     """Whether no other program writes zoo.cfg. Asks only on a terminal; None if it is not known."""
     if manager or not may_ask or not sys.stdin.isatty():
-        return manager == STOPPED if manager else None
+        return manager in (STOPPED, NONE) if manager else None
     for member in found.members:
         if member.setup and member.setup.managed:
             click.echo(f"{member.name}: zoo.cfg says: {member.setup.managed}", err=True)

@@ -267,7 +267,12 @@ def inventory_path(typed: str | None, group: str | None = None) -> str:
     if lab := default_lab(group, has_all=has_all):
         return lab
     own = "-i INVENTORY or --connect HOST:2181" if "connect" in options else "-i INVENTORY"
-    raise NoEnsemble("no ensemble is selected", remedy=f"add {own}, or start a test ensemble: zkprov lab up")
+    ways = (
+        f"add {own}",
+        "or name the inventory once, in ZKPROV_INVENTORY or in zkprov.toml",
+        "or start a test ensemble: zkprov lab up",
+    )
+    raise NoEnsemble("no ensemble is selected", remedy="\n".join(ways))
 
 
 def endpoints_of(text: str) -> tuple[HostPort, ...]:

@@ -7,6 +7,9 @@ from __future__ import annotations
 
 import msgspec
 
+OWN_DROP_INS = ("zkprov-release.conf", "zkprov-retired.conf", "zkprov-stop.conf")
+"""The drop-ins that zkprov itself writes."""
+
 
 class InstalledUnit(msgspec.Struct, frozen=True):
     """A systemd unit.
@@ -24,6 +27,10 @@ class InstalledUnit(msgspec.Struct, frozen=True):
     stale: bool = False
     problem: str = ""
     named_files: tuple[str, ...] = ()
+
+    @property
+    def manual_drop_ins(self) -> tuple[str, ...]:
+        return tuple(path for path in self.drop_ins if path.rpartition("/")[2] not in OWN_DROP_INS)
 
     def names(self, file: str) -> bool:
         return file in self.named_files or file in (self.text or "")

@@ -146,7 +146,10 @@ class Discovery:
         If no server answers there, the member counts as not asked.
         """
         endpoint = await self._dialer.endpoint(at)
-        if endpoint and endpoint not in [await self._dialer.endpoint(t.client) for t in self._targets if t.client]:
+        if endpoint is None:
+            unresolved = f"{target.unasked}; the name {at.host} does not resolve on this machine"
+            target = msgspec.structs.replace(target, unasked=unresolved)
+        elif endpoint not in [await self._dialer.endpoint(t.client) for t in self._targets if t.client]:
             srvr = await four_letter_words.ask(self._dialer, at, "srvr", four_letter_words.parse_srvr)
             if srvr.outcome in (Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED):
                 target = msgspec.structs.replace(target, name=plain_name(str(at)), client=at, unasked="")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 
 import msgspec
 
@@ -22,21 +22,27 @@ _Change = tuple[str, str]
 """A path or a unit, and what happens to it."""
 
 
-def with_host_changes(plan: Plan, inventory: Inventory, survey: Survey | None) -> Plan:
-    """The plan with `on_hosts`. `survey`: tells where the members have their dynamic configurations."""
+def with_host_changes(
+    plan: Plan, inventory: Inventory, survey: Survey | None, without_unit: Set[str] = frozenset()
+) -> Plan:
+    """The plan with `on_hosts`.
+
+    `survey`: tells where the members have their dynamic configurations
+    `without_unit`: the new hosts that are known to have no unit of the operator
+    """
     members = [plan.name_of(server.id) for server in plan.base.servers]
     hosts_of = defaultdict[_Change, list[str]](list)
     for name in dict.fromkeys((*members, *plan.hosts)):
         host = inventory.host(name)
         if host is None or host.connection == "local":
             continue
-        for change in dict.fromkeys(_changes_on(host, plan, survey)):
+        for change in dict.fromkeys(_changes_on(host, plan, survey, name in without_unit)):
             hosts_of[change].append(name)
     changes = tuple(HostChange(place, what, tuple(names)) for (place, what), names in hosts_of.items())
     return msgspec.structs.replace(plan, on_hosts=changes)
 
 
-def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None) -> Iterator[_Change]:
+def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, without_unit: bool) -> Iterator[_Change]:
     for step in plan.steps:
         if step.kind in _OF_ALL_MEMBERS:
             yield host.backups, "gets a backup"
@@ -47,17 +53,17 @@ def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None) -> Itera
             # the overwritten file no longer tells where its dynamic configurations were
             yield f"{host.own_config_dir}/zoo.cfg*", "is written, if zoo.cfg is a link to it"
         elif step.host == host.name or (step.kind is StepKind.REUNITE and host.name in step.hosts):
-            yield from _changes_by_own_step(host, step)
+            yield from _changes_by_own_step(host, step, without_unit)
     if any(moved.host == host.name and not moved.up for moved in plan.moved):
         yield _starter(host), "is started"
     if plan.reconfigures or plan.kind in (ADOPTION, CONVERSION) or (plan.kind == REPAIR and not plan.base.version):
         for path in _configuration_files(host, survey):
-            yield path + "*", "is written"
+            yield path + "*", "is updated by ZooKeeper itself"
     yield "/var/lib/zkprov", "has the records of zkprov"
     yield f"{host.data_dir}/.zkprov-*", "marks the disk"
 
 
-def _changes_by_own_step(host: InventoryHost, step: Step) -> Iterator[_Change]:
+def _changes_by_own_step(host: InventoryHost, step: Step, without_unit: bool) -> Iterator[_Change]:
     if step.kind in (StepKind.RESTART, StepKind.REUNITE):
         yield from _changes_by_restart(host, step)
     elif step.kind is StepKind.REVIVE:
@@ -66,7 +72,7 @@ def _changes_by_own_step(host: InventoryHost, step: Step) -> Iterator[_Change]:
         if step.kind is not StepKind.START:
             yield from _moved_aside(host)
             yield from _files_of_drop_in(host, "is removed if the host was adopted")
-        yield from _changes_for_new_server(host)
+        yield from _changes_for_new_server(host, without_unit)
     elif step.kind in RETIRING:
         yield _starter(host), "is stopped and disabled"
         yield from _moved_aside(host)
@@ -106,11 +112,12 @@ def _files_of_drop_in(host: InventoryHost, what: str) -> Iterator[_Change]:
         yield f"/var/lib/zkprov-start/{host.unit}", what
 
 
-def _changes_for_new_server(host: InventoryHost) -> Iterator[_Change]:
+def _changes_for_new_server(host: InventoryHost, without_unit: bool) -> Iterator[_Change]:
     if not host.start_command:
         yield "Java", "is installed if it is missing"
         yield f"the user {host.user}", "is added if it is missing"
-        yield f"{UNITS}/{host.unit}.service*", "is written; your own unit stays, unless it was adopted"
+        unless = "" if without_unit else ", unless it is your own unit and zkprov has never changed it"
+        yield f"{UNITS}/{host.unit}.service*", f"is written{unless}"
         yield host.install_dir, "gets the release"
     for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir, host.log_dir)):
         yield folder, "is set up"

@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from zkprov.cli import zkprov
+from zkprov.cli.discover import _stopped, discover
 from zkprov.model.errors import BadInput
 
 
@@ -53,3 +54,15 @@ def test_semicolons_between_servers() -> None:
     done = run("--connect", "zk1:2181;zk2:2181")
     assert isinstance(done.exception, BadInput)
     assert "zk1:2181,zk2:2181" in done.exception.remedy
+
+
+@pytest.mark.parametrize(("word", "stopped"), [("none", True), ("stopped", True), ("running", False)])
+def test_none_is_another_word_for_stopped(word: str, stopped: bool) -> None:
+    given = discover.make_context("discover", ["--foreign-config-manager", word]).params
+    assert _stopped(given["manager"], None, may_ask=False) is stopped
+
+
+def test_without_an_ensemble_all_ways_to_name_one_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    assert "ZKPROV_INVENTORY or in zkprov.toml" in run().exception.remedy

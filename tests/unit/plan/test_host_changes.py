@@ -15,14 +15,14 @@ from zkprov.reports.plan import host_changes_text
 MEMBERS = parse_members("server.1=zk1:2888:3888;2181\nserver.2=zk2:2888:3888;2181\nversion=100000000", "test")
 
 
-def changes(*, connection="ssh", pointer="", **step):
+def changes(*, connection="ssh", pointer="", kind=StepKind.RESTART, without_unit=frozenset(), **step):
     """The lines of a plan that restarts zk1."""
-    steps = (Step(1, StepKind.RESTART, 1, "zk1", MEMBERS, MEMBERS, 0, **step),)
+    steps = (Step(1, kind, 1, "zk1", MEMBERS, MEMBERS, 0, **step),)
     plan = Plan("a1", ROLLING, "kafka", 0.0, "ops", "1", MEMBERS, 2, "", (), steps, Options())
     plan = msgspec.structs.replace(plan, restarted=(Restarted("zk1", MEMBERS.get(1), True),))
     inventory = SimpleNamespace(host=lambda name: InventoryHost(name, name, connection=connection))
     survey = SimpleNamespace(disk=lambda _: SimpleNamespace(settings={"dynamicConfigFile": pointer}))
-    return list(host_changes_text(with_host_changes(plan, inventory, survey)))
+    return list(host_changes_text(with_host_changes(plan, inventory, survey, without_unit)))
 
 
 def test_a_restart_names_its_unit_on_its_own_host_only():
@@ -41,11 +41,20 @@ def test_a_restart_names_its_unit_on_its_own_host_only():
         ({"release": "3.9.5"}, "- /opt/zookeeper/current leads to the release"),
         ({"files": ("unit",)}, "- /etc/systemd/system/zookeeper.service is written"),
         ({"layout": "former"}, "- /etc/systemd/system/zkprov-jars-zookeeper.service is removed"),
-        ({"hands_over": True, "pointer": "/moved/zoo.cfg.dynamic.1"}, "- /moved/zoo.cfg* is written"),
+        (
+            {"hands_over": True, "pointer": "/moved/zoo.cfg.dynamic.1"},
+            "- /moved/zoo.cfg* is updated by ZooKeeper itself",
+        ),
     ],
 )
 def test_each_part_of_a_step_is_named(step, line):
     assert line in changes(**step)
+
+
+def test_a_new_host_without_a_unit_gets_one_without_any_condition():
+    line = "- /etc/systemd/system/zookeeper.service* is written"
+    assert line in changes(kind=StepKind.START, without_unit={"zk1"})
+    assert f"{line}, unless it is your own unit and zkprov has never changed it" in changes(kind=StepKind.START)
 
 
 def test_a_lab_has_no_hosts_to_name():

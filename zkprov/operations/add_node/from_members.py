@@ -46,7 +46,8 @@ def take_from_members(
         yield from release_notes
         if taken:
             yield f"{name} takes from the members what the inventory does not set: {', '.join(taken)}"
-            yield f"to keep that on {name}, add it to the inventory before the next restart --config"
+            variables = "zkprov_heap, zkprov_jvm_flags or zkprov_settings"
+            yield f"`zkprov restart --config` would undo that on {name}; to keep it, set it in {variables}"
         if starts_itself and (needs_flag or host.further_addresses):
             yield f"{name} must have the flag {MULTI_ADDRESS_FLAG}, like the members: check its own start command"
         files = _settings(render())

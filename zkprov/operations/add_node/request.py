@@ -118,11 +118,17 @@ def host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
 
 
 def _example_line(inventory: Inventory, name: str) -> str:
-    """A line for a new host, with the address if the other hosts have one."""
-    by_name = all(host.address == host.name for host in inventory.hosts)
+    """A line for a new host, with the addresses that the other hosts have."""
+    reached_at = [(host, host.access.host if host.access else host.address) for host in inventory.hosts]
+    values = {}
+    if any(address != host.name for host, address in reached_at):
+        values["ansible_host"] = "ADDRESS"
+    if any(address != host.address for host, address in reached_at):
+        by_name = all(host.address == host.name for host in inventory.hosts)
+        values["zkprov_address"] = name if by_name else "ADDRESS"
     if inventory.path.endswith((".yml", ".yaml")):
-        return f"{name}: {{}}" if by_name else f"{name}: {{ansible_host: ADDRESS}}"
-    return name if by_name else f"{name} ansible_host=ADDRESS"
+        return f"{name}: {{{', '.join(f'{key}: {value}' for key, value in values.items())}}}"
+    return " ".join((name, *(f"{key}={value}" for key, value in values.items())))
 
 
 def named_host(inventory: Inventory, name: str) -> InventoryHost:

@@ -163,13 +163,24 @@ def find_gaps(
         if admin and facts.serving:  # no line in zoo.cfg can fix this
             what = f"its AdminServer does not answer ({facts.zabstate})"
             notes.append(f"{host.name}: {what}; check zkprov_admin_port and zkprov_admin_address")
-    written = {k for m in members for k in m.settings}
-    overridden = "no longer counts, because zoo.cfg overrides it"
-    notes += [f"a flag -Dzookeeper.{key} {overridden}" for key in (SUPER_DIGEST, WHITELIST) if key in written]
+    notes += _overridden_flags(members, disks)
     seen = {f.name for f in topology.members}
     if without := ", ".join(h.name for h in inventory.hosts if h.admin_port is None and h.name in seen):
         notes.append(f"digests are not compared, because there is no AdminServer (zkprov_admin_port: 0): {without}")
     return AdoptionGaps(tuple(members), static, ledger_in(topology) is None, right, other_password, late, tuple(notes))
+
+
+def _overridden_flags(members: Sequence[MemberGaps], disks: Mapping[str, Disk]) -> Iterator[str]:
+    """Notes about JVM flags that the new lines of zoo.cfg override."""
+    for key in (SUPER_DIGEST, WHITELIST):
+        flags = {m.host: disks[m.host].flags for m in members if key in m.settings}
+        if hosts := ", ".join(name for name, seen in flags.items() if seen is not None and key in seen.settings):
+            yield f"{hosts}: the flag -Dzookeeper.{key} no longer counts, because zoo.cfg overrides it"
+        elif flags and key == SUPER_DIGEST:
+            # a flag with a secret never leaves its host
+            yield "only if you have set a superDigest as a JVM flag: the new one in zoo.cfg replaces it"
+        elif any(seen is None or seen.unseen for seen in flags.values()):
+            yield f"only if you have set {key} as a JVM flag: the new one in zoo.cfg replaces it"
 
 
 def known_settings(

@@ -23,6 +23,7 @@ from zkprov.plan.names import names_in
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import CORRECTED, CURRENT
 
+OWN_UNIT = 'docs/adopting.md, "supervisord, rc.local and cron"'
 KEEP_UNIT = ("zkprov adopt --keep-unit", "or, to leave units and releases as they are")
 
 
@@ -34,6 +35,7 @@ class LayoutChange(msgspec.Struct, frozen=True):
     `moves`: host → how its server is started now, for each host whose unit must start `current`
     `install`: release → the hosts that do not have it yet
     `postponed`: why units stay as they are although they should change. It is the answer if nothing else is missing.
+    `moves_later`: the hosts whose zoo.cfg the adoption moves once the obstacles are removed
     """
 
     old: Release | None = None
@@ -43,6 +45,7 @@ class LayoutChange(msgspec.Struct, frozen=True):
     lines: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     postponed: Refusal | None = None
+    moves_later: frozenset[str] = frozenset()
 
     @property
     def upgrades(self) -> bool:
@@ -62,10 +65,14 @@ def plan_layout(
 
     `layouts`: host → how its server is started, for members whose release zkprov can switch
     """
+    movable = frozenset(name for name, layout in layouts.items() if layout.folder and not layout.problem)
+    blocked = LayoutChange(moves_later=frozenset() if keep_unit else movable)
     if shared := _refuse_shared_units(layouts):
-        return LayoutChange(), (shared,)
+        return blocked, (shared,)
     topology = health.topology
     hosts = [h for f in topology.members if (h := inventory.host(f.name)) is not None and h.name in layouts]
+    if any(inventory.host(f.name) is None for f in topology.members):
+        return blocked, ()
     if len(hosts) < len(topology.members):
         return LayoutChange(notes=_own_commands(health, inventory)), ()
     running = {names_in(topology)[i]: release for i, release in running_releases(topology).items()}
@@ -91,7 +98,7 @@ def plan_layout(
     if not must_change and (stuck or not path):
         return _postponed(refused), ()
     if refused:
-        return LayoutChange(), refused
+        return blocked, refused
 
     lacking = {r: tuple(h.name for h in changed if str(r) not in layouts[h.name].releases) for r in path}
     install = {r: names for r, names in lacking.items() if names}
@@ -112,7 +119,7 @@ def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Refusal | None:
     if not evidence:
         return None
     ways = (
-        ("", "give ZooKeeper a unit of its own, and remove its old entry: docs, adopting"),
+        ("", f"give ZooKeeper a unit of its own, and remove its old entry: see {OWN_UNIT}"),
         ("zkprov discover", "or, to see commands that start only ZooKeeper"),
     )
     return Refusal("", "the unit of a member runs other programs too.", evidence, ways, exit_code=4)
@@ -124,7 +131,7 @@ def _own_commands(health: Health, inventory: Inventory) -> tuple[str, ...]:
     names = ", ".join(h.name for h in hosts if h.start_command and h.connection != "local")
     if not names:
         return ()
-    return (f"{names}: no unit is changed; zkprov upgrade needs ZooKeeper in a unit of its own: docs, adopting",)
+    return (f"{names}: no unit is changed; zkprov upgrade needs ZooKeeper in a unit of its own: see {OWN_UNIT}",)
 
 
 def _postponed(obstacles: tuple[Refusal, ...]) -> LayoutChange:

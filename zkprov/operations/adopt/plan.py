@@ -28,7 +28,7 @@ from zkprov.checks.zoo_cfg_digests import digests
 from zkprov.model.config.dynamic_config import is_list_key
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import names_password
-from zkprov.model.inventory import STOPPED, Inventory
+from zkprov.model.inventory import STOPPED, SUPER_PASSWORD, Inventory
 from zkprov.model.layout import Layout
 from zkprov.model.members import Members
 from zkprov.model.release import TABLE, Release
@@ -48,6 +48,7 @@ from zkprov.proof import prove
 ZOO_CFG = "zoo.cfg"
 COMMAND = "zkprov adopt"
 ONCE_FIXED = (COMMAND, AGAIN)
+CLOSED_FOLDER = 'docs/adopting.md, "If ZooKeeper cannot write next to zoo.cfg"'
 
 
 class AdoptRequest(RestartRequest, frozen=True):
@@ -128,9 +129,11 @@ def _all_obstacles(stops: Sequence[Refusal]) -> Refusal:
         again = () if any(command == COMMAND for command, _ in stops[0].next) else (ONCE_FIXED,)
         return msgspec.structs.replace(stops[0], next=(*stops[0].next, *again))
     evidence, ways = list[str](), dict[tuple[str, str], None]()
-    for stop in stops:
-        evidence += [str(stop), *(f"  {line}" for line in stop.evidence)]
-        ways |= {(way, what.removesuffix(", then:")): None for way, what in stop.next if way != COMMAND}
+    for number, stop in enumerate(stops, 1):
+        evidence += [f"{number}. {stop}", *(f"   {line}" for line in stop.evidence)]
+        own = [(way, what.removesuffix(", then:")) for way, what in stop.next if way != COMMAND]
+        ways |= {(way, f"for {number}: {what}"): None for way, what in own[:1]}
+        ways |= dict.fromkeys(own[1:])
     what = f"{len(stops)} obstacles must be removed before the adoption."
     return Refusal("", what, tuple(evidence), (*ways, ONCE_FIXED), exit_code=max(s.exit_code for s in stops))
 
@@ -291,19 +294,21 @@ def _obstacles(
         headline = "a member uses another zoo.cfg than the inventory names."
         yield Refusal("R8", headline, evidence, ways, exit_code=4)
     if lacks.right:
-        password = f"set zkprov_super_password (vaulted) in {inventory.path}; adopt then writes its digest"
+        password = f"choose a password, and export it as {SUPER_PASSWORD}; adopt then writes its digest"
+        if any(disk is not None and SUPER_DIGEST in disk.settings for _, disk, _ in members):
+            password = f"export the super user's password as {SUPER_PASSWORD}"
         if lacks.other_password:
             lost = f"if it is lost, remove {SUPER_DIGEST} from every zoo.cfg: adopt then writes a new one"
-            password = f"give the password of that digest; {lost}"
+            password = f"give the password of that digest in {SUPER_PASSWORD}; {lost}"
         grant = ("zkprov grant", "or, if the ensemble has a super user, let it grant the right to zkprov")
         ways = (("", password), grant, ONCE_FIXED)
         yield Refusal("R12", "zkprov would have no right to change the members.", (lacks.right,), ways)
     # ZooKeeper writes its dynamic configuration next to zoo.cfg. If it cannot, it only logs that, and has lost the
     # configuration at its next start
     closed = [h for _, disk, h in members if disk is not None and disk.config_writable is False and h is not None]
-    if closed := [h for h in closed if h.name not in change.moves]:
+    if closed := [h for h in closed if h.name not in {*change.moves, *change.moves_later}]:
         evidence = tuple(f"{h.name}: the server's user cannot create files in {h.zoo_cfg_dir}" for h in closed)
-        own = "let the server use a zoo.cfg in a folder of its own: docs, adopting"
+        own = f"let the server use a zoo.cfg in a folder of its own: see {CLOSED_FOLDER}"
         chown = shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir)
         give = (chown, f"on {', '.join(h.name for h in closed)}")
         ways = (("", own), ("", "or, only if root runs no program from that folder:"), give, ONCE_FIXED)

@@ -287,8 +287,8 @@ def _notes(seen: ComparedHost, there: Installed) -> list[str]:
         notes.append(f"zkprov_id is {seen.host.id}, but the server has id {seen.member.id}, which counts (R10)")
     if seen.digest_unknown:
         notes.append(f"the super user's digest is not compared, because {SUPER_PASSWORD} is not set")
-    if there.unit is not None and there.unit.drop_ins:
-        notes.append(f"manual changes of the unit are kept: {', '.join(there.unit.drop_ins)}")
+    if there.unit is not None and there.unit.manual_drop_ins:
+        notes.append(f"manual changes of the unit are kept: {', '.join(there.unit.manual_drop_ins)}")
     if there.unit is not None and there.unit.stale:
         notes.append("systemd has not read the changed unit yet: systemctl daemon-reload")
     if seen.facts is not None and seen.member is not None and not seen.facts.serving:

@@ -10,6 +10,7 @@ import pytest
 
 from tests.unit.facts_made import FakeSurvey, healthy, inventory
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory import Access
 from zkprov.operations.add_node.request import host_to_add
 
 LINE = "{ansible_host: ADDRESS}"
@@ -43,3 +44,13 @@ def test_the_example_looks_like_the_other_hosts(path: str, by_name: bool, line: 
     with pytest.raises(BadInput) as unknown:
         host_to_add(world, "zk4")
     assert unknown.value.remedy == f"add zk4 to {path}: {line}"
+
+
+def test_the_line_has_both_addresses_if_the_other_hosts_have_both() -> None:
+    known = inventory(3)
+    hosts = tuple(msgspec.structs.replace(h, address=h.name, access=Access(h.address)) for h in known.hosts)
+    found = msgspec.structs.replace(known, hosts=hosts)
+    world: Any = SimpleNamespace(inventory=found, survey=lambda: healthy(3).down(1, 2, 3).survey)
+    with pytest.raises(BadInput) as unknown:
+        host_to_add(world, "zk4")
+    assert unknown.value.remedy.endswith("zk4: {ansible_host: ADDRESS, zkprov_address: zk4}")

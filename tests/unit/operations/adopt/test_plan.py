@@ -11,6 +11,7 @@ from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.checks.zoo_cfg_digests import digests
+from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.inventory import STOPPED
 from zkprov.model.layout import Layout
 from zkprov.model.members import Members
@@ -144,3 +145,29 @@ def test_new_jars_open_no_admin_server(layout, written):
     listed = inventory(3, **{f"zk{i}": host(i, admin_port=None) for i in (1, 2, 3)})
     gaps = find_gaps(check_health(made.survey, Purpose.CHANGE), listed, layouts={"zk1": layout})
     assert gaps.members[0].settings.get("admin.enableServer") == written
+
+
+@pytest.mark.parametrize("keep_unit", [False, True])
+def test_a_closed_folder_is_no_obstacle_if_the_adoption_moves_the_file(keep_unit: bool) -> None:
+    made = survey_of(STATIC)
+    for i in (1, 2, 3):
+        made = made.having(i, disk=msgspec.structs.replace(made.topology.member(i).disk.value, config_writable=False))
+    listed = inventory(3, **{f"zk{i}": host(i, foreign_config_manager=STOPPED) for i in (1, 2, 3)})
+    health = check_health(made.survey, Purpose.CHANGE)
+    layouts = {h.name: Layout(switches=False, folder="/var/lib/zookeeper.config") for h in listed.hosts}
+    gaps = find_gaps(health, listed)
+    request = AdoptRequest(PROVENANCE, Options(), (), missing=gaps, layouts=layouts, keep_unit=keep_unit)
+    found = plan_adopt(health, listed, request)
+    assert isinstance(found, Refusal)
+    assert found.headline.startswith("ZooKeeper cannot write" if keep_unit else "no archive of")
+
+
+def test_only_a_server_with_the_flag_is_told_that_it_is_overridden() -> None:
+    made = survey_of(STATIC)
+    for i, settings in ((1, {}), (2, {"4lw.commands.whitelist": "srvr"})):
+        disk = made.topology.member(i).disk.value
+        lines = {key: value for key, value in disk.settings.items() if key != "4lw.commands.whitelist"}
+        disk = msgspec.structs.replace(disk, settings=lines, flags=Flags(settings), written_since=True)
+        made = made.having(i, disk=disk)
+    notes = find_gaps(check_health(made.survey, Purpose.CHANGE), inventory(3)).notes
+    assert [note.partition(":")[0] for note in notes if "flag" in note] == ["zk2"]

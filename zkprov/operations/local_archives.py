@@ -1,0 +1,79 @@
+"""Compares the archives on this machine with their checksums, before a plan that installs them is shown."""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from collections.abc import Iterable, Iterator
+from functools import cache
+
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.host_files import read_installed
+from zkprov.limited_read import open_file
+from zkprov.model.config.secrets import Seal
+from zkprov.model.inventory import InventoryHost
+from zkprov.plan.host_changes import STARTING
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.step import StepKind
+
+_Installation = tuple[str, str, StepKind]
+"""A host, a release (empty for the host's own one), and the kind of step that installs it."""
+
+
+def check_archives(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    """The plan, unless it would install an archive of this machine that does not match its checksum."""
+    return _refuse_wrong_archive(ensemble, _installations(plan)) or plan
+
+
+def check_new_hosts(ensemble: Ensemble, names: Iterable[str]) -> Refusal | None:
+    """Refuse new servers on these hosts, if one would get an archive that does not match its checksum."""
+    return _refuse_wrong_archive(ensemble, ((name, "", StepKind.START) for name in names))
+
+
+def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installation]) -> Refusal | None:
+    """A URL or a missing file is left to the run, which may be on another machine."""
+    sha512_of = cache(_sha512_of)
+    for name, named_release, kind in installations:
+        host = ensemble.inventory.host(name)
+        if host is None or host.connection == "local" or host.why_no_switch:
+            continue
+        release = named_release or host.release or ""
+        source = host.source_of(release)
+        if source is None or not source.archive or not source.sha512 or "://" in source.archive:
+            continue
+        found = sha512_of(source.archive)
+        if found in (None, source.sha512) or not _needs_archive(ensemble, host, release, kind):
+            continue
+        evidence = (source.archive, f"the file has       {found:.16}…", f"the inventory has  {source.sha512:.16}…")
+        correct = ("", f"download the archive again, or correct its sha512 in {ensemble.inventory.path}")
+        return Refusal("", f"the archive of {release} does not match its sha512.", evidence, (correct,), exit_code=2)
+    return None
+
+
+def _installations(plan: Plan) -> Iterator[_Installation]:
+    for step in plan.steps:
+        if step.kind is StepKind.LAY_OUT:
+            yield from ((name, step.release, step.kind) for name in step.hosts)
+        elif step.kind in STARTING:
+            yield step.host, step.release, step.kind
+
+
+def _sha512_of(path: str) -> str | None:
+    """None if the file cannot be read."""
+    digest = hashlib.sha512()
+    try:
+        with open_file(path) as file:
+            while piece := file.read(1 << 20):
+                digest.update(piece)
+    except OSError:
+        return None
+    return digest.hexdigest()
+
+
+def _needs_archive(ensemble: Ensemble, host: InventoryHost, release: str, kind: StepKind) -> bool:
+    """Whether the host lacks the release. A new server that has a unit may start its own files."""
+    there = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name].value
+    if there is None:
+        return False  # the run compares the checksum too
+    has_unit = there.unit is not None and bool(there.unit.path)
+    return release not in there.releases and (kind is StepKind.LAY_OUT or not has_unit)

@@ -129,6 +129,10 @@ def _make_plan(ctx: click.Context, ensemble: Ensemble, given: dict[str, Any], ma
     check_no_open_run(ctx, ensemble, made, runs=not given.get("dry_run", True))
     made = with_host_changes(made, ensemble.inventory, ensemble.last, _joiners_without_unit(ensemble, made))
     made = with_release_notes(made)
+    if given.get("playbooks"):
+        from zkprov.operations.hook_checks import check_hooks
+
+        made = check_hooks(given["playbooks"], made)
     check_pythons(ensemble, hosts_of(note_for_ci(made)))
     return made
 

@@ -336,6 +336,6 @@ def _timeline(ctx: click.Context, book: Runbook, given: dict[str, Any], output: 
         print_json(found)
     else:
         shown(found, book)
-        planned_changes(found.changes)
+        planned_changes(found.changes, book)
     # a refusal is about the present state, not about the window, so it does not count here
     ctx.exit(4 if found.unplaced else 0)

@@ -38,7 +38,7 @@ from zkprov.runbooks.notify import AlreadyNotified, Scheduled
 from zkprov.runbooks.preview import planned_changes
 from zkprov.runbooks.record import Records, RunbookRecord, State
 from zkprov.runbooks.runner import RunbookRunner
-from zkprov.runbooks.select_run import Call, Timeline, choose_run
+from zkprov.runbooks.select_run import Call, Timeline, UnfinishedChange, choose_run
 
 say = partial(terminal.say, err=True)
 
@@ -61,7 +61,7 @@ def run_runbook(
                 record = choose_run(runner, file, read, call)
                 return None if record is None else runner.run(record)
         except BusyError as busy:
-            if not call.scheduled:
+            if not call.scheduled or isinstance(busy, UnfinishedChange):
                 raise
             if isinstance(busy, StillRunning):
                 raise AlreadyNotified(busy) from None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import TYPE_CHECKING
 from zoneinfo import ZoneInfo
 
@@ -123,10 +124,13 @@ def timeline(found: Timeline, book: Runbook) -> None:
             click.echo(f"  the steps after it then do not run: {', '.join(others)}")
 
 
-def planned_changes(found: Sequence[PlannedChange]) -> None:
-    """Print what the plan of each change would be now, and each refusal."""
+def planned_changes(found: Sequence[PlannedChange], book: Runbook | None = None) -> None:
+    """Print what the plan of each change would be now, and each refusal. With `book`, also the hooks."""
+    from zkprov.operations.hook_checks import hooks_text
     from zkprov.reports.text import show_refusal
 
+    steps = book.steps if book else ()
+    folders = {s.name: Path(str(s.values["playbooks"])) for s in steps if "playbooks" in s.values}
     if found:
         click.echo("\nplans for the present state of the ensemble")
     for change in found:
@@ -138,6 +142,8 @@ def planned_changes(found: Sequence[PlannedChange]) -> None:
             click.echo(f"  {change.name}: {counted(change.steps, 'step') if change.steps else 'nothing to do'}")
             for number, title in enumerate(change.titles, 1):
                 click.echo(f"    {number}  {title}")
+        if (folder := folders.get(change.name)) and change.steps:
+            click.echo(f"    {hooks_text(folder)}")
     for change in found:
         if change.refusal is not None:
             click.echo(err=True)

@@ -160,9 +160,17 @@ def check_same_sources(ensemble: Ensemble, plan: Plan, otherwise: str = "or make
             place=ensemble.inventory.path,
             remedy=f"use the former inventory, {otherwise}",
         )
-    if not same_own_files(plan.templates_digest, ensemble.templates_digest()):
+    if same_own_files(plan.templates_digest, ensemble.templates_digest()):
+        return
+    folder = ensemble.templates or ensemble.playbooks
+    if folder is None:
         raise StaleError(
-            "your own templates or playbooks have changed since the plan was made",
-            place=str(ensemble.templates or ensemble.playbooks or "--templates, --playbooks"),
-            remedy=f"use the former files, {otherwise}",
+            "the plan was made with your own playbooks or templates, but this command names none",
+            place=f"plan {plan.id}",
+            remedy="add --playbooks DIR or --templates DIR, as when the plan was made",
         )
+    raise StaleError(
+        "your own templates or playbooks have changed since the plan was made",
+        place=str(folder),
+        remedy=f"use the former files, {otherwise}",
+    )

@@ -23,7 +23,7 @@ def this_machine(host: InventoryHost) -> BadInput:
     why = " (ansible_connection: local), as a lab's hosts are" if host.connection == "local" else ""
     what = f"this host is the machine on which zkprov runs{why}, so zkprov cannot reboot it"
     remedy = (
-        "without --reboot, only its server is restarted, in the same order"
+        "leave out --reboot (in a runbook: reboot) to restart only the servers"
         if why
         else f"run zkprov on another machine, or leave {host.name} out with --only"
     )

@@ -135,7 +135,7 @@ class Changes:
             self._runner.say(f"   {label}  {text}")
 
     def _words(self, step: Step, plan: str, run: Run | None, window: OpenWindow | None) -> list[str]:
-        runner, sources = self._runner, self._sources(step)
+        runner, sources = self._runner, source_options(step)
         until = ["--until", rfc3339(window.closes.timestamp())] if window is not None else []
         if run is not None:
             return ["resume", *runner.target, "--output", "json", *sources, *until, "--run", plan]
@@ -168,9 +168,10 @@ class Changes:
             return ""  # `apply` will report what is wrong
         return too_late(made, number, now=now, until=window.closes.timestamp(), measured=measured)
 
-    def _sources(self, step: Step) -> list[str]:
-        """The step's `--templates` and `--playbooks`, because the plan is valid only with them."""
-        return [f"--{name}={step.values[name]}" for name in SOURCES if name in step.values]
+
+def source_options(step: Step) -> list[str]:
+    """The step's `--templates` and `--playbooks`, because the plan is valid only with them."""
+    return [f"--{name}={step.values[name]}" for name in SOURCES if name in step.values]
 
 
 def _headline(ended: ProgramResult) -> str:

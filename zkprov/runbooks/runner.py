@@ -111,21 +111,23 @@ class RunbookRunner:
                 if isinstance(came, WaitForWindow):
                     if self._rest(came.why, window).state is not State.RUNNING:
                         return self.record
-                elif came.outcome is Outcome.FAILED and not self._goes_on(number := self.record.position - 1):
+                elif came.outcome is Outcome.FAILED and not self.goes_on(self.record, self.record.position - 1):
                     # the exit code of a killed command means nothing for the runbook
                     code = came.code if came.code > 0 else 1
-                    return self._finish(State.FAILED, code, f"{self.book.steps[number].name}: {came.said}")
+                    return self._finish(
+                        State.FAILED, code, f"{self.book.steps[self.record.position - 1].name}: {came.said}"
+                    )
         except InterruptedRun as stopped:
             return self._save(self.record, state=State.STOPPED, exit_code=stopped.exit_code, why=stopped.problem)
         return self._finish(State.DONE, 0, "")
 
-    def _goes_on(self, number: int) -> bool:
+    def goes_on(self, record: RunbookRecord, number: int) -> bool:
         """Whether to continue after a step that failed.
 
         If its change is unfinished, the answer is no, whatever the file says, because an
         operator must end that change.
         """
-        return self.book.steps[number].goes_on and self._changes.unfinished(self._plan(self.record, number)) is None
+        return self.book.steps[number].goes_on and self._changes.unfinished(self._plan(record, number)) is None
 
     def _plan(self, record: RunbookRecord, number: int) -> str:
         """The id of the plan that a step applies; empty if there is none."""

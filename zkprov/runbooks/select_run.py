@@ -22,6 +22,9 @@ from zkprov.model.durations import duration_s
 from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.model.inventory import Inventory
 from zkprov.plan.plan import Options
+from zkprov.plan.run_state import OPEN_STATES
+from zkprov.plan.run_state import State as RunState
+from zkprov.runbooks.change_step import source_options
 from zkprov.runbooks.commands import typed
 from zkprov.runbooks.document import Runbook, Step
 from zkprov.runbooks.preview import PlannedChange
@@ -41,11 +44,15 @@ class Call(msgspec.Struct, frozen=True):
     reason: str = ""
 
 
+class UnfinishedChange(BusyError):
+    """The last run has failed and left its change unfinished. An operator must continue or end that change."""
+
+
 def choose_run(runner: RunbookRunner, file: Path, read: Inventory, call: Call) -> RunbookRecord | None:
     """The record to continue; None if there is nothing to run now.
 
-    Raises `BusyError` outside a window, and `StaleError` if the steps have changed since
-    an unfinished run began.
+    Raises `BusyError` outside a window, `UnfinishedChange` instead of beginning a run that could change
+    nothing, and `StaleError` if the steps have changed since an unfinished run began.
     """
     book, records, now = runner.book, runner.records, runner.clock.now()
     if call.scheduled:
@@ -71,17 +78,7 @@ def choose_run(runner: RunbookRunner, file: Path, read: Inventory, call: Call) -
     if call.retry and open_one is None:
         if last is None or last.state is not State.FAILED:
             raise BadInput("there is no failed run to continue", place=book.place, remedy="leave --retry out")
-        same = same_content(book, last.digest)
-        failed = [i for i, s in enumerate(last.steps) if same and s.outcome is Outcome.FAILED]
-        again = next((i for i in failed if not book.steps[i].goes_on), None)
-        if again is not None:
-            # A failed step gets a new plan, unless its change is unfinished, and needs a new approval.
-            # Successful steps stay as they are.
-            records.forget_approval(last.id, last.steps[again].name)
-            stands = last.steps[again].plan in {r.id for r in records.journal.unfinished(read.ensemble)}
-            kept = {} if stands else {"plan": ""}
-            last = last.with_step(again, outcome=Outcome.PENDING, exit_code=None, said="", began=None, **kept)
-        open_one = last
+        open_one = _retried(runner, last) if same_content(book, last.digest) else last
     if open_one is not None:
         if (changed := changed_since(runner, file, open_one)) is not None:
             raise changed
@@ -89,6 +86,8 @@ def choose_run(runner: RunbookRunner, file: Path, read: Inventory, call: Call) -
     opens = window.opens.timestamp() if window else None
     if call.scheduled and not call.anew and opens is not None and last is not None and last.window == opens:
         return None
+    if last is not None and last.state is State.FAILED:
+        _check_no_unfinished_change(runner, file, last)
     record = RunbookRecord(
         f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime(now))}-{secrets.token_hex(3)}",
         book.name, str(file), read.ensemble, read.path, digest_of(book), runner.who, now,
@@ -97,6 +96,56 @@ def choose_run(runner: RunbookRunner, file: Path, read: Inventory, call: Call) -
     )  # fmt: skip
     records.keep(record)
     return record
+
+
+def _retried(runner: RunbookRunner, last: RunbookRecord) -> RunbookRecord:
+    """The record in which the step that ended the run is pending again. Successful steps stay as they are."""
+    failed = [i for i, s in enumerate(last.steps) if s.outcome is Outcome.FAILED]
+    again = next((i for i in failed if not runner.goes_on(last, i)), None)
+    if again is None:
+        return last
+    step = last.steps[again]
+    runner.records.forget_approval(last.id, step.name)
+    # a new plan would repeat a change that is unfinished, or that an operator has finished meanwhile
+    kept = {r.id for r in runner.records.journal.runs(last.ensemble, (*OPEN_STATES, RunState.DONE))}
+    plan = step.plan if step.plan in kept else ""
+    return last.with_step(again, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan)
+
+
+def _check_no_unfinished_change(runner: RunbookRunner, file: Path, failed: RunbookRecord) -> None:
+    """Raises `UnfinishedChange`. Only the failed run can continue its change; a new run would be refused."""
+    changes = _unfinished_changes(runner, failed)
+    if not changes:
+        return
+    if (changed := changed_since(runner, file, failed)) is not None:
+        raise changed
+    at, plan = failed.shown_position, changes[0]
+    where = f"step {at} ({failed.steps[at - 1].name})"
+    remedy = [
+        f"fix the cause, then: {_run_command(runner, file, '--retry')}",
+        f"or give up the change: {_change_command(runner, failed, 'abort', plan)}",
+    ]
+    what = f"the last run failed at {where}, and its change {plan} is unfinished"
+    raise UnfinishedChange(what, place=runner.book.place, remedy="\n".join(remedy))
+
+
+def _unfinished_changes(runner: RunbookRunner, run: RunbookRecord) -> list[str]:
+    unfinished = {r.id for r in runner.records.journal.unfinished(run.ensemble)}
+    return sorted({s.plan for s in run.steps} & unfinished)
+
+
+def _run_command(runner: RunbookRunner, file: Path, *options: str) -> str:
+    """The command that runs the runbook. It has no secret, because it is printed, stored and sent."""
+    book = runner.book
+    given = [f"--set={name}={'VALUE' if name in book.secret else value}" for name, value in book.given.items()]
+    return typed(["runbook", "run", str(file), *runner.target, *given, *options], runner.records.journal.path)
+
+
+def _change_command(runner: RunbookRunner, run: RunbookRecord, command: str, plan: str) -> str:
+    """`resume` or `abort` for a change of the run, with the templates and playbooks of its step."""
+    names = {s.name for s in run.steps if s.plan == plan}
+    sources = [word for step in runner.book.steps if step.name in names for word in source_options(step)]
+    return typed([command, *runner.target, *sources, plan], runner.records.journal.path)
 
 
 def has_window(book: Runbook) -> None:
@@ -108,16 +157,14 @@ def has_window(book: Runbook) -> None:
 
 def changed_since(runner: RunbookRunner, file: Path, run: RunbookRecord) -> StaleError | None:
     """What to do about an unfinished run whose runbook has other steps now; None if they are the same."""
-    book, journal = runner.book, runner.records.journal
+    book = runner.book
     if same_content(book, run.digest):
         return None
-    # this remedy is printed, stored and sent
-    given = [f"--set={name}={'VALUE' if name in book.secret else value}" for name, value in book.given.items()]
     timed = ["--scheduled"] if book.window is not None else []
-    again = typed(["runbook", "run", str(file), *runner.target, *given, "--anew", *timed], journal.path)
+    again = _run_command(runner, file, "--anew", *timed)
     remedy = ["restore the steps, and the run continues"]
-    stands = {s.plan for s in run.steps} & {r.id for r in journal.unfinished(run.ensemble)}
-    resume = [typed(["resume", *runner.target, plan], journal.path) for plan in stands]
+    stands = _unfinished_changes(runner, run)
+    resume = [_change_command(runner, run, "resume", plan) for plan in stands]
     remedy += [f"or finish its unfinished change: {command}" for command in resume]
     remedy.append(f"{'and then' if stands else 'or'} start again with the first step: {again}")
     at = run.shown_position

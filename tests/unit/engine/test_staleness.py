@@ -11,7 +11,7 @@ import pytest
 from tests.unit.facts_made import OTHERS, FakeSurvey, healthy, inventory
 from tests.unit.plan.test_already_done import added, adding, known, removed, removing
 from zkprov.engine.result import Result
-from zkprov.engine.staleness import REST_S, already_applied, check_unchanged
+from zkprov.engine.staleness import REST_S, already_applied, check_same_sources, check_unchanged
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, ROLLING, UPGRADE, Options, Plan, Restarted
@@ -110,3 +110,16 @@ def test_a_restart_may_have_waited_for_a_run_that_handed_leadership_over() -> No
     for stale, waited in ((restart, False), (plan, True), (other, True)):
         with pytest.raises(StaleError, match="the plan was made for"):
             check_unchanged(world(now), stale, now.survey, waited=waited)
+
+
+@pytest.mark.parametrize(
+    ("folder", "now", "what", "remedy"),
+    [(None, "own:none", "names none", "add --playbooks DIR"), ("hooks", "own:2", "have changed", "use the former")],
+)
+def test_a_missing_option_is_not_called_a_changed_file(folder: str | None, now: str, what: str, remedy: str) -> None:
+    unchanged = SimpleNamespace(has_digest=lambda _: True)
+    ensemble: Any = SimpleNamespace(inventory=unchanged, templates=None, playbooks=folder, templates_digest=lambda: now)
+    with pytest.raises(StaleError, match=what) as caught:
+        check_same_sources(ensemble, msgspec.structs.replace(adding(), templates_digest="own:1"), "or abort")
+    assert caught.value.remedy.startswith(remedy)
+    assert ("abort" in caught.value.remedy) == (folder is not None)

@@ -18,7 +18,8 @@ from zkprov.reports.terminal import say
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.recovery import Recovery
-    from zkprov.operations.recover.steps import UnfinishedRecovery
+    from zkprov.operations.recover.confirmations import Attested
+    from zkprov.operations.recover.unfinished import UnfinishedRecovery
     from zkprov.plan.plan import Refusal
 
 
@@ -33,10 +34,22 @@ if TYPE_CHECKING:
     help="Take the backup from this folder, which backup fetch has written. [default: from the hosts]",
 )
 @click.option(
+    "--data-of",
+    default="",
+    metavar="HOST",
+    help="Restore the part of this host, if the backup has the data of several servers.",
+)
+@click.option(
     "--dead",
     multiple=True,
     metavar="HOST=WHY",
     help="HOST (name or id) will never return with its data; WHY says how you know. One option for each host.",
+)
+@click.option(
+    "--wiped",
+    multiple=True,
+    metavar="HOST=WHY",
+    help="The disk of HOST is empty, not just unmounted. One option for each host.",
 )
 @season_option()
 @click.option("--wait", is_flag=True, help="Wait for newcomer periods (R2), so that this command adds all members.")
@@ -53,21 +66,20 @@ def restore(ctx: click.Context, /, name: str | None, fetched: Path | None, **giv
 
     Without NAME, zkprov takes the newest backup that has data. While the ensemble serves, --yes needs NAME.
 
-    If it is interrupted, run the same command again.
+    If it is interrupted, run the same command again. Add --dead for a host that has died since. While no server
+    serves, a restore of another backup replaces the unfinished one.
     """
     from zkprov.operations.restore.steps import restore as carry_out
 
-    dead = attested_by(given).dead
+    attested = attested_by(given)
     with ensemble_of(given) as ensemble:
-        made: Any = begun_here(ctx, ensemble)
-        unfinished = made.recovery.restore if made else None
-        if unfinished is None or name not in (None, unfinished.backup.name):
+        begun = begun_here(ctx, ensemble)
+        made: Any
+        if begun is None or begun.recovery.restore is None:
             check_journal(ctx, ensemble)
-            made = _plan(ensemble, name, fetched, dict(dead), given)
-        elif unfinished.served and not made.moving and _is_unnamed_yes(name, given):
-            from zkprov.operations.restore.plan import why_name_needed
-
-            made = why_name_needed(made.recovery.command, made.recovery)
+            made = _plan(ensemble, name, fetched, attested, given)
+        else:
+            made = _continue_or_replace(ensemble, begun, name, fetched, attested, given)
         show = partial(_show, wait=given["wait"])
         show_and_found(ctx, ensemble, given, made, nothing="", show=show, carry_out=carry_out)
 
@@ -77,31 +89,67 @@ def _is_unnamed_yes(name: str | None, given: dict[str, Any]) -> bool:
     return name is None and given["yes"] and not given["dry_run"]
 
 
+def _continue_or_replace(
+    ensemble: Ensemble,
+    begun: UnfinishedRecovery,
+    name: str | None,
+    fetched: Path | None,
+    attested: Attested,
+    given: dict[str, Any],
+) -> UnfinishedRecovery | Recovery | Refusal:
+    """Another backup, or another first server, needs a new plan."""
+    from zkprov.live.line import working
+    from zkprov.operations.restore.plan import why_name_needed
+    from zkprov.operations.restore.progress import is_first_dead, is_other_source, without_dead
+
+    recovery, restore = begun.recovery, begun.recovery.restored_from
+    if is_other_source(recovery, name, fetched, given["data_of"]):
+        return _plan(ensemble, name or restore.backup.name, fetched, attested, given, begun)
+    if is_first_dead(recovery, attested):
+        folder = Path(restore.folder) if restore.folder else None
+        same_part = given | {"data_of": restore.backup.host}
+        return _plan(ensemble, restore.backup.name, folder, attested, same_part, begun)
+    if restore.served and not begun.moving and _is_unnamed_yes(name, given):
+        return why_name_needed(recovery.command, recovery)
+    if not attested.dead and not attested.wiped:
+        return begun
+    with working("checking the hosts"):
+        return without_dead(begun, ensemble.whole_survey(), attested)
+
+
 def _plan(
-    ensemble: Ensemble, name: str | None, fetched: Path | None, dead: dict[str, str], given: dict[str, Any]
+    ensemble: Ensemble,
+    name: str | None,
+    fetched: Path | None,
+    attested: Attested,
+    given: dict[str, Any],
+    replaces: UnfinishedRecovery | None = None,
 ) -> Recovery | Refusal:
     from zkprov.live.line import working
     from zkprov.model.recovery import Recovery
-    from zkprov.operations.restore.plan import OTHER_HISTORY, why_name_needed
-    from zkprov.operations.restore.request import look, read_backup
+    from zkprov.operations.restore.plan import why_name_needed
+    from zkprov.operations.restore.request import look
+    from zkprov.operations.restore.source import read_backup
+    from zkprov.operations.restore.wish import OTHER_HISTORY, RestoreRequest
 
     with working("checking the backup"):
-        content = read_backup(ensemble, name, fetched)
+        content = read_backup(ensemble, name, fetched, given["data_of"])
+    request = RestoreRequest(content, attested, OTHER_HISTORY in given["accepted"], given["data_of"], replaces)
     with working("checking the hosts"):
-        made, request = look(ensemble, content, dead, other_history=OTHER_HISTORY in given["accepted"])
-    if isinstance(made, Recovery) and made.restore and made.restore.served and _is_unnamed_yes(name, given):
+        made = look(ensemble, request)
+    if isinstance(made, Recovery) and made.restored_from.served and _is_unnamed_yes(name, given):
         return why_name_needed(request.command, made)
     return made
 
 
 def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
     from zkprov.model.recovery import Recovery
+    from zkprov.operations.restore.first_host import lacking_notes
     from zkprov.operations.restore.plan import needs_sending
-    from zkprov.operations.restore.steps import restore_of
 
     begun = None if isinstance(made, Recovery) else made
     recovery = made if isinstance(made, Recovery) else made.recovery
-    restore, first = restore_of(recovery), recovery.host
+    restore, first = recovery.restored_from, recovery.host
     source = restore.folder or restore.backup.host
     is_moving = begun is not None and begun.moving
     say(f"Restore of {recovery.ensemble}" + (f" (continues the restore by {begun.by})" if begun else ""))
@@ -112,7 +160,9 @@ def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
     loss, *notes = recovery.notes
     say(f"  LOSS      {loss}")
     for gone in recovery.gone:
-        say(f"  dead      {gone}")
+        say(f"  lost      {gone}")
+    if begun is not None and not begun.restored:
+        notes += lacking_notes(ensemble.inventory_host(first), restore.taken)
     for note in notes:
         say(f"  note      {note}")
     steps = []

@@ -19,8 +19,8 @@ from zkprov.reports.terminal import say
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.recovery import Recovery
-    from zkprov.operations.recover.plan import Attested
-    from zkprov.operations.recover.steps import UnfinishedRecovery
+    from zkprov.operations.recover.confirmations import Attested
+    from zkprov.operations.recover.unfinished import UnfinishedRecovery
 
 
 @click.command()
@@ -75,7 +75,7 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
 
 def attested_by(given: dict[str, Any]) -> Attested:
     """The operator's statements about lost servers. Raises `BadInput` unless each is HOST=WHY, with different hosts."""
-    from zkprov.operations.recover.plan import Attested
+    from zkprov.operations.recover.confirmations import Attested
 
     found: dict[str, dict[str, str]] = {}
     for kind in ("dead", "wiped"):

@@ -103,7 +103,7 @@ def _with_clients(result: Result | None, ensemble: Ensemble, journal: Journal) -
     from zkprov.operations.connect_string.after_change import clients_after
     from zkprov.plan.run_state import State
 
-    if result is None or result.state is not State.DONE or ensemble.stop.is_set():
+    if result is None or result.clients or result.state is not State.DONE or ensemble.stop.is_set():
         return result
     try:
         run = journal.get_run(result.run)

@@ -48,6 +48,19 @@ class LostVoter(msgspec.Struct, frozen=True):
         return f"{self.host}: {self.fate}: {self.why}"
 
 
+class TakenSettings(msgspec.Struct, frozen=True):
+    """What the first server of a restore takes from the members, because the inventory does not say it.
+
+    `hidden_settings`, `hidden_flags`: the names of those whose values may be secret, and are not stored
+    """
+
+    settings: dict[str, str] = {}
+    jvm_flags: tuple[str, ...] = ()
+    heap: str = ""
+    hidden_settings: tuple[str, ...] = ()
+    hidden_flags: tuple[str, ...] = ()
+
+
 class Restore(msgspec.Struct, frozen=True):
     """What a recovery needs to know if its data comes from a backup.
 
@@ -57,6 +70,10 @@ class Restore(msgspec.Struct, frozen=True):
     `epoch`: the highest epoch that was seen anywhere
     `cleared`: the servers that keep no data in place, each with its host
     `retired`: the removed servers in today's ledger; None if it could not be read
+    `on_disks`: the configurations that the servers had when the restore was planned
+    `unrelated`: the servers of other ensembles that ran then
+    `fence`: the name in its fences. A plan has one only if it replaces an unfinished restore, whose fences it keeps
+    `emptied`: host → the label with which a replaced restore has moved its data aside
     """
 
     backup: Backup
@@ -65,6 +82,11 @@ class Restore(msgspec.Struct, frozen=True):
     epoch: int
     cleared: tuple[tuple[str, Server], ...]
     retired: tuple[Retired, ...] | None
+    taken: TakenSettings = msgspec.field(default_factory=TakenSettings)
+    on_disks: tuple[Members, ...] = ()
+    unrelated: tuple[str, ...] = ()
+    fence: str = ""
+    emptied: dict[str, str] = {}
 
 
 class Recovery(msgspec.Struct, frozen=True):
@@ -95,6 +117,13 @@ class Recovery(msgspec.Struct, frozen=True):
     restore: Restore | None = None
 
     @property
+    def restored_from(self) -> Restore:
+        """`restore`, for code that only handles restores."""
+        if self.restore is None:
+            raise AssertionError(self)
+        return self.restore
+
+    @property
     def noun(self) -> str:
         """What messages call it."""
         return "restore" if self.restore else "recovery"
@@ -111,11 +140,15 @@ class Recovery(msgspec.Struct, frozen=True):
         So if two operators choose different first servers, their recoveries block each other
         instead of running side by side.
         """
-        return f"{RESTORE_FENCE if self.restore else FENCE}{self.host}"
+        if self.restore:
+            return self.restore.fence or f"{RESTORE_FENCE}{self.host}"
+        return f"{FENCE}{self.host}"
 
 
 FENCE = "recover-"
 """Begins the fence of a recovery. The host of the first server follows."""
 RESTORE_FENCE = "restore-"
+RECOVERED = "recovered-"
+"""Begins the label of the folders that a recovery or restore has moved aside."""
 UNFINISHED = "recovery"
 """The kind of the journal's document for a recovery that has begun. Its key is the ensemble."""

@@ -10,9 +10,11 @@ from zkprov.checks.quorum_state import QuorumState
 from zkprov.checks.tree_comparison import equal_trees
 from zkprov.checks.verdict import Verdict
 from zkprov.model.facts import Outcome
+from zkprov.model.ledger_entries import GONE
 from zkprov.model.printable import printable
+from zkprov.model.recovery import RECOVERED
 from zkprov.reports.dependent_rows import dependent_text
-from zkprov.reports.documents import GateRow, IncidentRow, SideRow, StatusDocument
+from zkprov.reports.documents import GateRow, IncidentRow, RetiredRow, SideRow, StatusDocument
 from zkprov.reports.server_rows import ServerRow
 from zkprov.reports.text import COLOURS, console, labelled, paragraph, print_lines, table
 from zkprov.reports.words import counted, tolerated, wrapped
@@ -51,8 +53,7 @@ def show_status(document: StatusDocument, *, gates: bool = False, out: Console |
         out.print()
         _servers(out, document)
     for retired in document.retired:
-        where = f", {retired.where}" if retired.where else ""
-        paragraph(out, f"{retired.host} (id {retired.id}), {retired.fate}{where}", "retired  ")
+        paragraph(out, _retired_text(retired, document), "retired  ")
     labelled(out, [("clients", dependent_text(row)) for row in document.dependents])
     unknown = [g for g in document.gates if g.verdict is Verdict.UNKNOWN and not g.required]
     shown = [
@@ -67,6 +68,17 @@ def show_status(document: StatusDocument, *, gates: bool = False, out: Console |
     if reasons or document.next:
         out.print()
     labelled(out, [*(("unknown", reason) for reason in reasons), *(("next", step) for step in document.next)])
+
+
+def _retired_text(retired: RetiredRow, document: StatusDocument) -> str:
+    """After a recovery or a restore, the entry is about a former disk: its server may be a member again."""
+    server = f"{retired.host} (id {retired.id})"
+    if retired.fate == "wiped" and RECOVERED in retired.where:
+        return f"the former data of {server}, moved to {retired.where}"
+    is_member = any(row.id == retired.id and row.role in ("voter", "newcomer", "observer") for row in document.servers)
+    if is_member and retired.fate in GONE:
+        server = f"the former disk of {server}"
+    return ", ".join(filter(None, (server, retired.fate, retired.where)))
 
 
 def _verdict_of(gate: GateRow) -> str:

@@ -15,6 +15,7 @@ from zkprov.checks.verdict import Verdict
 from zkprov.engine.events import Event
 from zkprov.engine.result import Result
 from zkprov.model.facts import Outcome
+from zkprov.model.ledger_entries import Retired
 from zkprov.model.split_brain import SideSeen, SideServer, Split, Weighed
 from zkprov.plan.plan import HEAL, ROLLING, Plan, Refusal, Restarted
 from zkprov.plan.run_state import State
@@ -277,3 +278,15 @@ def test_an_event_without_its_host_is_shown_too(screen: Screen) -> None:
     event = Event("2026-12-22T05:00:00Z", "4f1c00", 1, "step.done", {"step": "promote 4"})
     full = msgspec.structs.replace(event, evidence={**event.evidence, "took_s": 1, "longest_pause_s": 0, "said": "ok"})
     assert "promote 4" in screen(lambda: Progress()(full))
+
+
+def test_status_says_what_a_recovery_has_retired(screen: Screen) -> None:
+    retired = (
+        Retired(2, "zk2", None, 0, "/data.recovered-1", "wiped"),
+        Retired(3, "zk3", None, 0, fate="wiped"),
+        Retired(4, "zk4", None, 0, fate="wiped"),
+    )
+    shown = screen(lambda: show_status(document(healthy(3).ledger((1, 2, 3), retired=retired))))
+    assert "retired  the former data of zk2 (id 2), moved to /data.recovered-1" in shown
+    assert "retired  the former disk of zk3 (id 3), wiped" in shown
+    assert "retired  zk4 (id 4), wiped" in shown

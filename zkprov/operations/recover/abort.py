@@ -7,7 +7,8 @@ from zkprov.engine.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
 from zkprov.operations.recover.progress import hosts_moved_aside
-from zkprov.operations.recover.steps import RecoverRun, UnfinishedRecovery
+from zkprov.operations.recover.steps import RecoverRun
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.run_state import State
 
 
@@ -27,6 +28,8 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     if record is not None:
         runner.take_process_lock(record.id, record.attempt)
     if _has_moved_data(runner, begun):
+        if begun.recovery.restore:
+            go_on += "\nzkprov backup list    shows other backups; a restore of one replaces it"
         raise BusyError(f"its {noun} has moved data aside, and cannot be aborted", place=name, remedy=go_on)
 
     left = RecoverRun(runner, begun, lambda _: None).give_up()

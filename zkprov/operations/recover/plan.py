@@ -23,13 +23,19 @@ from zkprov.checks.verdict import Verdict
 from zkprov.model.backup import DataExtent
 from zkprov.model.disk_facts import Disk
 from zkprov.model.durations import utc
-from zkprov.model.errors import BadInput
 from zkprov.model.facts import Outcome, ServerFacts, Survey
 from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.server import Role, Server
-from zkprov.model.shell import plain_name, shell_command
+from zkprov.model.shell import plain_name
+from zkprov.operations.recover.confirmations import (
+    REPLACE_WHY,
+    Attested,
+    WithoutData,
+    confirming_options,
+    match_confirmations,
+)
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
@@ -39,16 +45,8 @@ from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 STATUS = ("zkprov status", "shows all servers")
 RECOVER = ("zkprov recover", AGAIN)
 BACKUPS = ("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
-DEAD, WIPED = "--dead", "--wiped"
 TRIED = 5000
 """How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""
-
-
-class Attested(msgspec.Struct, frozen=True):
-    """What the operator confirms: host or id → how it is known that the server will not come back, or is wiped."""
-
-    dead: Mapping[str, str] = {}
-    wiped: Mapping[str, str] = {}
 
 
 def plan_recovery(
@@ -82,7 +80,7 @@ def plan_recovery(
         far = reached.get(host.name, "its data was not read")
         if isinstance(far, str) or far.damaged:
             return _refuse_unread(host, far if isinstance(far, str) else far.damaged)
-        survivors.append(Survivor(server.id, host.name, _list_of(disk) or base, far))
+        survivors.append(Survivor(server.id, host.name, newest_on(disk) or base, far))
     if base.quorums.contains_quorum(frozenset(s.id for s in survivors)):
         return _not_lost(base, survivors)
     if base.hierarchical:
@@ -113,13 +111,14 @@ def newest_list(survey: Survey, inventory: Inventory) -> Members | None:
     found = []
     for host in inventory.hosts:
         disk = survey.disk(host.name)
-        members = _list_of(disk) if disk else None
+        members = newest_on(disk) if disk else None
         if disk is not None and members is not None and disk.has_data and disk.my_id in members.ids:
             found.append(members)
     return max(found, key=lambda m: (m.version, len(m.servers)), default=None)
 
 
-def _list_of(disk: Disk) -> Members | None:
+def newest_on(disk: Disk) -> Members | None:
+    """The newest configuration on the disk, committed or not."""
     lists = [x.members for x in (disk.acting, disk.next if disk.reconfig_enabled else None) if x is not None]
     return max((m for m in lists if m.servers), key=lambda m: m.version, default=None)
 
@@ -198,53 +197,18 @@ def _lost_voters(
 
     Each needs the option that fits: `--wiped` if its disk is empty, otherwise `--dead`.
     """
-    confirmed = {DEAD: attested.dead, WIPED: attested.wiped}
-    used: set[str] = set()
-    found, missing = [], []
+    servers = []
     for server in without:
         host = hosts[server.id]
         name = host.name if host else plain_name(str(client_of(server) or server.address.host))
         facts = survey.by_name(name) or next((f for f in survey.servers if f.id == server.id), None)
-        empty = facts is not None and (
-            facts.disk.outcome is Outcome.ABSENT or (facts.disk.value is not None and is_blank(facts.disk.value))
-        )
-        keys = (name, str(server.id))
-        said = {flag: next((k for k in keys if k in reasons), None) for flag, reasons in confirmed.items()}
-        used |= {k for k in said.values() if k is not None}
-        right, wrong = (WIPED, DEAD) if empty else (DEAD, WIPED)
-        if said[wrong] is not None:
-            seen = "its host answers, and its disk is empty" if empty else "its disk was not seen to be empty"
-            seen += "" if empty or facts is None else f" ({facts.disk})"
-            raise BadInput(seen, place=f"{wrong} {said[wrong]}", remedy=f"{right} {name}=WHY, if that is so")
-        if (key := said[right]) is None:
-            missing.append((name, right, facts))
-            continue
-        if not (why := confirmed[right][key].strip()):
-            raise BadInput("no reason", place=f"{right} {key}", remedy=f"{right} {key}=WHY: how it is known")
-        found.append(LostVoter(server, name, "wiped" if empty else "destroyed", why))
-    if unknown := sorted({*attested.dead, *attested.wiped} - used):
-        what = f"{unknown[0]} is not a voter without data; the members are {base}"
-        raise BadInput(what, place=f"{DEAD}, {WIPED}", remedy="zkprov status  shows all servers")
+        servers.append(WithoutData(server, name, facts))
+    found, missing = match_confirmations(servers, attested, f"is not a voter without data; the members are {base}")
     if not missing:
         return found
-    evidence = (
-        *(f"{name}: {_what_was_seen(flag, facts)}" for name, flag, facts in missing),
-        "with their data, they could elect another leader",
-    )
-    confirmations = [(DEAD if g.fate == "destroyed" else WIPED, g.host, g.why) for g in found]
-    confirmations += [(flag, name, "WHY") for name, flag, _ in missing]
-    words = [word for confirmation in confirmations for word in confirmation]
-    command = shell_command("zkprov recover" + " {:text} {}={:text}" * len(confirmations), *words)
-    again = (command, "replace each WHY by how you know that the data will not come back")
+    evidence = (*map(str, missing), "with their data, they could elect another leader")
+    again = ("zkprov recover" + confirming_options(found, missing), REPLACE_WHY)
     return Refusal("R1", "confirm that the missing voters will not come back.", evidence, (again,))
-
-
-def _what_was_seen(flag: str, facts: ServerFacts | None) -> str:
-    if flag == WIPED:
-        return "its host answers, but its disk is empty: wiped, or not mounted"
-    if facts is None:
-        return "not in the inventory, and not seen"
-    return f"its disk was not read ({facts.disk})"
 
 
 def _plan(

@@ -9,7 +9,8 @@ from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.shell import shell_command
-from zkprov.operations.recover.plan import Attested, plan_recovery
+from zkprov.operations.recover.confirmations import Attested
+from zkprov.operations.recover.plan import plan_recovery
 from zkprov.operations.recover.release import with_release
 from zkprov.plan.plan import Refusal
 

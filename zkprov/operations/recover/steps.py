@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator, Sequence
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.newcomers import SEASON_S
 from zkprov.checks.server_reports import client_of
 from zkprov.engine.active_run import BaseRun
 from zkprov.engine.journal import Journal
@@ -34,42 +33,16 @@ from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
 from zkprov.operations.capacity import check_capacity
+from zkprov.operations.connect_string.after_change import clients_after
 from zkprov.operations.recover.plan import Joins, joins_of
 from zkprov.operations.recover.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
 
 AGAIN = "zkprov recover  continues from here"
-
-
-class UnfinishedRecovery(msgspec.Struct, frozen=True):
-    """A recovery that has begun.
-
-    `backup`: the name of the backup on each host with data
-    `restored`: whether the first server has all its data
-    `moving`, `moved`: whether a restore has begun to move the data of the hosts aside, and has ended that
-    """
-
-    recovery: Recovery
-    backup: str
-    by: str
-    season_s: float = SEASON_S
-    restored: bool = False
-    format: int = 1
-    moving: bool = False
-    moved: bool = False
-
-    @property
-    def id(self) -> str:
-        """The id of its record in the journal."""
-        return self.backup.rpartition("-")[2]
-
-    @property
-    def label(self) -> str:
-        """The end of the names of folders that are moved aside."""
-        return f"recovered-{self.backup.partition('-')[0].lower()}"
 
 
 def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery | None:
@@ -150,7 +123,8 @@ class RecoverRun(BaseRun):
                 host = self.ensemble.host(name)
                 if host.fenced_by() == self.recovery.run:
                     host.unfence(self.recovery.run, self.attempt)
-                    if self.recovery.restore:
+                    # once data is moved, the copy may be all that is left of the backup
+                    if self.recovery.restore and not self.begun.moving:
                         drop_received(host)
             except ZkprovError:
                 left.append(f'{name} could not be reached and may still have the fence: docs, "Interrupted runs"')
@@ -307,17 +281,24 @@ def recover(
 
 def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     """Add the voters, then the observers. Returns the last result, or the first failed one."""
-    result = None
+    last = None
     for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):
         missing = hosts_to_add(runner.ensemble) if names else ()
         if wanted := [name for name in names if name in missing]:
-            result = runner.apply(_plan_to_add(runner, wanted, msgspec.structs.replace(options, role=role)))
+            plan = _plan_to_add(runner, wanted, msgspec.structs.replace(options, role=role))
+            result = runner.apply(plan)
             if result.exit_code:
                 return result
-    if result is None or not joins.later:
+            last = plan, result
+    if last is None:
+        return None
+    plan, result = last
+    if not joins.later:
         return result
+    # a connect string would lack the voters that are still to come; their `add-node` prints it
+    clients = msgspec.structs.replace(clients_after(runner.ensemble, plan), members_changed=False, connect_string=None)
     later = f"zkprov add-node {' '.join(joins.later)} --wait  waits for the newcomer period (R2)"
-    return msgspec.structs.replace(result, next=(later, *result.next))
+    return msgspec.structs.replace(result, clients=clients, next=(later, *result.next))
 
 
 def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan:

@@ -2,92 +2,59 @@
 
 A disk with other data must never meet the restored server: it could take that server over, or elect a second leader.
 So each server of today's configuration, and of the one in the backup, is either cleared (stopped, with its data moved
-aside) or confirmed as dead. The voter with the lowest id starts first, because with quorum SASL a joiner needs a
-higher id than the members.
+aside) or confirmed as dead or wiped. The voter with the lowest id starts first, because with quorum SASL a joiner needs
+a higher id than the members.
 """
 
 from __future__ import annotations
-
-from collections.abc import Mapping
-from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.electorate import servers_of
 from zkprov.checks.health import Health
 from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.own_disk import is_blank
-from zkprov.checks.server_reports import client_of
+from zkprov.checks.server_reports import list_on_disk
 from zkprov.model.backup import BackupContent
 from zkprov.model.durations import utc
-from zkprov.model.errors import BadInput
-from zkprov.model.facts import Identity, Outcome, ServerFacts, Survey
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.facts import Identity, Survey
+from zkprov.model.inventory import Inventory
 from zkprov.model.members import Members
-from zkprov.model.recovery import LostVoter, Recovery, Restore
+from zkprov.model.recovery import Recovery, Restore
 from zkprov.model.release import Release
 from zkprov.model.server import Role, Server
-from zkprov.model.shell import plain_name, shell_command
+from zkprov.model.shell import plain_name
 from zkprov.model.upgrade_path import may_step
 from zkprov.operations.recover.plan import proof_text
+from zkprov.operations.restore.seats import (
+    Seat,
+    former_seats,
+    is_confirmed,
+    is_unrelated,
+    lost_servers,
+    present_members,
+    seat_of,
+    serves,
+    todays_members,
+    why_members_unknown,
+    why_not_stoppable,
+    why_of_others,
+    why_wrong_files,
+)
+from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
-OTHER_HISTORY = "other-history"
-"""The word for `--accept` that allows a backup of another ensemble."""
 RESERVE = 100_000_000
 """Bytes that must stay free, because a full disk can cause a split (ZOOKEEPER-3701)."""
 STATUS = ("zkprov status", "shows all servers")
 OTHER_BACKUPS = ("zkprov backup list", "shows other backups")
 
 
-class RestoreRequest(msgspec.Struct, frozen=True):
-    """What the operator asks for, and what was read from the hosts besides the survey.
-
-    `dead`: host or id → how it is known that the server will not come back
-    `other_history`: whether the operator accepts a backup of another ensemble
-    `histories`: host → the identity of the data that it has now, where that is known
-    `releases`: host → the release that it would start; empty if unknown
-    `free`: host → free bytes on the disk of its data, where that is known
-    """
-
-    content: BackupContent
-    dead: Mapping[str, str] = {}
-    other_history: bool = False
-    histories: Mapping[str, Identity] = {}
-    releases: Mapping[str, str] = {}
-    free: Mapping[str, int] = {}
-
-    @property
-    def command(self) -> str:
-        """The command that asks for this restore."""
-        command = shell_command("zkprov backup restore {}", self.content.backup.name)
-        if self.content.folder:
-            command += shell_command(" --from {:text}", self.content.folder)
-        if self.other_history:
-            command += f" --accept {OTHER_HISTORY}"
-        return command + "".join(shell_command(" --dead {}={:text}", *said) for said in self.dead.items())
-
-
-class Seat(NamedTuple):
-    """A server that could have data of this ensemble. `name`: its host in the inventory, otherwise its address."""
-
-    server: Server
-    name: str
-    host: InventoryHost | None
-    facts: ServerFacts | None
-
-    @property
-    def is_reachable(self) -> bool:
-        """Whether zkprov can stop it and move its data."""
-        return self.host is not None and _was_read(self.facts)
-
-
 def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Refusal:
-    """How to restore the backup. Raises BadInput if `--dead` names a server that is unknown or reachable."""
+    """How to restore the backup. Raises BadInput if the operator confirms something that the survey disproves."""
     content, survey = request.content, health.topology.survey
     if content.damaged:
         return Refusal("R8", "the backup is damaged.", content.damaged[:5], (OTHER_BACKUPS,), exit_code=4)
@@ -100,17 +67,24 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         ways = (OTHER_BACKUPS, (accept, "if you do want this data, as for an ensemble that was created again"))
         return Refusal("R8", "the backup belongs to another ensemble.", foreign, ways)
 
-    present = present_members(health)
-    base = present or content.members
+    base = todays_members(health, request, is_foreign=bool(foreign))
     if base is None:
         return Refusal("R8", "neither a disk nor the backup names the members.", (), (STATUS, OTHER_BACKUPS))
     if base.hierarchical:
         manually = ("", 'restore it manually: docs, backup, "Restore manually"')
         return Refusal("R12", "zkprov cannot restore an ensemble with quorum groups.", (str(base),), (manually,))
-    members = [_seat(server, inventory, survey) for server in base.servers]
-    former = [_seat(server, inventory, survey) for server in _former_members(health, base, content, bool(foreign))]
-    seats = members + [seat for seat in former if seat.name not in {member.name for member in members}]
-    gone = _lost_servers(seats, request)
+    members = [seat_of(server, inventory, survey) for server in base.servers]
+    former = former_seats(health, inventory, base, request, is_foreign=bool(foreign))
+    former = [seat for seat in former if seat.name not in {member.name for member in members}]
+    seats = members + former
+    is_certain = request.replaces is not None or is_confirmed(base, health.topology)
+    refusal = (
+        why_of_others(former if is_certain else seats, base, health.topology, request)
+        or why_wrong_files(seats, request)
+        or why_not_stoppable(seats, request)
+        or (None if is_certain else why_members_unknown(seats, inventory, survey, request))
+    )
+    gone = refusal or lost_servers(seats, request)
     if isinstance(gone, Refusal):
         return gone
     cleared = [seat for seat in seats if seat.is_reachable]
@@ -119,12 +93,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         create = ("", 'create a new ensemble, and restore into it: docs, backup, "All hosts are gone"')
         return Refusal("R8", "no voter is left that could load the backup.", tuple(map(str, gone)), (create,))
     first = returning[0]
-    refusal = (
-        (None if present else _why_members_unknown(seats, inventory, survey, request))
-        or _why_wrong_files(cleared, request)
-        or _why_unreadable(first, request)
-        or _why_no_space(returning, request)
-    )
+    refusal = _why_unreadable(first, request) or _why_no_space(returning, request)
     if refusal:
         return refusal
 
@@ -134,15 +103,6 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
         ways = (("", "stop these servers, and move their configuration and data aside"), (request.command, AGAIN))
         return Refusal("R1", "other servers could elect a second leader.", evidence, ways)
-    ledger = ledger_in(health.topology)
-    restore = Restore(
-        backup=content.backup,
-        folder=content.folder,
-        served=serves(health),
-        epoch=max(content.epoch, highest_epoch(survey), base.version >> 32),
-        cleared=tuple((seat.name, seat.server) for seat in cleared),
-        retired=ledger.retired if ledger else None,
-    )
     return Recovery(
         ensemble=inventory.ensemble,
         base=base,
@@ -153,20 +113,37 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         hosts=tuple(seat.name for seat in cleared),
         others=tuple(seat.name for seat in returning[1:]),
         proof=proof_text(proved.servers, proved.lists),
-        notes=_notes(request, base, cleared, is_present=present is not None, is_foreign=bool(foreign)),
-        restore=restore,
+        notes=_notes(request, health, base, cleared, is_foreign=bool(foreign)),
+        restore=_restore(request, health, base, cleared),
     )
 
 
-def serves(health: Health) -> bool:
-    """Whether clients can use the ensemble now."""
-    return any(facts.serving for facts in health.topology.members)
-
-
-def present_members(health: Health) -> Members | None:
-    """Today's configuration: the live one, or the newest on a disk. None if there is neither."""
-    live = health.topology.live
-    return live if live is not None and live.servers else None
+def _restore(request: RestoreRequest, health: Health, base: Members, cleared: list[Seat]) -> Restore:
+    """What must be remembered, because the servers cannot tell it once their data is moved."""
+    content, topology, ledger = request.content, health.topology, ledger_in(health.topology)
+    configurations = (present_members(health), *map(list_on_disk, topology.survey.servers))
+    restore = Restore(
+        backup=content.backup,
+        folder=content.folder,
+        served=serves(health),
+        epoch=max(content.epoch, highest_epoch(topology.survey), base.version >> 32),
+        cleared=tuple((seat.name, seat.server) for seat in cleared),
+        retired=ledger.retired if ledger else None,
+        on_disks=tuple(dict.fromkeys(members for members in configurations if members is not None)),
+        unrelated=tuple(facts.name for facts in topology.survey.servers if is_unrelated(facts, topology)),
+    )
+    if request.replaces is None:
+        return restore
+    earlier = request.replaces.recovery.restored_from
+    return msgspec.structs.replace(
+        restore,
+        epoch=max(restore.epoch, earlier.epoch),
+        retired=earlier.retired,
+        taken=earlier.taken,
+        unrelated=earlier.unrelated,
+        fence=request.replaces.recovery.run,
+        emptied=request.replaces.emptied,
+    )
 
 
 def highest_epoch(survey: Survey) -> int:
@@ -177,38 +154,11 @@ def highest_epoch(survey: Survey) -> int:
     return max(epochs, default=0)
 
 
-def why_outdated(recovery: Recovery, health: Health) -> str:
-    """Why a restore that has moved no data no longer fits the ensemble, in words; empty if it does."""
-    if serves(health) and not (recovery.restore and recovery.restore.served):
-        return "the ensemble serves again"
-    present = present_members(health)
-    if present is not None and not present.same_list(recovery.base):
-        return f"the members are now {present}, not {recovery.base}"
-    for gone in recovery.gone:
-        facts = health.topology.survey.by_name(gone.host)
-        if facts is not None and (facts.up or _was_read(facts)):
-            return f"{gone.host} was confirmed as dead, but answers now"
-    return ""
-
-
 def why_name_needed(request_command: str, recovery: Recovery) -> Refusal:
     """The refusal for `--yes` without NAME while the ensemble serves."""
     evidence = recovery.notes[:1]
     ways = ((f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS)
     return Refusal("", "the ensemble serves, so --yes needs the name of the backup.", evidence, ways, exit_code=2)
-
-
-def _was_read(facts: ServerFacts | None) -> bool:
-    return facts is not None and facts.disk.outcome in (Outcome.OK, Outcome.ABSENT)
-
-
-def _seat(server: Server, inventory: Inventory, survey: Survey) -> Seat:
-    host = next((host for host in inventory.hosts if host.is_server(server)), None)
-    if host is not None:
-        return Seat(server, host.name, host, survey.by_name(host.name))
-    client = client_of(server)
-    facts = next((facts for facts in survey.servers if client and facts.client == client), None)
-    return Seat(server, plain_name(str(client or server.address.host)), None, facts)
 
 
 def _order_of_start(seat: Seat) -> tuple[bool, int]:
@@ -234,83 +184,6 @@ def _why_other_ensemble(request: RestoreRequest, inventory: Inventory) -> tuple[
     if content.backup.ensemble not in ("", inventory.ensemble):
         return (f"it was made of {plain_name(content.backup.ensemble)}, not of {inventory.ensemble}",)
     return ()
-
-
-def _former_members(health: Health, base: Members, content: BackupContent, is_foreign: bool) -> list[Server]:
-    """The members in the backup that are no members today. Those that today's ledger has as removed are known already."""
-    ledger = ledger_in(health.topology)
-    removed = {retired.id for retired in ledger.retired} if ledger and not is_foreign else set()
-
-    def is_member(server: Server) -> bool:
-        today = base.get(server.id)
-        # within one ensemble, an id names the same server even after `set-address`
-        return today is not None and (not is_foreign or today.same_place(server))
-
-    saved = content.members.servers if content.members else ()
-    return [server for server in saved if not is_member(server) and server.id not in removed]
-
-
-def _lost_servers(seats: list[Seat], request: RestoreRequest) -> list[LostVoter] | Refusal:
-    """The servers that zkprov cannot clear, as the operator confirms them; refused if one is not confirmed."""
-    unreachable = [seat for seat in seats if not seat.is_reachable]
-    if running := [seat for seat in unreachable if seat.facts is not None and seat.facts.up]:
-        evidence = tuple(f"{seat.name}: {_why_unreachable(seat)}" for seat in running)
-        ways = (("", "add its host to the inventory, and make it reachable"), (request.command, AGAIN))
-        return Refusal("R1", "a server runs that zkprov cannot stop.", evidence, ways)
-    reasons = {}
-    for key, why in request.dead.items():
-        named = [seat.name for seat in unreachable if key in (seat.name, str(seat.server.id))]
-        if not named:
-            names = ", ".join(seat.name for seat in unreachable) or "none"
-            what = f"{key} is not among the servers that zkprov cannot reach ({names})"
-            raise BadInput(what, place="--dead", remedy="leave this option out")
-        reasons[named[0]] = why
-    missing = [seat for seat in unreachable if seat.name not in reasons]
-    if not missing:
-        return [LostVoter(seat.server, seat.name, "destroyed", reasons[seat.name]) for seat in unreachable]
-    evidence = tuple(f"{seat.name}: {_why_unreachable(seat)}" for seat in missing)
-    confirmed = msgspec.structs.replace(request, dead=reasons | {seat.name: "WHY" for seat in missing})
-    ways = (
-        (request.command, "when these hosts can be reached"),
-        (confirmed.command, "if they are gone for good; replace each WHY by how you know it"),
-    )
-    return Refusal("R1", "a server that zkprov cannot reach could come back with its data.", evidence, ways)
-
-
-def _why_unreachable(seat: Seat) -> str:
-    if seat.host is None or seat.facts is None:
-        return f"server {seat.server.id} is not in the inventory"
-    return f"its disk was not read ({seat.facts.disk})"
-
-
-def _why_members_unknown(
-    seats: list[Seat], inventory: Inventory, survey: Survey, request: RestoreRequest
-) -> Refusal | None:
-    """Without today's configuration, any host of the inventory may have become a member since the backup."""
-    known = {seat.name for seat in seats}
-    unread = [
-        host.name for host in inventory.hosts if host.name not in known and not _was_read(survey.by_name(host.name))
-    ]
-    if not unread:
-        return None
-    evidence = tuple(f"{name} cannot be reached, and may have become a member since the backup" for name in unread)
-    ways = (("", "make these hosts reachable, or remove them from the inventory"), (request.command, AGAIN))
-    return Refusal("R1", "cannot determine today's members.", evidence, ways, exit_code=4)
-
-
-def _why_wrong_files(cleared: list[Seat], request: RestoreRequest) -> Refusal | None:
-    """Refuse if moving the folders that the inventory names would leave a server or its data in place."""
-    evidence = []
-    for seat in cleared:
-        disk = seat.facts.disk.value if seat.facts else None
-        if disk is not None and (elsewhere := disk.server_elsewhere or disk.data_elsewhere):
-            evidence.append(f"{seat.name}: {elsewhere}")
-    if not evidence:
-        return None
-    ways = (("", "correct the folders of these hosts in the inventory"), (request.command, AGAIN))
-    return Refusal(
-        "R8", "a server has its files elsewhere than the inventory says.", tuple(evidence), ways, exit_code=4
-    )
 
 
 def _why_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
@@ -377,7 +250,7 @@ def _state_after(health: Health, founder: Server, base: Members, seats: list[Sea
 
 
 def _notes(
-    request: RestoreRequest, base: Members, cleared: list[Seat], *, is_present: bool, is_foreign: bool
+    request: RestoreRequest, health: Health, base: Members, cleared: list[Seat], *, is_foreign: bool
 ) -> tuple[str, ...]:
     """The first note says what is lost."""
     backup = request.content.backup
@@ -386,14 +259,15 @@ def _notes(
         notes.append("the backup belongs to another ensemble, as you have accepted")
     elif not _comparable_histories(request):
         notes.append("only its name shows that the backup is of this ensemble")
-    if not is_present:
+    if request.replaces:
+        notes.append(f"this replaces the unfinished restore of {request.replaces.recovery.restored_from.backup.name}")
+    elif present_members(health) is None:
         notes.append("no disk has a configuration, so the members are those of the backup")
+    elif present_members(health) != base:
+        notes.append("the disks have an older configuration, so the members are those of the backup")
     for seat in cleared:
-        disk = seat.facts.disk.value if seat.facts else None
         if seat.server not in base.servers:
-            notes.append(f"{seat.name} is a member in the backup, but not today; it is not added")
-        elif disk is None or is_blank(disk):
-            notes.append(f"{seat.name} has no data; check that its disk is mounted")
+            notes.append(f"{seat.name} was a member, but is none today; it is not added")
         if seat.server in base.servers and seat.name not in request.free:
             notes.append(f"the free disk space of {seat.name} is unknown")
         notes += lost_address_notes(seat.host, base) if seat.host else ()

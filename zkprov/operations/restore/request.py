@@ -1,14 +1,11 @@
-"""Finds the backup, surveys the hosts, and plans the restore."""
+"""Surveys the hosts, and plans the restore."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
-from pathlib import Path
 
 import msgspec
 
-from zkprov.checks.backups import newest_first
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.newcomers import ledger_in
 from zkprov.engine.open_run import unfinished
@@ -17,89 +14,71 @@ from zkprov.ensemble import reconfig
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.host_files import read_capacities
 from zkprov.ensemble.reconfig_rights import rights_remedy
-from zkprov.ensemble.server_files import render_first_server
 from zkprov.ensemble.write_session import acting_session
 from zkprov.hosts import backups
-from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
-from zkprov.model.backup import Backup, BackupContent
-from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.facts import Identity, Outcome
+from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
+from zkprov.model.facts import Identity, Survey
 from zkprov.model.recovery import Recovery
-from zkprov.operations.add_node.from_members import take_from_members
-from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.backup.manage import find
-from zkprov.operations.recover.release import keeping_release, with_release
+from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.request import refuse_fenced, release_on
-from zkprov.operations.restore.plan import RestoreRequest, plan_restore, serves
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.operations.restore.first_host import complete_first_host
+from zkprov.operations.restore.plan import plan_restore
+from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
+from zkprov.operations.restore.seats import serves, was_read
+from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 
 
-def read_backup(ensemble: Ensemble, name: str | None, fetched: Path | None) -> BackupContent:
-    """The backup `name`, by default the newest with data. `fetched`: a folder of `backup fetch`, instead of the hosts.
-
-    Raises BadInput, NotHealthyError.
-    """
-    if fetched is not None:
-        parts = fetched_backups(fetched)
-        remedy = "name the DIR that you gave to zkprov backup fetch"
-        chosen = _part_with_data(newest_first(parts.values()), name, f" in {fetched}", remedy)
-        folder = next(path for path, about in parts.items() if about is chosen)
-        return BackupCopy(chosen.name, str(folder)).content(chosen)
-    found = find(ensemble)
-    unread = "".join(f"; {host} could not be read: {why}" for host, why in found.unread)
-    remedy = "zkprov backup list    shows the backups\nadd --from DIR for a backup that was fetched to this machine"
-    chosen = _part_with_data(found.backups, name, unread, remedy)
-    return BackupCopy.made_on(ensemble.host(chosen.host), chosen.name).content(chosen)
-
-
-def _part_with_data(parts: tuple[Backup, ...], name: str | None, where: str, remedy: str) -> Backup:
-    """`parts`: newest first. `where`: ends the message if there is no such part."""
-    named = [part for part in parts if name in (None, part.name)]
-    if name is not None and not named:
-        raise BadInput(f"no backup {name!r}{where}", remedy=remedy)
-    with_data = [part for part in named if part.state == "whole" and part.data]
-    if not with_data:
-        what = "no backup with data" if name is None else f"no complete part of {name} has data"
-        raise NotHealthyError(what + where, remedy=remedy)
-    # a backup that `heal` or `recover` has made has the data of several servers
-    return max((part for part in with_data if part.name == with_data[0].name), key=lambda part: part.zxid)
-
-
-def look(
-    ensemble: Ensemble, content: BackupContent, dead: Mapping[str, str], *, other_history: bool
-) -> tuple[Recovery | Refusal, RestoreRequest]:
-    """The plan, and the request from which it was made. Changes nothing.
+def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
+    """The plan. Changes nothing.
 
     Raises BadInput; BusyError if the ensemble is paused or has an unfinished run; NotHealthyError if zkprov could not
     add the members again.
     """
-    health = check_health(ensemble.whole_survey())
-    survey = health.topology.survey
-    listed = (survey.by_name(host.name) for host in ensemble.inventory.hosts)
-    reachable = [facts.name for facts in listed if facts and facts.disk.outcome in (Outcome.OK, Outcome.ABSENT)]
+    survey = ensemble.whole_survey()
+    earlier = asked.replaces.recovery if asked.replaces else None
+    health = health_without_unrelated(earlier, survey) if earlier else check_health(survey)
+    if asked.replaces:
+        check_replaceable(asked.replaces, health, read_fences(ensemble, asked.replaces.recovery, survey))
+    reachable = [host.name for host in ensemble.inventory.hosts if was_read(survey.by_name(host.name))]
     capacities = read_capacities(ensemble, reachable)
-    request = RestoreRequest(
-        content,
-        dead,
-        other_history,
+    request = msgspec.structs.replace(
+        asked,
         histories=_histories(ensemble, health),
-        releases={name: release_on(ensemble, name) for name in reachable},
+        releases={name: release_on(ensemble, name) or (earlier.release if earlier else "") for name in reachable},
         free={name: capacity.free for name, capacity in capacities.items() if capacity.free is not None},
     )
     made = plan_restore(health, ensemble.inventory, request)
     if isinstance(made, Refusal):
-        return made, request
+        return made
     if serves(health):
         _check_may_change(ensemble, health, made)
-    for name in made.hosts:
-        host = ensemble.host(name)
-        if holder := host.fenced_by():
-            refuse_fenced(holder, name, host.fence_file, request.command)
+    for name, holder in read_fences(ensemble, made, survey).items():
+        if holder and not (earlier and holder == earlier.run):
+            refuse_fenced(holder, name, ensemble.host(name).fence_file, request.command)
     made = with_release(made, request.releases, ensemble.inventory_host(made.host).release or "")
-    notes = complete_first_host(ensemble, health, made)
-    if not serves(health) and not ensemble.has_credentials:
-        notes += ("the inventory has no super user; without one, zkprov may be unable to add the other members",)
-    return msgspec.structs.replace(made, notes=(*made.notes, *notes)), request
+    made = complete_first_host(ensemble, health.topology, made)
+    if serves(health) or ensemble.has_credentials:
+        return made
+    note = "the inventory has no super user; without one, zkprov may be unable to add the other members"
+    return msgspec.structs.replace(made, notes=(*made.notes, note))
+
+
+def read_fences(ensemble: Ensemble, recovery: Recovery, survey: Survey) -> dict[str, str | None]:
+    """Host → the run that has its fence, for the hosts of the restore that the survey has reached."""
+    return {name: ensemble.host(name).fenced_by() for name in reachable_hosts(recovery, survey)}
+
+
+def check_replaceable(begun: UnfinishedRecovery, health: Health, fences: dict[str, str | None]) -> None:
+    """Raises BusyError if the ensemble serves, or is no longer the one that the unfinished restore describes."""
+    recovery = begun.recovery
+    if why := why_outdated(begun, health, fences):
+        remedy = f"{recovery.command}    notices that, and ends it"
+        raise BusyError(f"its unfinished restore is outdated: {why}", place=recovery.ensemble, remedy=remedy)
+    if serves(health):
+        remedy = f"{recovery.command}    continues it" + ("" if begun.moving else "\nzkprov abort    ends it")
+        raise BusyError("its restore is unfinished, and the ensemble serves", place=recovery.ensemble, remedy=remedy)
 
 
 def _histories(ensemble: Ensemble, health: Health) -> dict[str, Identity]:
@@ -130,17 +109,3 @@ def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) ->
     if refused:
         what = f"zkprov could not add the members again: {refused}"
         raise NotHealthyError(what, place=recovery.ensemble, remedy=rights_remedy(refused, ensemble))
-
-
-def complete_first_host(ensemble: Ensemble, health: Health, recovery: Recovery) -> tuple[str, ...]:
-    """Give the first server its release, and the members' settings that the inventory lacks. Returns notes for the plan.
-
-    Raises BadInput if the templates make invalid files.
-    """
-    name = recovery.host
-    replace_host(ensemble, keeping_release(ensemble.inventory_host(name), recovery.release))
-
-    def render() -> dict[str, str]:
-        return render_first_server(ensemble, name, recovery.founder, ensemble.inventory_host(name).release or "")
-
-    return take_from_members(ensemble, name, health.topology, render)

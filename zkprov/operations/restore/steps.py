@@ -2,7 +2,7 @@
 
 It is a recovery with another source of data, and is recorded and fenced like one. Everything that can be checked or
 copied is done before the first server stops. All servers are stopped before any data is moved, so that `abort` can
-end the restore until then.
+end the restore until then. Each attempt looks at the ensemble again, because it may have been rebuilt meanwhile.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from zkprov.checks.health import Health, check_health
+from zkprov.checks.health import Health
 from zkprov.checks.newcomers import ledger_in
 from zkprov.checks.server_reports import client_of, leads
 from zkprov.engine.result import Result
@@ -24,16 +24,23 @@ from zkprov.hosts.host import Host, place_aside
 from zkprov.model.backup import name_of
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
 from zkprov.model.ledger_entries import LedgerMember, Retired
-from zkprov.model.recovery import Recovery, Restore
+from zkprov.model.recovery import UNFINISHED, Recovery, Restore
+from zkprov.model.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.record import recorded
-from zkprov.operations.recover.steps import RecoverRun, UnfinishedRecovery, add_others
-from zkprov.operations.restore.plan import OTHER_HISTORY, highest_epoch, needs_sending, serves, why_outdated
-from zkprov.operations.restore.request import complete_first_host
+from zkprov.operations.recover.release import keeping_release
+from zkprov.operations.recover.steps import RecoverRun, add_others, unfinished_recovery
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.operations.restore.first_host import with_taken
+from zkprov.operations.restore.plan import highest_epoch, needs_sending
+from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
+from zkprov.operations.restore.request import read_fences
+from zkprov.operations.restore.seats import may_serve_unseen, serves
+from zkprov.operations.restore.wish import OTHER_HISTORY
 from zkprov.plan.plan import Options
-from zkprov.plan.run_state import OPEN_STATES
+from zkprov.plan.run_state import OPEN_STATES, State
 
 RESTART_CLIENTS = "restart all clients: they remember sessions and data from before the restore"
 
@@ -44,52 +51,83 @@ class RestoreRun(RecoverRun):
     def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
         super().__init__(runner, begun, say)
         self.runner, self.again = runner, continuation(begun.recovery)
+        self.unreachable: tuple[str, ...] = ()
 
     @property
     def restore(self) -> Restore:
-        return restore_of(self.recovery)
+        return self.recovery.restored_from
 
     def recover(self) -> None:
         """Returns when the first server leads, and its ledger is that of today.
 
         Raises NotHealthyError, BusyError, StaleError, InterruptedRun.
         """
-        hosts = {name: self.ensemble.host(name) for name in self.recovery.hosts}
+        first = keeping_release(self.ensemble.inventory_host(self.recovery.host), self.recovery.release)
+        replace_host(self.ensemble, with_taken(first, self.restore.taken))
+        health = self._current_health()
+        hosts = self._hosts(health)
+        files = {} if self.begun.restored else self._first_files()
+        self._claim(hosts, health)
         if not self.begun.restored:
-            health = self._current_health()
-            complete_first_host(self.ensemble, health, self.recovery)
-            files = self._first_files()
-            # its release may have changed
-            hosts[self.recovery.host] = self.ensemble.host(self.recovery.host)
-            self._claim(hosts, health)
-            copy = self._checked_copy(hosts[self.recovery.host])
+            copy = self._checked_copy(hosts[first.name])
             if not self.begun.moved:
                 self._stop_all(hosts)
                 self._move_aside(hosts)
-            self._load(hosts[self.recovery.host], copy, files)
-        self._fence(hosts)
-        drop_received(hosts[self.recovery.host])
-        self._start(hosts[self.recovery.host])
-        await_first_leader(self, self.recovery.host)
+            self._load(hosts[first.name], copy, files)
+        hosts = self._hosts(self._current_health())
+        self._start(hosts[first.name])
+        await_first_leader(self, first.name)
         self._write_ledger(hosts)
+        drop_received(hosts[first.name])
+        self._advance(fenced=False)
         self._end(hosts)
+        self.unreachable = tuple(name for name in self.recovery.hosts if name not in hosts)
+        for name in self.unreachable:
+            remove = shell_command("rm {}", self.ensemble.host(name).fence_file)
+            self.say(f"{name} cannot be reached, and keeps its fence; before you add it, run there: {remove}")
 
     def _current_health(self) -> Health:
         """A fresh look. Ends the restore and raises StaleError if the ensemble is no longer the one in the plan."""
-        health = check_health(self.ensemble.survey())
-        why = "" if self.begun.moving else why_outdated(self.recovery, health)
-        if why:
-            remedy = [
-                *self.give_up(),
-                "zkprov status    shows what to do now",
-                f"{self.recovery.command}    plans again",
-            ]
-            raise StaleError(f"the restore has ended: {why}", place=self.recovery.ensemble, remedy="\n".join(remedy))
+        survey = self.ensemble.whole_survey()
+        health = health_without_unrelated(self.recovery, survey)
+        fences = read_fences(self.ensemble, self.recovery, survey)
+        if why := why_outdated(self.begun, health, fences):
+            raise self._end_as_stale(why, has_first=fences.get(self.recovery.host) == self.recovery.run)
+        for facts in health.topology.survey.servers:
+            is_starting = self.begun.restored and facts.name == self.recovery.host
+            if facts.name in self.recovery.hosts and may_serve_unseen(facts) and not is_starting:
+                what = f"its server runs, but does not say whether it serves: {facts.srvr}"
+                remedy = "let zkprov reach its client port; if the server hangs, stop it"
+                raise NotHealthyError(what, place=facts.name, remedy=remedy)
         return health
+
+    def _end_as_stale(self, why: str, *, has_first: bool) -> StaleError:
+        """End the restore, and return the error that says so. `has_first`: whether the first host still has our fence."""
+        remedy, name = [], self.recovery.host
+        if self.begun.restored and has_first and self.ensemble.host(name).is_active():
+            remedy.append(f"{name} runs alone with the data of the backup; stop it if other servers serve")
+        elif self.begun.restored and has_first:
+            # after a reboot, it would lead alone
+            self.ensemble.host(name).disable()
+            remedy.append(f"{name} has the data of the backup, and is disabled")
+        if self.begun.moving:
+            remedy.append(f"the data that the restore has moved aside is in <folder>.{self.begun.label}")
+        remedy += [*self.give_up(), "zkprov status    shows what to do now", f"{self.recovery.command}    plans again"]
+        return StaleError(f"the restore has ended: {why}", place=self.recovery.ensemble, remedy="\n".join(remedy))
+
+    def _hosts(self, health: Health) -> dict[str, Host]:
+        """The hosts that can be reached. Once all data is moved, only the first one is needed; before that, all are."""
+        reachable = reachable_hosts(self.recovery, health.topology.survey)
+        needed = (self.recovery.host,) if self.begun.moved else self.recovery.hosts
+        if missing := [name for name in needed if name not in reachable]:
+            dead = self.recovery.command + "".join(shell_command(" --dead {}=WHY", name) for name in missing)
+            remedy = f"{self.recovery.command}    when it can be reached\n{dead}    if it is gone for good"
+            raise NotHealthyError("its disk cannot be read", place=", ".join(missing), remedy=remedy)
+        return {name: self.ensemble.host(name) for name in reachable}
 
     def _claim(self, hosts: dict[str, Host], health: Health) -> None:
         """Fence the hosts, under the lock if there is a quorum. The lock would end with the ensemble; the fences remain."""
-        if not serves(health):
+        if self.begun.moving or not serves(health):
             self._fence(hosts)
             return
         survey = health.topology.survey
@@ -110,6 +148,7 @@ class RestoreRun(RecoverRun):
             if not self.begun.moving:
                 self.give_up()
             raise
+        self._advance(fenced=True)
 
     def _advance(self, **reached: object) -> None:
         self.begun = msgspec.structs.replace(self.begun, **reached)
@@ -127,7 +166,8 @@ class RestoreRun(RecoverRun):
                 self._send(first)
         self.meters.start("comparing checksums", first.name)
         if wrong := copy.damaged_files():
-            remedy = "put an undamaged copy there" if self.begun.moving else "zkprov abort    ends the restore"
+            other = "put an undamaged copy there, or restore another backup"
+            remedy = other if self.begun.moving else "zkprov abort    ends the restore"
             raise NotHealthyError(f"{copy.folder} is damaged: {wrong[0]}", place=first.name, remedy=remedy)
         return copy
 
@@ -167,8 +207,9 @@ class RestoreRun(RecoverRun):
     def _move_aside(self, hosts: dict[str, Host]) -> None:
         for name, host in hosts.items():
             self.checkpoint()
+            # also without folders: a disk that is mounted later must not start a server
+            host.disable()
             if host.exists():
-                host.disable()
                 self.say(f"{name}: data moved to {host.set_aside(self.begun.label)}")
         self._advance(moved=True)
 
@@ -213,16 +254,13 @@ class RestoreRun(RecoverRun):
         for gone in self.recovery.gone:
             line, why = gone.server, f"restore: {gone.why} ({by})"
             yield Retired(line.id, gone.host, client_of(line), 0, "", gone.fate, base, why)
+        labels = self.begun.emptied
         for name, line in reversed(self.restore.cleared):
-            where = place_aside(self.ensemble.inventory_host(name), self.begun.label)
+            if name not in labels:
+                continue
+            where = place_aside(self.ensemble.inventory_host(name), labels[name])
             why = f"restore: its data was moved aside, and must not be put back ({by})"
             yield Retired(line.id, name, client_of(line), 0, where, "wiped", base, why)
-
-
-def restore_of(recovery: Recovery) -> Restore:
-    if recovery.restore is None:
-        raise AssertionError(recovery)
-    return recovery.restore
 
 
 def continuation(recovery: Recovery) -> str:
@@ -236,29 +274,53 @@ def restore(
 
     Raises BusyError, BadInput, StaleError, and InterruptedRun for all else that stops it.
     """
-    begun = recovery
-    if isinstance(begun, Recovery):
-        name = name_of(runner.clock.now(), f"restore-{secrets.token_hex(3)}")
-        begun = UnfinishedRecovery(begun, name, runner.who, options.season_s)
+    begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
     with recorded(runner, begun.id, begun.recovery, options) as record, resumable(continuation(begun.recovery)):
 
         def act(line: str) -> None:
             record(line)
             say(line)
 
-        RestoreRun(runner, begun, act).recover()
+        run = RestoreRun(runner, begun, act)
+        run.recover()
         act(RESTART_CLIENTS)
-    return _add_members(runner, begun.recovery, options)
+    return _add_members(runner, begun.recovery, run.unreachable, options)
 
 
-def _add_members(runner: Runner, recovery: Recovery, options: Options) -> Result | None:
-    """Add the other members, with the ids and roles that they had."""
+def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRecovery:
+    """Its fence ends with its id, which tells it from another operator's restore with the same first server."""
+    run = secrets.token_hex(3)
+    inherited = recovery.restored_from.fence
+    fenced = msgspec.structs.replace(recovery.restored_from, fence=inherited or f"{recovery.run}-{run}")
+    name = name_of(runner.clock.now(), f"restore-{run}")
+    begun = UnfinishedRecovery(msgspec.structs.replace(recovery, restore=fenced), name, runner.who, options.season_s)
+    if inherited:
+        _replace_record(runner, begun)
+    return begun
+
+
+def _replace_record(runner: Runner, begun: UnfinishedRecovery) -> None:
+    """Take the place of the unfinished restore, with its fences. Raises BusyError if it is running."""
+    journal, name = runner.journal, begun.recovery.ensemble
+    earlier = unfinished_recovery(journal, name)
+    record = journal.get_run(earlier.id) if earlier else None
+    if record is not None:
+        runner.take_process_lock(record.id, record.attempt)
+        journal.finish(record.id, State.ABORTED, runner.clock.now())
+    journal.keep(UNFINISHED, name, msgspec.json.encode(begun))
+
+
+def _add_members(runner: Runner, recovery: Recovery, unreachable: tuple[str, ...], options: Options) -> Result | None:
+    """Add the other members that can be reached, with the ids and roles that they had."""
     ensemble = runner.ensemble
-    for name, server in restore_of(recovery).cleared:
+    for name, server in recovery.restored_from.cleared:
         if name in recovery.others:
             replace_host(ensemble, msgspec.structs.replace(ensemble.inventory_host(name), id=server.id))
     accepted = tuple(risk for risk in options.accepted if risk != OTHER_HISTORY)
-    joins = joins_of(recovery, ensemble.inventory, wait=options.wait)
+    reachable = tuple(name for name in recovery.others if name not in unreachable)
+    joins = joins_of(msgspec.structs.replace(recovery, others=reachable), ensemble.inventory, wait=options.wait)
+    voters = joins_of(recovery, ensemble.inventory, wait=True).voters
+    joins = joins._replace(later=tuple(name for name in voters if name not in joins.voters))
     result = add_others(runner, joins, msgspec.structs.replace(options, accepted=accepted))
     if result is None:
         return None

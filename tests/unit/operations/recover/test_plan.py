@@ -11,7 +11,8 @@ from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BadInput
 from zkprov.model.facts import Outcome
 from zkprov.model.recovery import Recovery
-from zkprov.operations.recover.plan import BACKUPS, RECOVER, Attested, plan_recovery
+from zkprov.operations.recover.confirmations import Attested
+from zkprov.operations.recover.plan import BACKUPS, RECOVER, plan_recovery
 from zkprov.plan.plan import Refusal
 
 FIVE = members(range(1, 6))

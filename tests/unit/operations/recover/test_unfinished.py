@@ -23,7 +23,8 @@ from zkprov.model.errors import BusyError, StaleError
 from zkprov.model.recovery import UNFINISHED, Recovery
 from zkprov.operations.recover import steps
 from zkprov.operations.recover.abort import abort_recovery
-from zkprov.operations.recover.steps import RecoverRun, UnfinishedRecovery
+from zkprov.operations.recover.steps import RecoverRun
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.run_state import State
 

@@ -20,7 +20,8 @@ from zkprov.ensemble.clock import SystemClock
 from zkprov.model.errors import BusyError
 from zkprov.model.recovery import UNFINISHED
 from zkprov.operations.recover.abort import abort_recovery
-from zkprov.operations.recover.steps import UnfinishedRecovery, unfinished_recovery
+from zkprov.operations.recover.steps import unfinished_recovery
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.registry import HANDLERS
 
 BEGUN = UnfinishedRecovery(accepted(planned(healthy(3))), "20260302T000000Z-restore-4f1c00", "you")

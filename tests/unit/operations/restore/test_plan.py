@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage
-from tests.unit.operations.recover.test_plan import lost
+from tests.unit.facts_made import OTHERS, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage, serving
+from tests.unit.operations.recover import test_plan as recover_tests
 from tests.unit.operations.recover.test_unfinished import BEGUN
 from zkprov.model.backup import Backup, BackupContent
 from zkprov.model.disk_facts import History
@@ -17,9 +17,11 @@ from zkprov.model.facts import Identity, Outcome
 from zkprov.model.ledger_entries import Retired
 from zkprov.model.recovery import Recovery
 from zkprov.model.server import Role
+from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import joins_of
-from zkprov.operations.recover.steps import UnfinishedRecovery
-from zkprov.operations.restore.plan import RestoreRequest, plan_restore, why_outdated
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.operations.restore.plan import plan_restore
+from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 
 NAME = "20260301T000000Z-4f1c2a"
@@ -29,17 +31,30 @@ CONTENT = BackupContent(BACKUP, members=members((1, 2, 3), version=0x100000000),
 NAMES = [f"zk{n}" for n in range(1, 6)]
 
 
+def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5) -> FakeSurvey:
+    """No server runs. The disks of `left` have data, those of `wiped` are empty, and the others cannot be read."""
+    made = recover_tests.lost(*left, wiped=wiped, of=of)
+    for n in left:
+        made = made.having(n, disk=disk_of(n, made.live, active=False))
+    return made
+
+
+def wiped(*ids: int) -> dict[str, str]:
+    return {f"zk{n}": "a new disk" for n in ids}
+
+
 def saved(**changed: Any) -> BackupContent:
     return msgspec.structs.replace(CONTENT, **changed)
 
 
 def planned(now: FakeSurvey, content: BackupContent = CONTENT, hosts: int = 3, **asked: Any) -> Recovery | Refusal:
-    usual = {
+    usual: dict[str, Any] = {
         "histories": {"zk1": OURS},
         "releases": dict.fromkeys(NAMES, "3.9.5"),
         "free": dict.fromkeys(NAMES, 10**10),
     }
-    return plan_restore(now.health(), inventory(hosts), RestoreRequest(content, **(usual | asked)))
+    attested = Attested(asked.pop("dead", {}), asked.pop("wiped", {}))
+    return plan_restore(now.health(), inventory(hosts), RestoreRequest(content, attested, **(usual | asked)))
 
 
 def accepted(made: Recovery | Refusal) -> Recovery:
@@ -69,13 +84,13 @@ def test_an_observer_stays_one_whatever_the_inventory_says() -> None:
 def test_the_epoch_is_the_highest_on_any_disk() -> None:
     now = lost(1, 2, 3, of=3)
     now = now.having(2, disk=disk_of(2, now.live, active=False, history=History(accepted=41, current=7)))
-    made = accepted(planned(now))
+    made = accepted(planned(now, wiped=wiped(2)))
     assert made.restore and (made.restore.epoch, made.restore.served) == (41, False)
 
 
 def test_without_any_configuration_the_members_are_those_of_the_backup() -> None:
     empty = lost(wiped=(1, 2, 3), of=3)
-    made = accepted(planned(empty, histories={}))
+    made = accepted(planned(empty, histories={}, wiped=wiped(1, 2, 3)))
     assert made.others == ("zk2", "zk3")
     assert "only its name shows that the backup is of this ensemble" in made.notes
     refused(planned(empty, hosts=4), "cannot determine today's members")
@@ -87,7 +102,7 @@ def test_an_unreachable_member_must_be_confirmed_as_dead() -> None:
     assert ways[-1][0] == f"zkprov backup restore {NAME} --dead zk1=WHY"
     made = accepted(planned(now, dead={"1": "burnt"}))
     assert (made.host, made.hosts, [gone.host for gone in made.gone]) == ("zk2", ("zk2", "zk3"), ["zk1"])
-    with pytest.raises(BadInput, match="zk2 is not among"):
+    with pytest.raises(BadInput, match="zk2 is not a server whose data is missing"):
         planned(now, dead={"zk1": "burnt", "zk2": "burnt"})
 
 
@@ -98,9 +113,9 @@ def test_a_server_that_answers_cannot_be_confirmed_as_dead() -> None:
 
 def test_a_former_member_must_be_cleared_confirmed_or_in_the_ledger() -> None:
     of_four = saved(members=members((1, 2, 3, 4), version=0x100000000))
-    assert "server 4 is not in the inventory" in refused(planned(healthy(3), of_four), "could come back").evidence[0]
+    assert "not in the inventory" in refused(planned(healthy(3), of_four), "could come back").evidence[0]
     assert accepted(planned(healthy(3), of_four, dead={"4": "scrapped"})).gone
-    cleared = accepted(planned(healthy(3).spare("zk4"), of_four, hosts=4))
+    cleared = accepted(planned(healthy(3).spare("zk4"), of_four, hosts=4, wiped=wiped(4)))
     assert "zk4" in cleared.hosts and "zk4" not in cleared.others
     removed = Retired(4, "zk4", None, 0, fate="destroyed")
     known = accepted(planned(healthy(3).ledger((1, 2, 3), retired=(removed,)), of_four))
@@ -163,14 +178,46 @@ def test_the_first_server_needs_more_disk_space_than_the_others() -> None:
     assert evidence == ("zk1: needs 250 MB for its data; 200 MB are free",)
 
 
-def test_a_restore_is_outdated_if_the_ensemble_has_changed() -> None:
-    while_down = accepted(planned(lost(1, 2, 3, of=3)))
-    assert not why_outdated(while_down, lost(1, 2, 3, of=3).health())
-    assert "serves again" in why_outdated(while_down, healthy(3).health())
-    serving = accepted(planned(healthy(3, leader=2).down(1), dead={"zk1": "burnt"}))
-    assert not why_outdated(serving, lost(2, 3, of=3).health())
-    assert "members are now" in why_outdated(serving, healthy(4).health())
-    assert "zk1 was confirmed as dead" in why_outdated(serving, healthy(3).health())
+def test_an_empty_disk_must_be_confirmed_as_wiped() -> None:
+    now = lost(1, wiped=(2, 3), of=3)
+    ways = refused(planned(now, wiped={"2": "mkfs"}, data_of="zk2"), "could come back").next
+    assert ways[-1][0] == f"zkprov backup restore {NAME} --data-of zk2 --wiped zk2=mkfs --wiped zk3=WHY"
+    made = accepted(planned(now, wiped=wiped(2, 3)))
+    assert made.hosts == ("zk1", "zk2", "zk3") and [gone.fate for gone in made.gone] == ["wiped", "wiped"]
+    with pytest.raises(BadInput, match="its disk is empty"):
+        planned(now, dead=wiped(2, 3))
+
+
+def test_only_a_quorum_of_disks_confirms_the_members() -> None:
+    refused(planned(lost(1, wiped=(2, 3), of=3), hosts=5, wiped=wiped(2, 3)), "cannot determine today's members")
+    accepted(planned(lost(1, 2, wiped=(3,), of=3), hosts=5, wiped=wiped(3)))
+
+
+def test_a_backup_with_a_newer_configuration_than_the_disks_names_the_members() -> None:
+    old, newer = members((1, 2, 3), version=0x100000000), members((3, 4, 5), version=0x500000000)
+    now = lost(1, wiped=(2, 3, 4, 5)).having(1, disk=disk_of(1, old, active=False))
+    made = accepted(planned(now, saved(members=newer), hosts=5, wiped=wiped(2, 3, 4, 5)))
+    assert (made.base, made.host, set(made.hosts)) == (newer, "zk3", set(NAMES))
+
+
+def test_a_former_member_that_belongs_to_another_ensemble_is_not_touched() -> None:
+    theirs, of_four = members((4, 8, 9), version=0x100000000), saved(members=members((1, 2, 3, 4), version=1))
+    now = healthy(3).also(serving(4, theirs, 9, identity=OTHERS))
+    refused(planned(now, of_four, hosts=4), "may belong to another ensemble")
+    stopped = now.down(4).having(4, disk=disk_of(4, theirs, active=False))
+    refused(planned(stopped, of_four, hosts=4), "may belong to another ensemble")
+    ours = now.down(4).having(4, disk=disk_of(4, members((1, 2, 3, 4), version=1), active=False))
+    assert "zk4" in accepted(planned(ours, of_four, hosts=4)).hosts
+
+
+def test_a_running_member_without_folders_is_refused() -> None:
+    refused(planned(healthy(3).having(2, disk=Outcome.ABSENT)), "elsewhere than the inventory says")
+
+
+def test_a_running_member_must_say_whether_it_serves() -> None:
+    for now in (healthy(3).refusing(1, 2, 3), healthy(3).paused(1, 2, 3)):
+        refused(planned(now), "does not say whether it serves")
+    assert not accepted(planned(healthy(3).looking(1, 2, 3))).restored_from.served
 
 
 def test_the_record_of_an_older_recovery_still_opens() -> None:

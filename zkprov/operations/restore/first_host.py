@@ -1,0 +1,78 @@
+"""Gives the first server of a restore the members' settings, and keeps them for the time when no member has any."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.checks.topology import Topology
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.server_files import render_first_server
+from zkprov.model.adopted_settings import adopted_whitelist
+from zkprov.model.disclosure import public_flag, public_value
+from zkprov.model.inventory import InventoryHost
+from zkprov.model.kept_settings import kept_settings
+from zkprov.model.recovery import Recovery, TakenSettings
+from zkprov.operations.add_node.from_members import take_from_members
+from zkprov.operations.add_node.members_release import replace_host
+from zkprov.operations.recover.release import keeping_release
+
+
+def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recovery) -> Recovery:
+    """Give the first server its release, and the members' settings that the inventory lacks.
+
+    Returns the recovery with these settings, and with notes on them. Raises BadInput if the templates make invalid files.
+    """
+    name, restore = recovery.host, recovery.restored_from
+    listed = ensemble.inventory_host(name)
+    replace_host(ensemble, with_taken(keeping_release(listed, recovery.release), restore.taken))
+
+    def render() -> dict[str, str]:
+        return render_first_server(ensemble, name, recovery.founder, ensemble.inventory_host(name).release or "")
+
+    notes = take_from_members(ensemble, name, topology, render)
+    host = ensemble.inventory_host(name)
+    kept = kept_settings(host, None, topology.survey, {facts.name for facts in topology.members})
+    host = msgspec.structs.replace(host, settings={**kept, **host.settings})
+    replace_host(ensemble, host)
+    return msgspec.structs.replace(
+        recovery,
+        release=host.release or recovery.release,
+        notes=(*recovery.notes, *notes, *lacking_notes(host, restore.taken)),
+        restore=msgspec.structs.replace(restore, taken=taken_by(host, listed)),
+    )
+
+
+def taken_by(completed: InventoryHost, listed: InventoryHost) -> TakenSettings:
+    """What the host has besides the inventory's values. Of a value that may be secret, only the name is kept."""
+    settings = {key: value for key, value in completed.settings.items() if listed.settings.get(key) != value}
+    flags = [flag for flag in completed.jvm_flags if flag not in listed.jvm_flags]
+    public_settings = {key: value for key, value in settings.items() if public_value(key, value) == value}
+    return TakenSettings(
+        settings=public_settings,
+        jvm_flags=tuple(flag for flag in flags if public_flag(flag) == flag),
+        heap="" if listed.heap else completed.heap,
+        hidden_settings=tuple(key for key in settings if key not in public_settings),
+        hidden_flags=tuple(public_flag(flag) for flag in flags if public_flag(flag) != flag),
+    )
+
+
+def with_taken(host: InventoryHost, taken: TakenSettings) -> InventoryHost:
+    """The host with the stored settings. The inventory wins, so that the operator can correct one."""
+    flags = tuple(flag for flag in taken.jvm_flags if flag not in host.jvm_flags)
+    return msgspec.structs.replace(
+        host,
+        settings={**taken.settings, **host.settings, **adopted_whitelist(host, taken.settings)},
+        jvm_flags=(*flags, *host.jvm_flags),
+        heap=host.heap or taken.heap,
+    )
+
+
+def lacking_notes(host: InventoryHost, taken: TakenSettings) -> tuple[str, ...]:
+    """A note if the host lacks settings of the members whose values were not stored."""
+    lacking = [key for key in taken.hidden_settings if key not in host.settings]
+    lacking += [flag for flag in taken.hidden_flags if flag not in map(public_flag, host.jvm_flags)]
+    if not lacking:
+        return ()
+    return (
+        f"{host.name} will lack {', '.join(lacking)}, which may be secret and was not stored: set it in the inventory",
+    )

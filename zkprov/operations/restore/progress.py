@@ -1,0 +1,124 @@
+"""Decides whether a restore that has begun may continue, and with which hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import msgspec
+
+from zkprov.checks.health import Health, check_health
+from zkprov.model.errors import BadInput
+from zkprov.model.facts import Survey
+from zkprov.model.recovery import Recovery
+from zkprov.operations.recover.confirmations import Attested, WithoutData, has_empty_disk, match_confirmations
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.operations.restore.seats import may_serve_unseen, present_members, serves, was_read
+
+
+def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
+    """While the members are stopped, an unrelated server would be taken for the ensemble."""
+    ours = tuple(facts for facts in survey.servers if facts.name not in recovery.restored_from.unrelated)
+    return check_health(msgspec.structs.replace(survey, servers=ours))
+
+
+def why_outdated(begun: UnfinishedRecovery, health: Health, fences: Mapping[str, str | None]) -> str:
+    """Why the restore no longer fits the ensemble, in words; empty if it does.
+
+    `fences`: host → the run that has its fence, for the hosts that can be reached
+    """
+    recovery, survey = begun.recovery, health.topology.survey
+    if begun.fenced and (lost := [name for name, run in fences.items() if run != recovery.run]):
+        return f"it no longer has the fence of {', '.join(lost)}"
+    for name in (gone.host for gone in recovery.gone if gone.fate == "destroyed"):
+        facts = survey.by_name(name)
+        if facts is not None and (facts.up or was_read(facts)):
+            return f"{name} was confirmed as dead, but answers now"
+    if begun.moved:
+        return _why_not_alone(begun, survey)
+    return _why_other_members(begun, health) or _why_other_disks(begun, survey)
+
+
+def _why_not_alone(begun: UnfinishedRecovery, survey: Survey) -> str:
+    recovery = begun.recovery
+    for facts in survey.servers:
+        is_first = facts.name == recovery.host
+        if facts.serving and not (is_first and begun.restored):
+            return f"{facts.name} serves again"
+        if facts.name in recovery.hosts and not is_first and was_read(facts) and not has_empty_disk(facts):
+            return f"{facts.name} has data again"
+    return ""
+
+
+def _why_other_members(begun: UnfinishedRecovery, health: Health) -> str:
+    base, restore = begun.recovery.base, begun.recovery.restored_from
+    if serves(health) and (begun.moving or not restore.served):
+        return "the ensemble serves again"
+    present = present_members(health)
+    # once the newer disks are moved, an older one is the newest
+    expected = (base,) if serves(health) else (base, *restore.on_disks)
+    if present is not None and not any(map(present.same_list, expected)):
+        return f"the members are now {present}, not {base}"
+    return ""
+
+
+def _why_other_disks(begun: UnfinishedRecovery, survey: Survey) -> str:
+    """A disk may have been mounted or unmounted since the plan."""
+    recovery = begun.recovery
+    wiped = {gone.host for gone in recovery.gone if gone.fate == "wiped"}
+    for facts in survey.servers:
+        if facts.name not in recovery.hosts or not was_read(facts):
+            continue
+        if facts.name in wiped and not has_empty_disk(facts):
+            return f"{facts.name} was confirmed as wiped, but has data now"
+        may_be_empty = begun.moving or facts.serving or facts.name in {*wiped, *begun.emptied}
+        if has_empty_disk(facts) and not may_be_empty:
+            return f"the disk of {facts.name} is empty now"
+    return ""
+
+
+def reachable_hosts(recovery: Recovery, survey: Survey) -> list[str]:
+    return [name for name in recovery.hosts if was_read(survey.by_name(name))]
+
+
+def is_other_source(recovery: Recovery, name: str | None, fetched: Path | None, data_of: str) -> bool:
+    """Whether the operator names another backup, or another copy or part of it."""
+    restore = recovery.restored_from
+    is_other_folder = fetched is not None and not Path(restore.folder).is_relative_to(fetched.resolve())
+    return is_other_folder or name not in (None, restore.backup.name) or data_of not in ("", restore.backup.host)
+
+
+def is_first_dead(recovery: Recovery, attested: Attested) -> bool:
+    return recovery.host in attested.dead or str(recovery.founder.id) in attested.dead
+
+
+def without_dead(begun: UnfinishedRecovery, survey: Survey, attested: Attested) -> UnfinishedRecovery:
+    """The restore without the hosts that have died since it began. Earlier confirmations may be repeated.
+
+    Raises BadInput for a confirmation that would have no effect.
+    """
+    recovery, restore = begun.recovery, begun.recovery.restored_from
+
+    def new(reasons: Mapping[str, str], fate: str) -> dict[str, str]:
+        known = {key for gone in recovery.gone if gone.fate == fate for key in (gone.host, str(gone.server.id))}
+        return {key: why for key, why in reasons.items() if key not in known}
+
+    if wiped := new(attested.wiped, "wiped"):
+        what = f"the restore has begun without this confirmation for {', '.join(wiped)}"
+        raise BadInput(what, place="--wiped", remedy="leave this option out")
+    servers = (WithoutData(server, name, survey.by_name(name)) for name, server in restore.cleared)
+    silent = [one for one in servers if one.facts is None or not (was_read(one.facts) or _runs(one))]
+    dead, _ = match_confirmations(silent, Attested(new(attested.dead, "destroyed")), "answers, or is no member")
+    names = {gone.host for gone in dead}
+    recovery = msgspec.structs.replace(
+        recovery,
+        gone=(*(gone for gone in recovery.gone if gone.host not in names), *dead),
+        hosts=tuple(name for name in recovery.hosts if name not in names),
+        others=tuple(name for name in recovery.others if name not in names),
+        restore=msgspec.structs.replace(restore, cleared=tuple(c for c in restore.cleared if c[0] not in names)),
+    )
+    return msgspec.structs.replace(begun, recovery=recovery)
+
+
+def _runs(one: WithoutData) -> bool:
+    return one.facts is not None and (one.facts.up or may_serve_unseen(one.facts))

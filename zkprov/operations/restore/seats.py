@@ -1,0 +1,226 @@
+"""Finds the servers that could have data of the ensemble, and refuses a restore that could not clear them all."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from zkprov.checks.health import Health
+from zkprov.checks.newcomers import ledger_in
+from zkprov.checks.server_reports import client_of, list_on_disk, names_us
+from zkprov.checks.topology import ServerStanding, Topology
+from zkprov.model.facts import Outcome, ServerFacts, Survey
+from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.members import Members
+from zkprov.model.recovery import LostVoter
+from zkprov.model.server import Server
+from zkprov.model.shell import plain_name
+from zkprov.operations.recover.confirmations import (
+    REPLACE_WHY,
+    WithoutData,
+    confirming_options,
+    has_empty_disk,
+    match_confirmations,
+)
+from zkprov.operations.recover.plan import newest_on
+from zkprov.operations.restore.wish import RestoreRequest
+from zkprov.plan.plan import Refusal
+from zkprov.plan.refusals import AGAIN
+
+
+class Seat(NamedTuple):
+    """A server that could have data of this ensemble. `name`: its host in the inventory, otherwise its address."""
+
+    server: Server
+    name: str
+    host: InventoryHost | None
+    facts: ServerFacts | None
+
+    @property
+    def is_reachable(self) -> bool:
+        """Whether zkprov can stop it and move its data."""
+        return self.host is not None and was_read(self.facts)
+
+
+def was_read(facts: ServerFacts | None) -> bool:
+    """Whether the survey has reached the server's disk."""
+    return facts is not None and facts.disk.outcome in (Outcome.OK, Outcome.ABSENT)
+
+
+def may_serve_unseen(facts: ServerFacts) -> bool:
+    """Whether the server's process runs, but does not tell zkprov whether it serves."""
+    is_active = facts.disk.value is not None and bool(facts.disk.value.active)
+    runs = is_active or facts.up or facts.srvr.outcome is Outcome.DENIED
+    return runs and not facts.serving and facts.srvr.outcome is not Outcome.NOT_SERVING
+
+
+def serves(health: Health) -> bool:
+    """Whether clients can use the ensemble now."""
+    return any(facts.serving for facts in health.topology.members)
+
+
+def present_members(health: Health) -> Members | None:
+    """The live configuration, or the newest on a disk. None if there is neither."""
+    live = health.topology.live
+    return live if live is not None and live.servers else None
+
+
+def todays_members(health: Health, request: RestoreRequest, *, is_foreign: bool) -> Members | None:
+    """The newest configuration that is known. The disks may be older than the backup."""
+    if request.replaces:
+        return request.replaces.recovery.base
+    present, saved = present_members(health), request.content.members
+    if present is None or saved is None:
+        return present or saved
+    is_saved_newer = not is_foreign and not serves(health) and saved.version > present.version
+    return saved if is_saved_newer else present
+
+
+def is_confirmed(base: Members, topology: Topology) -> bool:
+    """Whether a quorum of `base` serves with it, or has it on its disks. Then no later configuration exists."""
+
+    def confirms(facts: ServerFacts) -> bool:
+        on_disk = newest_on(facts.disk.value) if facts.disk.value else None
+        held = topology.live if facts.serving else on_disk
+        return held is not None and held.same_list(base)
+
+    ids = frozenset(topology.member_id(facts) for facts in topology.members if confirms(facts))
+    return base.quorums.contains_quorum(ids)
+
+
+def seat_of(server: Server, inventory: Inventory, survey: Survey) -> Seat:
+    host = next((host for host in inventory.hosts if host.is_server(server)), None)
+    if host is not None:
+        return Seat(server, host.name, host, survey.by_name(host.name))
+    client = client_of(server)
+    facts = next((facts for facts in survey.servers if client and facts.client == client), None)
+    return Seat(server, plain_name(str(client or server.address.host)), None, facts)
+
+
+def former_seats(
+    health: Health, inventory: Inventory, base: Members, request: RestoreRequest, *, is_foreign: bool
+) -> list[Seat]:
+    """The members of older configurations that are no members today.
+
+    Those that today's ledger has as removed are known already, and are left out.
+    """
+    topology, ledger = health.topology, ledger_in(health.topology)
+    retired = ledger.retired if ledger else ()
+    older = [request.content.members, present_members(health)]
+    servers = [server for members in older if members for server in members.servers]
+    if request.replaces:
+        earlier = request.replaces.recovery
+        retired = earlier.restored_from.retired or ()
+        servers += [server for _, server in earlier.restored_from.cleared]
+        servers += [gone.server for gone in earlier.gone]
+    removed = set() if is_foreign else {one.id for one in retired}
+
+    def is_member(server: Server) -> bool:
+        today = base.get(server.id)
+        # within one ensemble, an id names the same server even after `set-address`
+        return today is not None and (not is_foreign or today.same_place(server))
+
+    former = (server for server in servers if not is_member(server) and server.id not in removed)
+    seats = {seat.name: seat for seat in (seat_of(server, inventory, topology.survey) for server in former)}
+    return [seat for seat in seats.values() if seat.host is not None or not is_unrelated(seat.facts, topology)]
+
+
+def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
+    """Whether the server serves another ensemble."""
+    if facts is None or topology.live is None:
+        return False
+    return topology.standing[facts.name] is ServerStanding.STRANGER
+
+
+def why_of_others(seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest) -> Refusal | None:
+    """Refuse to stop a server that belongs to another ensemble now."""
+    evidence = []
+    for seat in seats:
+        own = list_on_disk(seat.facts) if seat.facts and not has_empty_disk(seat.facts) else None
+        if is_unrelated(seat.facts, topology):
+            evidence.append(f"{seat.name} serves, with other members and other data")
+        elif own is not None and own.servers and not _shares_members(seat.server, own, base):
+            evidence.append(f"the disk of {seat.name} has the members {own}, not {base}")
+    if not evidence:
+        return None
+    ways = (
+        ("", "remove the hosts of the other ensemble from the inventory"),
+        ("", "if it is former data of this ensemble, stop the server and move its data aside"),
+        (request.command, AGAIN),
+    )
+    return Refusal("R8", "a host may belong to another ensemble now.", tuple(evidence), ways)
+
+
+def _shares_members(server: Server, own: Members, base: Members) -> bool:
+    """Whether the configuration on the server's disk names another of today's members, or only that member itself."""
+    ours = set(names_us(own, base))
+    return bool(ours - {server.id}) or ours == own.ids
+
+
+def why_not_stoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal | None:
+    """Refuse a server that runs, if zkprov cannot stop it, or cannot tell whether that is an outage."""
+    running = [(seat, seat.facts) for seat in seats if seat.facts and (seat.facts.up or may_serve_unseen(seat.facts))]
+    if unreachable := [(seat, facts) for seat, facts in running if not seat.is_reachable]:
+        evidence = tuple(f"{seat.name}: its disk was not read ({facts.disk})" for seat, facts in unreachable)
+        ways = (("", "add its host to the inventory, and make it reachable"), (request.command, AGAIN))
+        return Refusal("R1", "a server runs that zkprov cannot stop.", evidence, ways)
+    if silent := [facts for _, facts in running if may_serve_unseen(facts)]:
+        evidence = tuple(f"{facts.name}: {facts.srvr}" for facts in silent)
+        ways = (("", "let zkprov reach its client port; if the server hangs, stop it"), (request.command, AGAIN))
+        return Refusal("R8", "a server runs, but does not say whether it serves.", evidence, ways, exit_code=4)
+    return None
+
+
+def why_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal | None:
+    """Refuse if moving the folders that the inventory names would leave a server or its data in place."""
+    evidence = []
+    for facts in (seat.facts for seat in seats if seat.facts):
+        disk = facts.disk.value
+        if disk is not None and (elsewhere := disk.server_elsewhere or disk.data_elsewhere):
+            evidence.append(f"{facts.name}: {elsewhere}")
+        elif facts.up and facts.disk.outcome is Outcome.ABSENT:
+            evidence.append(f"{facts.name}: its server runs, but its folders do not exist")
+    if not evidence:
+        return None
+    ways = (("", "correct the folders of these hosts in the inventory"), (request.command, AGAIN))
+    headline = "a server has its files elsewhere than the inventory says."
+    return Refusal("R8", headline, tuple(evidence), ways, exit_code=4)
+
+
+def why_members_unknown(
+    seats: Iterable[Seat], inventory: Inventory, survey: Survey, request: RestoreRequest
+) -> Refusal | None:
+    """Without a confirmed configuration, any host of the inventory may have become a member."""
+    known = {seat.name for seat in seats}
+    unread = [h.name for h in inventory.hosts if h.name not in known and not was_read(survey.by_name(h.name))]
+    if not unread:
+        return None
+    evidence = tuple(f"{name} cannot be reached, and may have become a member since the backup" for name in unread)
+    ways = (("", "make these hosts reachable, or remove them from the inventory"), (request.command, AGAIN))
+    return Refusal("R1", "cannot determine today's members.", evidence, ways, exit_code=4)
+
+
+def lost_servers(seats: Iterable[Seat], request: RestoreRequest) -> list[LostVoter] | Refusal:
+    """The servers whose data zkprov cannot move aside, as the operator confirms them; refused if one is not confirmed.
+
+    Raises BadInput if the operator confirms another server.
+    """
+    emptied = request.replaces.emptied if request.replaces else {}
+
+    def lacks_data(seat: Seat) -> bool:
+        if not seat.is_reachable or seat.facts is None:
+            return True
+        return has_empty_disk(seat.facts) and not seat.facts.serving and seat.name not in emptied
+
+    without = [WithoutData(seat.server, seat.name, seat.facts) for seat in seats if lacks_data(seat)]
+    found, missing = match_confirmations(without, request.attested, "is not a server whose data is missing")
+    before = request.replaces.recovery.gone if request.replaces else ()
+    kept = [gone for gone in before if any(one.confirmed(gone.why) == gone for one in missing)]
+    missing = [one for one in missing if one.name not in {gone.host for gone in kept}]
+    if not missing:
+        return found + kept
+    ways = (
+        (request.command, "when these hosts can be reached, and their disks are mounted"),
+        (request.unconfirmed_command + confirming_options(found, missing), REPLACE_WHY),
+    )
+    return Refusal("R1", "a server could come back with its data.", tuple(map(str, missing)), ways)

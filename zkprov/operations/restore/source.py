@@ -1,0 +1,72 @@
+"""Chooses and reads the part of a backup whose data is restored."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from zkprov.checks.backups import newest_first
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
+from zkprov.model.backup import Backup, BackupContent
+from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.shell import plain_name
+from zkprov.operations.backup.manage import find
+
+LIST = "zkprov backup list    shows the backups"
+
+
+def read_backup(ensemble: Ensemble, name: str | None, fetched: Path | None, data_of: str = "") -> BackupContent:
+    """The backup `name`, by default the newest with data. Raises BadInput, NotHealthyError.
+
+    `fetched`: a folder of `backup fetch`, instead of the hosts
+    `data_of`: the host whose part is wanted; empty for any
+    """
+    if fetched is not None:
+        folders = fetched_backups(fetched)
+        remedy = "name the DIR that you gave to zkprov backup fetch"
+        parts = _parts_with_data(newest_first(folders.values()), name, data_of, f" in {fetched}", remedy)
+        chosen = {folder: part for folder, part in folders.items() if part in parts}
+        return _furthest([BackupCopy(part.name, str(folder)).content(part) for folder, part in chosen.items()])
+    found = find(ensemble)
+    unread = "".join(f"; {host} could not be read: {why}" for host, why in found.unread)
+    remedy = f"{LIST}\nadd --from DIR for a backup that was fetched to this machine"
+    parts = _parts_with_data(found.backups, name, data_of, unread, remedy)
+    if name is None and unread:
+        remedy = f"add NAME; the newest backup on the other hosts is {parts[0].name}\n{LIST}"
+        raise BadInput(f"cannot determine the newest backup{unread}", remedy=remedy)
+    return _furthest([BackupCopy.made_on(ensemble.host(part.host), part.name).content(part) for part in parts])
+
+
+def _parts_with_data(parts: Sequence[Backup], name: str | None, data_of: str, where: str, remedy: str) -> list[Backup]:
+    """Those of one backup. `parts`: newest first. `where`: ends the message if there is no such part."""
+    named = [part for part in parts if name in (None, part.name)]
+    if name is not None and not named:
+        raise BadInput(f"no backup {name!r}{where}", remedy=remedy)
+    with_data = [part for part in named if part.state == "whole" and part.data]
+    if not with_data:
+        what = "no backup with data" if name is None else f"no complete part of {name} has data"
+        raise NotHealthyError(what + where, remedy=remedy)
+    newest = [part for part in with_data if part.name == with_data[0].name]
+    if wanted := [part for part in newest if data_of in ("", part.host)]:
+        return wanted
+    what = f"{newest[0].name} has no data of {data_of!r}{where}"
+    raise BadInput(what, place="--data-of", remedy=f"choose one of these: {_listed(newest)}")
+
+
+def _furthest(contents: Sequence[BackupContent]) -> BackupContent:
+    """The part with the highest zxid, if it has all writes of the others. Otherwise raises BadInput.
+
+    `heal` and `recover` save the data of several servers. The sides of a split may have the same identity, but they
+    differ in their epoch or their members.
+    """
+    best = max(contents, key=lambda content: content.backup.zxid)
+    histories = {(content.identity, content.backup.zxid >> 32, content.members) for content in contents}
+    if len(contents) == 1 or (len(histories) == 1 and best.identity is not None):
+        return best
+    what = f"{best.backup.name} has data of several servers, which may have different histories"
+    raise BadInput(what, remedy=f"add --data-of HOST, with one of these: {_listed([c.backup for c in contents])}")
+
+
+def _listed(parts: Sequence[Backup]) -> str:
+    return ", ".join(f"{plain_name(part.host)} (zxid {part.zxid:#x})" for part in parts)

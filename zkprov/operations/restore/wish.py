@@ -1,0 +1,56 @@
+"""What the operator asks of a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import msgspec
+
+from zkprov.model.backup import BackupContent
+from zkprov.model.facts import Identity
+from zkprov.model.shell import shell_command
+from zkprov.operations.recover.confirmations import Attested
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
+
+OTHER_HISTORY = "other-history"
+"""The word for `--accept` that allows a backup of another ensemble."""
+
+
+class RestoreRequest(msgspec.Struct, frozen=True):
+    """What the operator asks for, and what was read from the hosts besides the survey.
+
+    `other_history`: whether the operator accepts a backup of another ensemble
+    `data_of`: the host whose part of the backup the operator has chosen; empty if none
+    `replaces`: the unfinished restore whose place this one takes
+    `histories`: host → the identity of the data that it has now, where that is known
+    `releases`: host → the release that it would start; empty if unknown
+    `free`: host → free bytes on the disk of its data, where that is known
+    """
+
+    content: BackupContent
+    attested: Attested = Attested()
+    other_history: bool = False
+    data_of: str = ""
+    replaces: UnfinishedRecovery | None = None
+    histories: Mapping[str, Identity] = {}
+    releases: Mapping[str, str] = {}
+    free: Mapping[str, int] = {}
+
+    @property
+    def unconfirmed_command(self) -> str:
+        """The command that asks for this restore, without `--dead` and `--wiped`."""
+        command = shell_command("zkprov backup restore {}", self.content.backup.name)
+        if self.content.folder:
+            command += shell_command(" --from {:text}", self.content.folder)
+        if self.data_of:
+            command += shell_command(" --data-of {}", self.data_of)
+        if self.other_history:
+            command += f" --accept {OTHER_HISTORY}"
+        return command
+
+    @property
+    def command(self) -> str:
+        """The command that asks for this restore."""
+        dead = (shell_command(" --dead {}={:text}", *said) for said in self.attested.dead.items())
+        wiped = (shell_command(" --wiped {}={:text}", *said) for said in self.attested.wiped.items())
+        return "".join((self.unconfirmed_command, *dead, *wiped))

@@ -100,7 +100,8 @@ def _continue_or_replace(
     """Another backup, or another first server, needs a new plan."""
     from zkprov.live.line import working
     from zkprov.operations.restore.plan import why_name_needed
-    from zkprov.operations.restore.progress import is_first_dead, is_other_source, without_dead
+    from zkprov.operations.restore.progress import is_first_dead, without_dead
+    from zkprov.operations.restore.source import is_other_source
 
     recovery, restore = begun.recovery, begun.recovery.restored_from
     if is_other_source(recovery, name, fetched, given["data_of"]):

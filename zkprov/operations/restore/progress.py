@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from pathlib import Path
 
 import msgspec
 
@@ -79,13 +78,6 @@ def _why_other_disks(begun: UnfinishedRecovery, survey: Survey) -> str:
 
 def reachable_hosts(recovery: Recovery, survey: Survey) -> list[str]:
     return [name for name in recovery.hosts if was_read(survey.by_name(name))]
-
-
-def is_other_source(recovery: Recovery, name: str | None, fetched: Path | None, data_of: str) -> bool:
-    """Whether the operator names another backup, or another copy or part of it."""
-    restore = recovery.restored_from
-    is_other_folder = fetched is not None and not Path(restore.folder).is_relative_to(fetched.resolve())
-    return is_other_folder or name not in (None, restore.backup.name) or data_of not in ("", restore.backup.host)
 
 
 def is_first_dead(recovery: Recovery, attested: Attested) -> bool:

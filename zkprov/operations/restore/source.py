@@ -10,6 +10,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
 from zkprov.model.backup import Backup, BackupContent
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.recovery import Recovery
 from zkprov.model.shell import plain_name
 from zkprov.operations.backup.manage import find
 
@@ -36,6 +37,13 @@ def read_backup(ensemble: Ensemble, name: str | None, fetched: Path | None, data
         remedy = f"add NAME; the newest backup on the other hosts is {parts[0].name}\n{LIST}"
         raise BadInput(f"cannot determine the newest backup{unread}", remedy=remedy)
     return _furthest([BackupCopy.made_on(ensemble.host(part.host), part.name).content(part) for part in parts])
+
+
+def is_other_source(recovery: Recovery, name: str | None, fetched: Path | None, data_of: str) -> bool:
+    """Whether the operator names another backup, or another copy or part of it."""
+    restore = recovery.restored_from
+    is_other_folder = fetched is not None and not Path(restore.folder).is_relative_to(fetched.resolve())
+    return is_other_folder or name not in (None, restore.backup.name) or data_of not in ("", restore.backup.host)
 
 
 def _parts_with_data(parts: Sequence[Backup], name: str | None, data_of: str, where: str, remedy: str) -> list[Backup]:

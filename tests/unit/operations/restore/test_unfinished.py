@@ -30,8 +30,9 @@ from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.restore import steps
 from zkprov.operations.restore.first_host import lacking_notes, taken_by, with_taken
-from zkprov.operations.restore.progress import is_other_source, without_dead
+from zkprov.operations.restore.progress import without_dead
 from zkprov.operations.restore.request import check_replaceable
+from zkprov.operations.restore.source import is_other_source
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import State
 

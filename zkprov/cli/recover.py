@@ -17,7 +17,10 @@ from zkprov.model.errors import BadInput
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.inventory import Inventory
     from zkprov.model.recovery import Recovery
     from zkprov.operations.recover.confirmations import Attested
     from zkprov.operations.recover.unfinished import UnfinishedRecovery
@@ -127,6 +130,19 @@ def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
     show_steps(steps, recovery, ensemble, wait=wait)
 
 
+def unit_notes(names: Sequence[str], inventory: Inventory) -> tuple[str, ...]:
+    """What happens to the files of the operator on hosts whose servers systemd starts."""
+    hosts = filter(None, map(inventory.host, names))
+    with_unit = [host.name for host in hosts if host.connection != "local" and not host.start_command]
+    if not with_unit:
+        return ()
+    return (
+        f"on {', '.join(with_unit)}:",
+        "  the folder of the configuration is moved aside too, with any java.env",
+        "  zkprov's unit replaces a unit of your own; adopt --revert cannot undo that",
+    )
+
+
 def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
     """Print the steps up to the start of the first server, those that add the others, and the proof."""
     from zkprov.operations.recover.plan import joins_of
@@ -140,6 +156,8 @@ def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *
         say(f"  not added: {', '.join(joins.later)}; add --wait, or use zkprov add-node afterwards")
     if joins.voters[1:]:
         say("  before it adds a voter, it waits if newcomers would be a quorum (R2)")
+    for line in unit_notes(recovery.hosts, ensemble.inventory):
+        say(f"  {line}")
     say("  nothing is deleted; each added server is a newcomer (R2)")
     say(f"  {recovery.proof}")
     sys.stdout.flush()

@@ -95,7 +95,7 @@ def plan_recovery(
     if (newer := next((s for s in survivors if s.members.version > best.members.version), None)) is not None:
         evidence = (str(best), str(newer), f"the newest known configuration is {base.version_hex}")
         headline = f"{best.host} has the newest data, but an older configuration than {newer.host}."
-        choose = ("", 'choose one of them, and move the disk of the other aside: docs, incidents, "No quorum"')
+        choose = ("", 'choose one of them, and move the disk of the other aside: docs/incidents.md, "No quorum"')
         return Refusal("R8", headline, evidence, (choose, RECOVER))
     return _plan(base, survivors, gone, hosts, inventory, survey)
 
@@ -152,7 +152,7 @@ def _groups(
     sizes = range(1, len(without) + 1)
     some = (frozenset(s.id for s in back) for n in sizes for back in combinations(without, n))
     fewest = next((ids for ids in islice(some, TRIED) if base.quorums.contains_quorum(left | ids)), None)
-    ways = [("", 'or rebuild it manually, without groups: docs, recover, "A list with groups"')]
+    ways = [("", 'or rebuild it manually, without groups: docs/recover.md, "A list with groups"')]
     if fewest:
         names = ", ".join(h.name if (h := hosts[s.id]) else f"server {s.id}" for s in without if s.id in fewest)
         result = "that completes a quorum, and nothing is lost"

@@ -71,7 +71,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     if base is None:
         return Refusal("R8", "neither a disk nor the backup names the members.", (), (STATUS, OTHER_BACKUPS))
     if base.hierarchical:
-        manually = ("", 'restore it manually: docs, backup, "Restore manually"')
+        manually = ("", 'restore it manually: docs/backup.md, "Restore manually"')
         return Refusal("R12", "zkprov cannot restore an ensemble with quorum groups.", (str(base),), (manually,))
     members = [seat_of(server, inventory, survey) for server in base.servers]
     former = former_seats(health, inventory, base, request, is_foreign=bool(foreign))
@@ -90,7 +90,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     cleared = [seat for seat in seats if seat.is_reachable]
     returning = sorted((seat for seat in members if seat.is_reachable), key=_order_of_start)
     if not returning or not returning[0].server.votes:
-        create = ("", 'create a new ensemble, and restore into it: docs, backup, "All hosts are gone"')
+        create = ("", 'create a new ensemble, and restore into it: docs/backup.md, "All hosts are gone"')
         return Refusal("R8", "no voter is left that could load the backup.", tuple(map(str, gone)), (create,))
     first = returning[0]
     refusal = _why_unreadable(first, request) or _why_no_space(returning, request)

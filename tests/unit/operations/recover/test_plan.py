@@ -159,7 +159,7 @@ def test_a_list_with_groups_is_done_by_hand() -> None:
     assert refused.evidence[0].startswith("has data: zk2") or refused.evidence[0].startswith("has data: zk1")
     assert "these are not a quorum" in refused.evidence[-1]
     assert refused.next[0][1].startswith("if possible, bring zk5 back"), "its group lacks nobody else"
-    assert 'docs, recover, "A list with groups"' in refused.next[-1][1]
+    assert 'docs/recover.md, "A list with groups"' in refused.next[-1][1]
 
 
 def test_a_list_with_groups_that_has_its_quorum_is_only_started() -> None:

@@ -152,7 +152,7 @@ def test_a_refusal_and_whatever_was_raised_are_one_case() -> None:
         failure.get("type") == "R2"
         and failure.get("message") == "Refused (R2): the newest voters could elect a leader on their own."
     )
-    assert (failure.text or "").splitlines()[1:] == ["4 and 5", "next  zkprov add-node zk7 --wait  goes on"]
+    assert (failure.text or "").splitlines()[1:] == ["4 and 5", "next  zkprov add-node zk7 --wait  # goes on"]
     assert "Refused (R2)" in summary(refused) and "4 and 5" in annotated(refused)[0]
 
     stale = account(code=6)

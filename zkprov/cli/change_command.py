@@ -289,7 +289,7 @@ def exit_refused(refused: Refusal, output: str) -> NoReturn:
     from zkprov.reports.text import show_refusal
 
     if (known := account()) is not None:
-        known.refused(refused)
+        known.refused(completed_refusal(refused))
     if output == "json":
         print_json(ChangeDocument(refusal=refused))
     show_refusal(completed_refusal(refused))

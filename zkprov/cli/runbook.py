@@ -65,7 +65,7 @@ def runbook() -> None:
 @click.option("--retry", is_flag=True, help="Continue the last run with the step that failed.")
 @click.option("--anew", is_flag=True, help="Give up the unfinished run and start with the first step.")
 @click.option("--outside-window", is_flag=True, help="Ignore the window and the freeze dates; needs --reason.")
-@yes_option_with("Do not ask. An `approve` step then waits for `zkprov runbook approve`.")
+@yes_option_with("Never ask. Only an `approve` step asks; it then waits for `zkprov runbook approve`.")
 @reason_option
 @operator_option
 @output_option

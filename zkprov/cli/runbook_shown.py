@@ -13,8 +13,10 @@ import click
 
 from zkprov.cli.suggested import typed_target
 from zkprov.model.durations import duration_text
+from zkprov.model.errors import StaleError
 from zkprov.reports.text import console, table, table_of_names
 from zkprov.reports.words import counted
+from zkprov.runbooks.record import State
 
 if TYPE_CHECKING:
     from zkprov.engine.journal import Journal
@@ -51,7 +53,10 @@ def record(found: RunbookRecord, book: Runbook, reboots: str = "") -> None:
         "stopped": again,
         "failed": f"fix the cause, then: {again} --retry",
     }.get(str(found.state))
-    if following:
+    if found.state is State.FAILED and found.exit_code == StaleError.exit_code:
+        click.echo(f"next   restore what has changed since the plan, then: {again} --retry")
+        click.echo(f"       or end an unfinished change with zkprov abort, then: {again}")
+    elif following:
         click.echo(f"next   {following}")
 
 

@@ -61,7 +61,10 @@ _ending = with_options(
     click.argument("run", required=False),
     target_options(),
     source_options("that the plan was made with"),
-    yes_option_with("Do not ask. If any client could have written the run, you must name RUN."),
+    yes_option_with(
+        "Never ask. zkprov asks only about a run that it cannot verify, because the ledger is open to all clients. "
+        "To confirm that run, name it."
+    ),
     output_option,
     click.option(
         "--step-timeout",

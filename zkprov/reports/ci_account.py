@@ -20,6 +20,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.events import Reader, between
+from zkprov.reports.words import commented
 
 MEANINGS = {
     0: "done",
@@ -56,7 +57,8 @@ class Failure(msgspec.Struct, frozen=True):
 
     @property
     def lines(self) -> tuple[str, ...]:
-        return (*self.evidence, *(f"next  {step}" for step in self.next))
+        steps = (line for step in self.next for line in step.splitlines())
+        return (*self.evidence, *(f"next  {commented(step)}" for step in steps))
 
 
 class Case(msgspec.Struct, frozen=True):

@@ -58,7 +58,7 @@ def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
         os.close(os.open(part, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o600))
     except OSError as wrong:
         raise BadInput(
-            f"cannot be created: {wrong.strerror}", place=str(path), remedy="give -o another folder"
+            f"cannot be created: {wrong.strerror}", place=str(path), remedy="give --out another folder"
         ) from None
     try:
         with contextlib.closing(database.connect(part, "rw")) as db:
@@ -84,9 +84,9 @@ def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
         if isinstance(wrong, sqlite3.Error):
             database.raise_if_interrupted(wrong)
         if isinstance(wrong, FileExistsError):
-            raise BadInput("the file exists already", place=str(path), remedy="give -o another name") from None
+            raise BadInput("the file exists already", place=str(path), remedy="give --out another name") from None
         raise NotHealthyError(
-            f"cannot be written: {wrong}", place=str(path), remedy="free disk space there, or give -o another folder"
+            f"cannot be written: {wrong}", place=str(path), remedy="free disk space there, or give --out another folder"
         ) from None
     finally:
         part.unlink(missing_ok=True)

@@ -44,10 +44,12 @@ def check_can_be_made(out: Path) -> None:
     """Raises `BadInput` if the file exists, or its folder does not."""
     if out.exists() or out.is_symlink():
         raise BadInput(
-            "the file exists already", place=str(out), remedy="give -o another name; zkprov overwrites nothing"
+            "the file exists already", place=str(out), remedy="give --out another name; zkprov overwrites nothing"
         )
     if not out.absolute().parent.is_dir():
-        raise BadInput("this folder does not exist", place=str(out.absolute().parent), remedy="give -o another folder")
+        raise BadInput(
+            "this folder does not exist", place=str(out.absolute().parent), remedy="give --out another folder"
+        )
 
 
 def find_disks(
@@ -201,7 +203,7 @@ def _fetch(
         free = shutil.disk_usage(place.parent).free
         if size > free:
             what = f"not enough disk space for a copy: it needs {size / 1e6:.1f} MB; {free / 1e6:.1f} MB are free"
-            raise BadInput(what, place=str(place.parent), remedy="give -o a folder on another disk")
+            raise BadInput(what, place=str(place.parent), remedy="give --out a folder on another disk")
         shutil.rmtree(unfinished, ignore_errors=True)
         unfinished.mkdir(mode=0o700)
         say(f"{disk}: copying {size / 1e6:.1f} MB to {place}")
@@ -210,7 +212,7 @@ def _fetch(
         unfinished.rename(place)
     except OSError as error:
         what = f"cannot be written: {error.strerror}"
-        raise BadInput(what, place=str(error.filename or place), remedy="give -o another folder") from None
+        raise BadInput(what, place=str(error.filename or place), remedy="give --out another folder") from None
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
 

@@ -37,6 +37,7 @@ def show_and_found(
     `nothing`: what to print if `made` is None. `carry_out` reports each action as one line, on stderr and for CI.
     """
     from zkprov.ensemble.host_pythons import check_pythons
+    from zkprov.plan.options import check_options
     from zkprov.plan.plan import Refusal
     from zkprov.plan.provenance import unknown_releases
     from zkprov.plan.release_notes import release_notes
@@ -49,13 +50,14 @@ def show_and_found(
     if made is None:
         click.echo(f"{ensemble.inventory.ensemble}: {nothing}")
         ctx.exit(0)
+    options = check_options(typed_options(given), ensemble.inventory)
     check_pythons(ensemble, [h.name for h in hosts])
     show(made, ensemble)
     releases = [h.release for h in hosts if h.release]
     labelled(console(), [("note", note) for note in release_notes(used=releases, installed=releases)])
     if given["dry_run"]:
         ctx.exit(0)
-    options, known = typed_options(given), account()
+    known = account()
     accept_unknown(unknown_releases(releases, options))
     ask_to_apply(given["yes"])
 

@@ -139,6 +139,7 @@ def unit_notes(names: Sequence[str], inventory: Inventory) -> tuple[str, ...]:
     return (
         f"on {', '.join(with_unit)}:",
         "  the folder of the configuration is moved aside too, with any java.env",
+        "  zkprov's logback.xml replaces yours: warnings go to systemd's journal",
         "  zkprov's unit replaces a unit of your own; adopt --revert cannot undo that",
     )
 

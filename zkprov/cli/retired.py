@@ -54,7 +54,7 @@ def list_retired(output: str, **given: Any) -> None:
         attest = f"zkprov retired attest {left.id} --wiped --reason …{typed_target()}"
         following.append(f"{attest}  after you have deleted its data: then the id can be used again")
     if gone := next((r for r in found if r.fate in GONE), None):
-        following.append(f"zkprov retired clear {gone.id}{typed_target()}  forgets the server")
+        following.append(f"zkprov retired clear {gone.id}{typed_target()}  removes this entry; no server is changed")
     labelled(console(), [("next", text) for text in following])
 
 

@@ -19,6 +19,8 @@ from zkprov.model.release import Release
 
 ZOO_CFG, FLAGS, LOGBACK, MY_ID, JAAS = "zoo.cfg", "jvm_flags", "logback.xml", "myid", jaas.NAME
 LOG4J = "log4j.properties"
+_OWN_FLAG = "-XX:IgnoreUnrecognizedVMOptions"
+"""zkprov adds it to the flags that a new server takes from the members. It is no reason for a restart."""
 OF_START = frozenset({FLAGS, LOGBACK, LOG4J})
 """The files that count only if the command that starts the server names them."""
 UNIT, RELEASE = "unit", "release"
@@ -127,7 +129,10 @@ def _compared(name: str, want: str, found: str, *, flags_of_process: bool) -> It
     if name == ZOO_CFG:
         yield from _zoo_cfg(want, found)
     elif name == FLAGS:
-        differ = tuple(_differences(flags_in(found), flags_in(want)))
+        there, wanted = flags_in(found), flags_in(want)
+        if _OWN_FLAG not in wanted:
+            there.pop(_OWN_FLAG, None)
+        differ = tuple(_differences(there, wanted))
         note = (
             "there is no such file; compared with the flags that the server was started with"
             if flags_of_process

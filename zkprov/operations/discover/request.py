@@ -114,6 +114,7 @@ def _check_found(members: Sequence[Member], asked: Sequence[ServerFacts], access
         first, user = members[0], access["ansible_user"]
         log_in = shell_command("ssh {}@{} true", user, first.reach)
         remedy = f"{log_in}  must work; name another user with --ssh-user, a key with --ssh-key"
+        remedy += "\nfor another known_hosts file: export ANSIBLE_SSH_COMMON_ARGS='-o UserKnownHostsFile=FILE'"
         raise NotHealthyError(f"no host could be read over SSH: {first.host.problem}", remedy=remedy)
     if any(m.line or m.setup or (m.facts and m.facts.up) for m in members):
         return

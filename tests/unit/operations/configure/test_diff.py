@@ -242,3 +242,9 @@ def test_apply_takes_no_drift(tmp_path: Path) -> None:
     file.write_text('{"drift": {}, "format": 1}')
     with pytest.raises(BadInput, match="cannot be applied"):
         load_plan(file)
+
+
+def test_the_flag_that_zkprov_adds_for_a_new_server_is_no_difference() -> None:
+    there = Installed({"jvm_flags": "-XX:+IgnoreUnrecognizedVMOptions\n-XX:+UseSerialGC\n"})
+    assert drift_of(WantedFiles({"jvm_flags": "-XX:+UseSerialGC\n"}), there) == ()
+    assert drift_of(WantedFiles({"jvm_flags": "-XX:+UseG1GC\n"}), there) != ()

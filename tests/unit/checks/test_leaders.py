@@ -336,4 +336,4 @@ def test_members_that_nobody_asked_may_well_serve() -> None:
     for name in ("one leader", "members answer", "spare"):
         found = health.gate(name)
         assert found.verdict is UNKNOWN and "quorum lost" not in found.summary, found
-        assert "--connect zk1:2181,zk2:2181" in found.remedy
+        assert "--connect ADDRESS:PORT," in found.remedy

@@ -189,6 +189,23 @@ def step_options(
     )
 
 
+lost_server_options = with_options(
+    click.option(
+        "--dead",
+        multiple=True,
+        metavar="HOST=WHY",
+        help="HOST (name or id) will never return with its data; WHY says how you know. One option for each host.",
+    ),
+    click.option(
+        "--wiped",
+        multiple=True,
+        metavar="HOST=WHY",
+        help="The disk of HOST is empty, not just unmounted. One option for each host.",
+    ),
+)
+"""The operator's statements about lost servers, for `recover` and `backup restore`."""
+
+
 def founding_options(settle: str, *risks: str) -> Decorator:
     """The options of the commands that start a first server without a plan. `risks`: more words for `--accept`."""
     return with_options(

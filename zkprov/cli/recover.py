@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zkprov.cli.founding_command import show_and_found
-from zkprov.cli.options import founding_options, is_placeholder, real_reason, season_option
+from zkprov.cli.options import founding_options, is_placeholder, lost_server_options, real_reason, season_option
 from zkprov.cli.run_command import open_journal
 from zkprov.cli.target_options import ensemble_of, target_options
 from zkprov.cli.unfinished_run import check_journal
@@ -28,18 +28,7 @@ if TYPE_CHECKING:
 
 @click.command()
 @target_options()
-@click.option(
-    "--dead",
-    multiple=True,
-    metavar="HOST=WHY",
-    help="HOST (name or id) will never return with its data; WHY says how you know. One option for each host.",
-)
-@click.option(
-    "--wiped",
-    multiple=True,
-    metavar="HOST=WHY",
-    help="The disk of HOST is empty, not just unmounted. One option for each host.",
-)
+@lost_server_options
 @season_option()
 @click.option(
     "--wait", is_flag=True, help="Wait for newcomer periods (R2), so that this command adds all other servers."

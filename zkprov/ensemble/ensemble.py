@@ -17,21 +17,19 @@ from zkprov.checks.time_limits import QUICK_S, cut_short
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
-from zkprov.ensemble.local_disks import LocalDisks, LocalLook
+from zkprov.ensemble.machines import DiskReader, Machines, PlaySettings, is_accessible, why_inaccessible
+from zkprov.ensemble.real_machines import RealMachines
 from zkprov.ensemble.recent_starts import RecentStarts
-from zkprov.ensemble.state_folder import default_path
 from zkprov.hosts.host import Host
-from zkprov.hosts.own_files import own_files_digest
 from zkprov.inventory.identities import digest_of, known_identities
 from zkprov.inventory.sasl_users import sasl_of
 from zkprov.inventory.super_user import acting_credential, credential_of
 from zkprov.model.acls import Identity
 from zkprov.model.admin_access import AdminAccess
-from zkprov.model.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.dependents import unsigned
 from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput, ZkprovError
-from zkprov.model.facts import Fact, Outcome, ServerFacts, Survey
+from zkprov.model.facts import Fact, ServerFacts, Survey
 from zkprov.model.inventory import SUPER_PASSWORD, Inventory, InventoryHost
 from zkprov.model.ledger_entries import LedgerEntries, Retired
 from zkprov.model.sasl import Sasl
@@ -46,15 +44,12 @@ from zkprov.observe.target import Target
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-    from zkprov.connect.ssh.connections import Connections
-    from zkprov.hosts.ansible.playbooks import Plays
 
 SESSION_S = 6.0
 """The session timeout of clients that make changes. A killed run holds the lock no longer than this."""
 
 SURVEYS = 4
 """How many surveys a plan may take."""
-"""Ansible's connection types that end at an sshd."""
 
 
 class Ensemble:
@@ -74,6 +69,7 @@ class Ensemble:
         tls: Tls | None = None,
         sasl: Sasl | None = None,
         loop: Loop | None = None,
+        machines: Machines | None = None,
     ) -> None:
         """`loop`: an event loop for its sessions, which it may share with other ensembles."""
         self.inventory, self.timeout_s, self.templates = inventory, timeout_s, templates
@@ -83,8 +79,8 @@ class Ensemble:
         """Is called for each task of a playbook. A run sets its own function."""
         self.playbooks = playbooks
         self._tls, self._sasl = tls or tls_of(inventory), sasl or sasl_of(inventory)
-        self.tunnels = Tunnels(inventory.hosts, lambda: self.connections)
-        self._connections: Connections | None = None
+        self.machines = machines or RealMachines(inventory)
+        self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
         self.sessions = Sessions(
             timeout_s=10.0,
             tls=self._tls,
@@ -93,14 +89,12 @@ class Ensemble:
             loop=loop,
             admin_tls=cache(partial(admin_context, inventory)),
             demanded_keyring=self._demanded_keyring,
-            opened=lambda: self._connections.last_opened if self._connections else (0.0, 0.0),
+            opened=lambda: self.machines.last_opened,
         )
-        self._opening = threading.Lock()
         self.retired: tuple[Retired, ...] = ()
         self.dependents = inventory.dependents
         """The systems whose znodes every survey reads."""
         self._extra: list[Target] = []
-        self._disks = LocalDisks([h for h in inventory.hosts if h.connection == "local"])
         self._acting: WeakSet[KazooClient] = WeakSet()
         self._acted: set[str] = set()
         self.last: Survey | None = None
@@ -141,19 +135,7 @@ class Ensemble:
     def close(self) -> None:
         """Close all sessions and connections. A second call does nothing."""
         self.sessions.close()
-        if self._connections is not None:
-            self._connections.close()
-
-    @property
-    def connections(self) -> Connections:
-        """The connections to hosts, one for each, opened when they are needed."""
-        from zkprov.connect.ssh.connections import Connections
-        from zkprov.inventory.sudo_passwords import SudoPasswords
-
-        with self._opening:
-            if self._connections is None:
-                self._connections = Connections(sudo_password=SudoPasswords(self.inventory).find)
-            return self._connections
+        self.machines.close()
 
     def read_credential(self) -> None:
         """Read the credential for changes in the background. Ansible takes 0.7 s to tell a password, as long as a survey takes."""
@@ -265,8 +247,8 @@ class Ensemble:
     def targets(self, names: Sequence[str] | None = None) -> list[Target]:
         """The hosts of the inventory (or those in `names`), and the address of every retired server."""
         hosts = [h for h in self.inventory.hosts if names is None or h.name in names]
-        disks = self._disks.of_look()
-        found = [self._target(h, disks) for h in hosts] + self._extra
+        read_disk = self.machines.disk_reader()
+        found = [self._target(h, read_disk) for h in hosts] + self._extra
         if names is None:
             found += [
                 Target(f"{r.host} (retired {r.id})", r.client, known_as=("retired",))
@@ -379,53 +361,34 @@ class Ensemble:
     def host(self, name: str) -> Host:
         """The host, for changes. Raises `BadInput` for a connection type over which zkprov cannot make any."""
         host = self.inventory_host(name)
-        if host.connection == "local":
-            from zkprov.hosts.local.host import LocalHost
-
-            return LocalHost(host)
-        if not over_ssh(host):
+        if not is_accessible(host):
             raise BadInput(
                 f"ansible_connection {host.connection}: zkprov changes hosts only over `ssh` and `local`",
                 place=f"{self.inventory.path}: {name}",
                 remedy="set ansible_connection to ssh or local; commands that only read work anyway",
             )
-        from zkprov.hosts.ansible.host import AnsibleHost
-
-        return AnsibleHost(host, self.connections, self._plays())
+        return self.machines.host(host, self.play_settings)
 
     def has_hook(self, name: str) -> bool:
-        from zkprov.hosts.ansible.playbooks import has_hook
-
-        return has_hook(self.playbooks, name)
+        return self.machines.has_hook(self.playbooks, name)
 
     def hooks(self, when: str, phase: str, host: str, run: str, *, limit_s: float = 0.0) -> bool:
         """Run the operator's hooks `<when>-<phase>`. Returns whether there is one.
 
         Raises `NotHealthyError` if a hook fails, or takes longer than a playbook may and longer than `limit_s`.
         """
-        if self.playbooks is None:
-            return False
-        plays = self._plays()
-        plays.timeout_s = max(plays.timeout_s, limit_s)
-        return plays.hooks(when, phase, host, run)
+        return self.machines.run_hooks(self.play_settings, when, phase, host, run, limit_s)
 
-    def _plays(self) -> Plays:
-        from zkprov.hosts.ansible.playbooks import Plays
-
-        return Plays(
-            self.inventory.path,
-            playbooks=self.playbooks,
-            artifacts=default_path().parent / "plays",
-            on_event=self.on_play,
-            stop=self.stop,
-        )
+    @property
+    def play_settings(self) -> PlaySettings:
+        return PlaySettings(self.playbooks, self.stop, self.on_play)
 
     def _at(self, host: InventoryHost) -> InventoryHost:
         """The host, with the address at which its server is looked for."""
         server = self.places.get(host.name)
         return host if server is None else host.at(server)
 
-    def _target(self, host: InventoryHost, disks: LocalLook) -> Target:
+    def _target(self, host: InventoryHost, read_disk: DiskReader) -> Target:
         host = self._at(host)
         # the configuration does not say where remote clients are served
         hidden = host.posture.clients or host.client in self.tunnels
@@ -434,7 +397,7 @@ class Ensemble:
             host.client,
             host.admin,
             known_as=("inventory",),
-            disk=partial(self._read_disk, host, disks),
+            disk=partial(read_disk, host),
             address=host.server_address if hidden else None,
             tunnel_host=host.access.host if host.access and host.client in self.tunnels else "",
             admin_access=AdminAccess.of(host.effective),
@@ -444,33 +407,18 @@ class Ensemble:
 
     def next_start_of(self, name: str, change: StartChange = UNCHANGED) -> Fact[StartFacts]:
         """What would start on one host after `change`. Never raises for what the host does."""
-        from zkprov.ensemble.next_start import read_start
-
         host = self.inventory_host(name)
-        if host.connection != "local" and not over_ssh(host):
-            return Fact("next start", detail=f"zkprov cannot read files over ansible_connection {host.connection}")
-        return read_start(host, lambda: self.connections, self.playbooks, change)
+        if not is_accessible(host):
+            return Fact("next start", detail=why_inaccessible(host))
+        return self.machines.next_start(host, self.playbooks, change)
 
     def disk_of(self, name: str) -> Disk | None:
         """The files and the process of one host, without a question to its server; None if they cannot be read."""
-        return self._read_disk(self._at(self.inventory_host(name)), self._disks.of_look()).value
-
-    def _read_disk(self, host: InventoryHost, disks: LocalLook) -> Fact[Disk]:
-        if host.connection == "local":
-            return disks.read(host)
-        if not over_ssh(host):
-            detail = f"zkprov cannot read files over ansible_connection {host.connection}"
-            return Fact("disk", Outcome.NOT_ASKED, detail=detail)
-        from zkprov.observe.host.remote import read_remote
-
-        return read_remote(self.connections, host)
+        read_disk = self.machines.disk_reader()
+        return read_disk(self._at(self.inventory_host(name))).value
 
     def templates_digest(self) -> str:
-        return own_files_digest(self.templates, self.playbooks)
-
-
-def over_ssh(host: InventoryHost) -> bool:
-    return host.access is not None and connection_kind(host.connection) is ConnectionKind.SSH
+        return self.machines.own_files_digest(self.templates, self.playbooks)
 
 
 def _retired_in(survey: Survey) -> set[Retired]:

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
-from zkprov.ensemble.ensemble import over_ssh
-from zkprov.model.errors import UnreachableError
+from zkprov.ensemble.machines import over_ssh
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -24,15 +21,5 @@ def hosts_of(plan: Plan) -> tuple[str, ...]:
 def check_pythons(ensemble: Ensemble, names: Iterable[str]) -> None:
     """Raises `NotHealthyError` for a host without a Python for Ansible. A host that is down is left to the gates."""
     hosts = [h for name in names if (h := ensemble.inventory.host(name)) is not None and over_ssh(h)]
-    if not hosts:
-        return
-    from zkprov.hosts.ansible.host import AnsibleHost
-
-    def check(name: str) -> None:
-        host = ensemble.host(name)
-        with contextlib.suppress(UnreachableError):
-            if isinstance(host, AnsibleHost):
-                host.check_python()
-
-    with ThreadPoolExecutor(min(32, len(hosts))) as pool:
-        list(pool.map(check, [h.name for h in hosts]))
+    if hosts:
+        ensemble.machines.check_pythons(hosts, ensemble.play_settings)

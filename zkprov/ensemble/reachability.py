@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-import socket
 from collections.abc import Set
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
-from zkprov.connect.names import addresses_of
-from zkprov.debug_log import Exchange
-from zkprov.ensemble.ensemble import over_ssh
+from zkprov.ensemble.machines import over_ssh
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.facts import Reach
 from zkprov.model.inventory import InventoryHost
@@ -29,8 +24,6 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
     joiner = ensemble.inventory_host(name)
     if not over_ssh(joiner):
         return ()
-    from zkprov.observe.host.reachability import read_reachability
-
     members = members_on_hosts(ensemble, name, live)
     there = [(a.host, p) for s in live.servers if s.id != server.id for a in s.addresses for p in _ports(a)]
     here = [(a.host, p) for a in server.addresses for p in _ports(a)]
@@ -39,7 +32,7 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
     others = {s.id for s in live.servers} - {s.id for h, s in members if over_ssh(h)} - {server.id}
     why = "not asked: it is not an inventory host with an SSH connection"
     unasked = tuple(Reach(str(server_id), problem=why) for server_id in sorted(others))
-    return (*read_reachability(ensemble.connections, asked, list(names)), *unasked)
+    return (*ensemble.machines.reachability(asked, list(names)), *unasked)
 
 
 def members_on_hosts(ensemble: Ensemble, name: str, live: Members) -> list[tuple[InventoryHost, Server]]:
@@ -55,8 +48,7 @@ def members_on_hosts(ensemble: Ensemble, name: str, live: Members) -> list[tuple
     if not other_hosts or not others:
         return found
     names = list({h.address for h in other_hosts} | {a.host for s in others for a in s.addresses})
-    with ThreadPoolExecutor(min(32, len(names))) as pool:
-        resolved = dict(zip(names, pool.map(addresses_of, names), strict=True))
+    resolved = ensemble.machines.addresses(names)
     return found + [
         (h, s)
         for h in other_hosts
@@ -69,23 +61,11 @@ def listening_places(ensemble: Ensemble, name: str, places: Set[HostPort]) -> se
     """Those endpoints of a host's server where something listens, as that host sees it."""
     host = ensemble.inventory_host(name)
     if over_ssh(host):
-        from zkprov.observe.host.reachability import read_reachability
-
-        (seen,) = read_reachability(ensemble.connections, [(host, sorted((p.host, p.port) for p in places))], [])
+        (seen,) = ensemble.machines.reachability([(host, sorted((p.host, p.port) for p in places))], [])
         if seen.problem:
             raise NotHealthyError(seen.problem, place=name, remedy="zkprov status")
         return {p for p in places if seen.ports.get((p.host, p.port)) == "open"}
-    return {p for p in places if _listens_at(p)}
-
-
-def _listens_at(place: HostPort) -> bool:
-    with (
-        contextlib.suppress(OSError),
-        Exchange(place, "connect"),
-        socket.create_connection((place.host, place.port), 1.0),
-    ):
-        return True
-    return False
+    return ensemble.machines.listening_here(places)
 
 
 def _ports(address: ServerAddress) -> tuple[int, int]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import PurePosixPath
-from typing import Any
+from typing import Any, Protocol
 
 import msgspec
 
@@ -17,14 +17,29 @@ from zkprov.remote import standalone
 from zkprov.resources import program
 
 
+class Standalone(Protocol):
+    """The host of a standalone server. Its methods can be repeated, and raise like those of `Host`."""
+
+    def try_ports(self, *, on_all: bool) -> QuorumPorts:
+        """Whether a server can listen where the inventory says. `on_all`: it will listen on all interfaces."""
+
+    def write_myid(self, server: int, run: str, attempt: int) -> None:
+        """Write the id `server` to `myid`."""
+
+    def restore_myid(self, server: int, run: str, attempt: int) -> None:
+        """Undo `write_myid`."""
+
+    def forget_dynamic_config(self, run: str, attempt: int) -> None:
+        """Let `put_back` restore the zoo.cfg of a stopped server that was the only member of its ensemble."""
+
+
 class StandaloneHost:
-    """Its methods can be repeated, and raise like those of `Host`. `connections`: is called only for another machine."""
+    """The real `Standalone`. `connections`: is called only for another machine."""
 
     def __init__(self, host: Host, connections: Callable[[], ProgramRunner]) -> None:
         self._host, self._connections = host, connections
 
     def try_ports(self, *, on_all: bool) -> QuorumPorts:
-        """Whether a server can listen where the inventory says. `on_all`: it will listen on all interfaces."""
         host = self._host.host
         ports = [host.quorum_port, host.election_port]
         return msgspec.convert(self._act("try_ports", address=host.address, ports=ports, on_all=on_all), QuorumPorts)
@@ -36,7 +51,6 @@ class StandaloneHost:
         self._act("restore_myid", server=server, run=run, attempt=attempt)
 
     def forget_dynamic_config(self, run: str, attempt: int) -> None:
-        """Let `put_back` restore the zoo.cfg of a stopped server that was the only member of its ensemble."""
         self._act("forget_dynamic_config", run=run, attempt=attempt)
 
     def _act(self, act: str, **more: Any) -> Any:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
 import secrets
 from collections.abc import Iterable, Iterator
 from functools import cache
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.host_files import read_installed
-from zkprov.limited_read import open_file
 from zkprov.model.config.secrets import Seal
 from zkprov.model.inventory import InventoryHost
 from zkprov.plan.host_changes import STARTING
@@ -32,7 +30,7 @@ def check_new_hosts(ensemble: Ensemble, names: Iterable[str]) -> Refusal | None:
 
 def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installation]) -> Refusal | None:
     """A URL or a missing file is left to the run, which may be on another machine."""
-    sha512_of = cache(_sha512_of)
+    sha512_of = cache(ensemble.machines.archive_sha512)
     for name, named_release, kind in installations:
         host = ensemble.inventory.host(name)
         if host is None or host.connection == "local" or host.why_no_switch:
@@ -56,18 +54,6 @@ def _installations(plan: Plan) -> Iterator[_Installation]:
             yield from ((name, step.release, step.kind) for name in step.hosts)
         elif step.kind in STARTING:
             yield step.host, step.release, step.kind
-
-
-def _sha512_of(path: str) -> str | None:
-    """None if the file cannot be read."""
-    digest = hashlib.sha512()
-    try:
-        with open_file(path) as file:
-            while piece := file.read(1 << 20):
-                digest.update(piece)
-    except OSError:
-        return None
-    return digest.hexdigest()
 
 
 def _needs_archive(ensemble: Ensemble, host: InventoryHost, release: str, kind: StepKind) -> bool:

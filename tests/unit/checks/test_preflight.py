@@ -16,6 +16,7 @@ from zkprov.checks.preflight import preflight
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.reachability import members_on_hosts
+from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.facts import Reach
 from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.members import Members
@@ -109,7 +110,8 @@ def test_a_member_is_found_by_name_or_address(
 
     monkeypatch.setattr(socket, "getaddrinfo", resolve)
     hosts = (InventoryHost("zk1", address), InventoryHost("zk4", "10.0.0.9"))
-    ensemble = cast(Ensemble, SimpleNamespace(inventory=Inventory("zk", "i.yml", hosts, "")))
+    inventory = Inventory("zk", "i.yml", hosts, "")
+    ensemble = cast(Ensemble, SimpleNamespace(inventory=inventory, machines=RealMachines(inventory)))
     live = Members((Server(1, (ServerAddress(line, port, 3888),)),))
     found = members_on_hosts(ensemble, "zk4", live)
     assert [(host.name, server.id) for host, server in found] == ([("zk1", 1)] if known else [])

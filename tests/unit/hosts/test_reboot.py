@@ -20,6 +20,7 @@ from tests.unit.facts_made import inventory
 from tests.unit.plans_made import plan
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.gates import GateFailed
+from zkprov.ensemble.real_machines import RealMachines
 from zkprov.hosts.ansible import host as ansible_host
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays
@@ -138,7 +139,8 @@ def test_this_machine_is_not_rebooted(remote: AnsibleHost) -> None:
     with pytest.raises(BadInput, match=r"zk1: this host is the machine on which zkprov runs .*as a lab's hosts are"):
         here.reboot("", 1)
     hosts = tuple(InventoryHost(name=f"zk{i}", address=f"zk{i}") for i in (1, 2))
-    world: Any = SimpleNamespace(inventory=Inventory("kafka", "hosts.yml", hosts, ""))
+    inventory = Inventory("kafka", "hosts.yml", hosts, "")
+    world: Any = SimpleNamespace(inventory=inventory, machines=RealMachines(inventory))
     reboot_steps.check_not_this_machine(world, {"zk2": boot_here()}, ["zk1"])
     with pytest.raises(
         BadInput, match="zk2: this host is the machine on which zkprov runs, so zkprov cannot reboot it"

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.installed import Installed
 from zkprov.model.inventory import Inventory, InventoryHost, ReleaseSource
 from zkprov.operations import local_archives
@@ -32,7 +33,8 @@ def test_only_a_wrong_archive_that_is_needed_is_refused(tmp_path, monkeypatch, s
     (tmp_path / "zk.tar.gz").write_bytes(b"jars")
     source = ReleaseSource(archive=str(tmp_path / file), sha512=sha512)
     host = InventoryHost("zk1", "zk1", release="3.8.6", releases={"3.8.6": source})
-    ensemble = SimpleNamespace(inventory=Inventory("kafka", "hosts.yml", (host,), ""))
+    inventory = Inventory("kafka", "hosts.yml", (host,), "")
+    ensemble = SimpleNamespace(inventory=inventory, machines=RealMachines(inventory))
     there = {"zk1": SimpleNamespace(value=Installed({}, releases=installed))}
     monkeypatch.setattr(local_archives, "read_installed", lambda *_: there)
 

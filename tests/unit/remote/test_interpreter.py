@@ -112,7 +112,7 @@ def test_a_host_is_refused_before_anything_is_begun(
 ) -> None:
     host = InventoryHost("zk1", "10.0.0.1", access=Access("10.0.0.1", python=named))
     ensemble = Ensemble(Inventory("zk", str(tmp_path / "i.yml"), (host,), ""))
-    ensemble._connections = told = Told(found, own)
+    ensemble.machines._connections = told = Told(found, own)
     with pytest.raises(NotHealthyError, match=said) if said else contextlib.nullcontext():
         check_pythons(ensemble, ["zk1", "one that is in no inventory"])
     assert told.asked

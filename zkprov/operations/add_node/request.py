@@ -12,7 +12,6 @@ from zkprov.checks.health import Health
 from zkprov.checks.inventory_mismatch import inventory_mismatches
 from zkprov.checks.topology import release_of, topology_of
 from zkprov.checks.verdict import first_stop
-from zkprov.connect.names import resolve
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.preflight import run_preflight
@@ -38,7 +37,7 @@ def request_add(
     if len(set(names)) != len(names):
         raise BadInput("a host is named twice", place=" ".join(names), remedy="name each host once")
     for host in hosts:
-        check_resolves(host)
+        check_resolves(ensemble, host)
     request = AddRequest(new_provenance(ensemble, made_by), options, hosts)
     health = steady_health(ensemble)
     plan = plan_add(health, ensemble.inventory, request)
@@ -140,11 +139,11 @@ def named_host(inventory: Inventory, name: str) -> InventoryHost:
     return found
 
 
-def check_resolves(host: InventoryHost) -> None:
+def check_resolves(ensemble: Ensemble, host: InventoryHost) -> None:
     if host.tunnel:
         return  # only the far end of the tunnel must resolve its name
     try:
-        resolve(host.address)
+        ensemble.machines.resolve(host.address)
     except (OSError, UnicodeError) as error:
         what = f"{host.address} does not resolve: {getattr(error, 'strerror', None) or error}"
         remedy = "set its ansible_host or zkprov_address in the inventory, or correct your DNS"

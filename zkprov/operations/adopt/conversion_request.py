@@ -7,7 +7,6 @@ from zkprov.checks.standalone import lone_standalone
 from zkprov.connect.kazoo_client import close
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.reconfig import why_no_right
-from zkprov.hosts.standalone import StandaloneHost
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.errors import ZkprovError
@@ -45,7 +44,7 @@ def _try_ports(ensemble: Ensemble, facts: ServerFacts) -> QuorumPorts:
         # the plan refuses a host that cannot be read
         return QuorumPorts()
     on_all = disk.settings.get(LISTEN_ON_ALL, "").lower() == "true"
-    return StandaloneHost(ensemble.host(facts.name), lambda: ensemble.connections).try_ports(on_all=on_all)
+    return ensemble.machines.standalone(ensemble.host(facts.name)).try_ports(on_all=on_all)
 
 
 def _why_no_right(ensemble: Ensemble, facts: ServerFacts) -> str:

@@ -21,7 +21,6 @@ from zkprov.engine.step_tools import take_fence
 from zkprov.engine.time_limit import time_limit
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S
-from zkprov.hosts.standalone import StandaloneHost
 from zkprov.model.backup import BackupInfo, name_of
 from zkprov.model.durations import short_duration
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
@@ -52,7 +51,7 @@ class ConversionSteps(PlanRun):
         self.name = self.restart.host
         self.outage_s = 0.0
         self.host = self.ensemble.host(self.name)
-        self.files = StandaloneHost(self.host, lambda: self.ensemble.connections)
+        self.files = self.ensemble.machines.standalone(self.host)
 
     def act(self, step: Step) -> tuple[str, float]:
         take_fence(self, self.host, step)

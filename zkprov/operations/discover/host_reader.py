@@ -9,14 +9,14 @@ from pathlib import Path
 from typing import Any
 
 from zkprov.connect.names import addresses_of
-from zkprov.ensemble.ensemble import Ensemble, over_ssh
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.machines import over_ssh
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.facts import ServerFacts
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.server_setup import HostSetup, ServerSetup
-from zkprov.observe.host.reachability import read_reachability
 from zkprov.observe.host.server_setup import Wanted, read_local_setup, read_remote_setup
 from zkprov.observe.target import is_local_address
 from zkprov.operations.discover.matching import matching_servers
@@ -103,7 +103,7 @@ class HostReader:
         witness = next((host for at, host in self._hosts.items() if not self._failed(at)), None)
         if not names or witness is None:
             return {}
-        (answer,) = read_reachability(self._ensemble.connections, [(witness, ())], list(names))
+        (answer,) = self._ensemble.machines.reachability([(witness, ())], list(names))
         return {name: next((a for a in found if not loopback(a)), name) for name, found in answer.names.items()}
 
     def _read_hosts(self, wanted: Iterable[tuple[str, Wanted]]) -> None:
@@ -167,4 +167,4 @@ def _read_host(ensemble: Ensemble, host: InventoryHost, wanted: Wanted) -> HostS
     if not over_ssh(host):
         what = f"zkprov cannot read files over ansible_connection {host.connection}"
         return HostSetup(problem=what, remedy="use ssh or local")
-    return read_remote_setup(ensemble.connections, host, wanted)
+    return read_remote_setup(ensemble.machines.connections, host, wanted)

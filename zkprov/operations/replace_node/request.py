@@ -41,7 +41,7 @@ def request_replace(
         what = f"{new} is {old}: a server cannot replace itself"
         remedy = f"name another host; if {old} has a new disk: zkprov replace-node {old} --same-host"
         raise BadInput(what, place=ensemble.inventory.path, remedy=remedy)
-    check_resolves(host)
+    check_resolves(ensemble, host)
     role = Role.OBSERVER if leaver.part == "observer" else Role.PARTICIPANT
     options = msgspec.structs.replace(options, role=role)
     request = ReplaceRequest(new_provenance(ensemble, made_by), options, (host,), leaver.name)

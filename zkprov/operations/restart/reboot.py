@@ -17,7 +17,7 @@ from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
-from zkprov.hosts.reboot import boot_here, this_machine
+from zkprov.hosts.reboot import this_machine
 from zkprov.model.boot import Boot
 from zkprov.model.durations import short_duration
 from zkprov.model.errors import NotHealthyError
@@ -59,7 +59,7 @@ def check_not_this_machine(ensemble: Ensemble, boots: dict[str, Boot | str], nam
     """Raises `BadInput` if one of `names` is the machine on which zkprov runs, whatever the connection is."""
     here = None
     with contextlib.suppress(NotHealthyError):  # for example, not on Linux
-        here = boot_here().boot
+        here = ensemble.machines.boot_here().boot
     for name in names:
         host, boot = ensemble.inventory.host(name), boots.get(name)
         if host is not None and (host.connection == "local" or (isinstance(boot, Boot) and boot.boot == here)):

@@ -30,7 +30,7 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
     """
     by_id = next((h for h in ensemble.inventory.hosts if str(h.id) == name), None)
     host = ensemble.inventory.host(name) or by_id or named_host(ensemble.inventory, name)
-    check_resolves(host)
+    check_resolves(ensemble, host)
     survey = look_where_they_are(ensemble, ensemble.survey())
     live = live_members(topology_of(survey))
     server = _on_disk(survey, host, ensemble.inventory.hosts, live)

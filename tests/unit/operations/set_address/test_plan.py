@@ -15,8 +15,9 @@ from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.reachability import listening_places
+from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.disk_facts import Disk
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.tls_mode import TlsMode
 from zkprov.operations.set_address import undo as address_undo
@@ -74,7 +75,8 @@ def test_who_is_got_through_to_by_his_place_keeps_it(more: dict[str, object], wh
 
 
 def test_whether_anything_listens_is_tried() -> None:
-    world = SimpleNamespace(inventory_host=lambda _: host(1))
+    machines = RealMachines(Inventory("zk", "i.yml", (host(1),), ""))
+    world = SimpleNamespace(inventory_host=lambda _: host(1), machines=machines)
     with socket.create_server(("127.0.0.1", 0)) as open_, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         here, not_here = (HostPort("127.0.0.1", s.getsockname()[1]) for s in (open_, closed))

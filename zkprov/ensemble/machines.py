@@ -1,0 +1,138 @@
+"""The protocol `Machines`: all that zkprov reads from hosts and does to them. `real_machines` implements it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence, Set
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+from zkprov.model.connection_kinds import ConnectionKind, connection_kind
+
+if TYPE_CHECKING:
+    from pathlib import Path
+    from threading import Event
+
+    from zkprov.connect.ssh.connections import Connections
+    from zkprov.hosts.host import Host
+    from zkprov.hosts.standalone import Standalone
+    from zkprov.model.boot import Boot
+    from zkprov.model.capacity import HostCapacity
+    from zkprov.model.certificates import Stores
+    from zkprov.model.config.secrets import Seal
+    from zkprov.model.disk_facts import Disk
+    from zkprov.model.facts import Fact, Reach
+    from zkprov.model.installed import Installed
+    from zkprov.model.inventory import InventoryHost
+    from zkprov.model.jvm import Jvm
+    from zkprov.model.server import HostPort
+    from zkprov.model.server_failure import ServerFailure
+    from zkprov.model.start_facts import StartChange, StartFacts
+
+DiskReader = Callable[["InventoryHost"], "Fact[Disk]"]
+"""Reads the files and the process of a host. Never raises for what the host does."""
+
+PortsToTry = tuple["InventoryHost", Sequence[tuple[str, int]]]
+"""A host, and the addresses and ports to which it must connect."""
+
+
+class PlaySettings(NamedTuple):
+    """How playbooks and hooks are run.
+
+    `playbooks`: the operator's folder, if there is one
+    `stop`: ends a playbook that is running
+    `on_event`: is called for each task
+    """
+
+    playbooks: Path | None
+    stop: Event
+    on_event: Callable[[dict[str, Any]], None] | None
+
+
+class Machines(Protocol):
+    """The hosts of one inventory, and the machine on which zkprov runs.
+
+    A method that takes several hosts or names asks all of them at once.
+    """
+
+    @property
+    def connections(self) -> Connections:
+        """The SSH connections, for tunnels and `discover`. Each is opened when it is needed."""
+
+    @property
+    def last_opened(self) -> tuple[float, float]:
+        """When the last SSH connection was opened, as `Connections` tells it; zeros if there is none."""
+
+    def close(self) -> None:
+        """Close all connections. A second call does nothing."""
+
+    def host(self, host: InventoryHost, settings: PlaySettings) -> Host:
+        """The host, for changes. Its connection is `local` or SSH."""
+
+    def standalone(self, host: Host) -> Standalone:
+        """The acts on a host that only the conversion of a standalone server needs."""
+
+    def has_hook(self, playbooks: Path | None, name: str) -> bool:
+        """Whether the operator has the hook `name`."""
+
+    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
+        """Run the operator's hooks `<when>-<phase>`. Returns whether there is one.
+
+        Raises `NotHealthyError` if a hook fails, or takes longer than a playbook may and longer than `limit_s`.
+        """
+
+    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
+        """Raises `NotHealthyError` for a host without a Python for Ansible. A host that is down is skipped."""
+
+    def disk_reader(self) -> DiskReader:
+        """A reader for one survey. Its reads may share one list of processes."""
+
+    def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
+        """What would start on a host after `change`. Never raises for what the host does."""
+
+    def stores(self, host: InventoryHost) -> Stores:
+        """The key and trust stores that the inventory names for a host."""
+
+    def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
+        """Host → what is installed there for its server. Secrets are sealed."""
+
+    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
+        """Host → the Java process of its server. It is empty if the host cannot be read."""
+
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
+        """Host → its heap, memory and free disk space; None if it cannot be read."""
+
+    def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
+        """The first cause of a failure that a server has logged within this time. It may contain secrets."""
+
+    def reachability(self, asked: Sequence[PortsToTry], names: Sequence[str]) -> tuple[Reach, ...]:
+        """How each of these hosts resolves `names`, and which of its ports it reaches."""
+
+    def listening_here(self, places: Set[HostPort]) -> set[HostPort]:
+        """Those of `places` that accept a connection from this machine."""
+
+    def resolve(self, name: str) -> frozenset[str]:
+        """The addresses that a name has on this machine. Raises OSError, and UnicodeError if it is not a name."""
+
+    def addresses(self, names: Sequence[str]) -> dict[str, frozenset[str]]:
+        """Name → its addresses on this machine; empty if it does not resolve."""
+
+    def boot_here(self) -> Boot:
+        """The boot of this machine. Raises `NotHealthyError` if it is unknown."""
+
+    def archive_sha512(self, path: str) -> str | None:
+        """The checksum of an archive on this machine; None if it cannot be read."""
+
+    def own_files_digest(self, templates: Path | None, playbooks: Path | None) -> str:
+        """The digest of the operator's templates and playbooks. Raises `BadInput` for a folder that is too large."""
+
+
+def over_ssh(host: InventoryHost) -> bool:
+    return host.access is not None and connection_kind(host.connection) is ConnectionKind.SSH
+
+
+def is_accessible(host: InventoryHost) -> bool:
+    """Whether zkprov can read and change files over the host's connection type."""
+    return host.connection == "local" or over_ssh(host)
+
+
+def why_inaccessible(host: InventoryHost) -> str:
+    return f"zkprov cannot read files over ansible_connection {host.connection}"

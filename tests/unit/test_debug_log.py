@@ -23,6 +23,7 @@ from tests.unit.receivers import Webhook, hook_fixture, wait_for
 from tests.unit.ssh_peer import ECHO, Keys, Make, connections, keys, sshds
 from zkprov import cli, debug_log
 from zkprov.cli import lab_demo
+from zkprov.cli.failure import exit_code_of, print_failure
 from zkprov.cli.shared_options import with_subcommands
 from zkprov.connect.logged_requests import log_requests, request_text
 from zkprov.connect.ssh.connections import Connections
@@ -301,7 +302,8 @@ def test_an_unexpected_error_shows_its_traceback_without_secrets(log: Log, monke
     try:
         raise KeyError("x") from ValueError(SECRET)
     except KeyError as wrong:
-        assert cli._report_error(wrong) == 1
+        print_failure(wrong, [])
+        assert exit_code_of(wrong, []) == 1
     assert "\nValueError\n" in log() and "\nKeyError\n" in log()
     assert "Traceback" in log() and __file__ in log() and "again with -v" in log()
     assert SECRET not in log()

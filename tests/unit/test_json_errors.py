@@ -13,6 +13,7 @@ import pytest
 from tests.unit.plans_made import plan
 from zkprov import cli
 from zkprov.cli.json_error import wants_json
+from zkprov.cli.surroundings import Surroundings
 from zkprov.engine.journal import Journal
 from zkprov.model import errors
 from zkprov.reports.terminal import guarded
@@ -41,9 +42,8 @@ def test_whatever_stops_a_command_is_a_refusal_with_its_exit_code(problem, capsy
         raise kind("it is so", place="here", remedy="one\ntwo")
 
     monkeypatch.setattr(cli.zkprov, "main", stopped)
-    monkeypatch.setattr(sys, "argv", ["zkprov", "apply", "plan.json", "--output", "json"])
     with guarded():
-        assert cli._run_command() == kind.exit_code
+        assert cli.run_command_line(["apply", "plan.json", "--output", "json"], Surroundings()) == kind.exit_code
     out, err = capsys.readouterr()
     found = refusal_in(out)
     assert (found["headline"], found["exit_code"]) == ("here: it is so", kind.exit_code)
@@ -57,9 +57,8 @@ def test_a_document_that_was_printed_is_not_followed_by_another(capsys, monkeypa
         raise errors.BusyError("too late")
 
     monkeypatch.setattr(cli.zkprov, "main", stopped)
-    monkeypatch.setattr(sys, "argv", ["zkprov", "apply", "plan.json", "--output", "json"])
     with guarded():
-        assert cli._run_command() == 5
+        assert cli.run_command_line(["apply", "plan.json", "--output", "json"], Surroundings()) == 5
     assert capsys.readouterr().out == "{}\n"
 
 

@@ -9,17 +9,18 @@ import gc
 import importlib
 import signal
 import sys
+from functools import partial
 from itertools import pairwise
 
 import click
 
 from zkprov import __version__
 from zkprov.cli.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
-from zkprov.cli.json_error import error_document, requested_output
 from zkprov.cli.repeated_options import refuse_repeated
 from zkprov.cli.shared_options import HelpContext, prepare
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import completed, sources_option, target_option
+from zkprov.cli.surroundings import KEY, Surroundings
 from zkprov.cli.verbose_option import add_verbose_option
 from zkprov.reports.terminal import guarded
 
@@ -208,7 +209,7 @@ class LazyGroup(click.Group):
 def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, journal: str | None) -> None:
     """Store the options that precede the command, and read the configuration file."""
     ctx.with_resource(guarded())
-    ctx.obj = {"inventory": inventory, "ensemble": ensemble, "journal": journal}
+    ctx.obj = {**(ctx.obj or {}), "inventory": inventory, "ensemble": ensemble, "journal": journal}
     # a broken configuration file must not hide the help
     if ctx.invoked_subcommand and not ctx.meta[ASKS_FOR_HELP]:
         from zkprov.cli.config_file import use_defaults
@@ -225,76 +226,26 @@ def main() -> None:
     # a collection of all imported objects takes 20 ms, and could come in the middle of a step or a survey
     gc.set_threshold(YOUNG)
     with guarded():
-        code = _run_command()
+        code = run_command_line(sys.argv[1:], Surroundings())
     # the command has ended; during its exit, Python restores the default handlers, and a signal would kill it
     on_signal(signal.SIG_IGN)
     if code == INTERRUPTED:
         exit_interrupted()
-    sys.exit(code if isinstance(code, int) else 0)
+    sys.exit(code)
 
 
-def _run_command() -> object:
+def run_command_line(words: list[str], around: Surroundings) -> int:
+    """Run one command, and return its exit code. Errors are shown, not raised. `words`: those after `zkprov`."""
     try:
-        code = zkprov.main(standalone_mode=False, prog_name="zkprov")
+        code = zkprov.main(args=list(words), standalone_mode=False, prog_name="zkprov", obj={KEY: around})
     except click.exceptions.Exit as end:
-        code = end.exit_code
-    except click.ClickException as wrong:
-        if _is_plugin():
-            return _report_as_plugin(wrong.format_message())
-        wrong.show()
-        code = wrong.exit_code
-        ctx = getattr(wrong, "ctx", None)
-        error_document(wrong.format_message(), f"{ctx.command_path if ctx else 'zkprov'} --help", code)
-    except (click.Abort, KeyboardInterrupt) as stopped:
-        # Click's own exception is raised from the one that has the message
-        said = str(stopped) or str(stopped.__cause__ or "") or "stopped; nothing was changed"
-        click.echo(said, err=True)
-        code = INTERRUPTED
-        error_document(said, "", code)
+        return end.exit_code
     except BrokenPipeError:
         sys.stderr.close()
-        code = 1
-    except Exception as wrong:
-        code = _report_error(wrong)
-    return code
+        return 1
+    except (Exception, KeyboardInterrupt) as wrong:
+        from zkprov.cli.failure import exit_code_of, print_failure
 
-
-def _is_plugin() -> bool:
-    return "check" in sys.argv and requested_output(sys.argv[1:]) == "nagios"
-
-
-def _report_as_plugin(problem: str) -> int:
-    """For an error before `check` has begun. Nagios would take exit code 2 for a critical ensemble."""
-    from zkprov.reports.monitoring import nagios_failed
-
-    line, code = nagios_failed(problem)
-    click.echo(line)
-    return code
-
-
-def _report_error(wrong: Exception) -> int:
-    from zkprov.model.errors import ZkprovError
-
-    if isinstance(wrong, ZkprovError) and _is_plugin():
-        return _report_as_plugin(str(wrong))
-    if isinstance(wrong, ZkprovError):
-        from zkprov.reports.text import show_error
-
-        show_error(wrong)
-        error_document(str(wrong), wrong.remedy, wrong.exit_code)
-        return wrong.exit_code
-    import os
-    import traceback
-
-    from zkprov import debug_log
-
-    if os.environ.get("ZKPROV_TRACEBACK"):
-        traceback.print_exc()
-    elif debug_log.is_on():
-        debug_log.note_traceback(wrong)
-    said = f"zkprov itself failed: {type(wrong).__name__}: {wrong}"
-    remedy = "zkprov history  # shows whether a run was started\nto report it, run the command again with -v, and add its output"
-    click.echo(f"error: {said}", err=True)
-    click.echo("next   " + remedy.replace("\n", "\n       "), err=True)
-    error_document(said, remedy, 1)
-    return 1
+        around.show(wrong, partial(print_failure, wrong, words))
+        return exit_code_of(wrong, words)
+    return code if isinstance(code, int) else 0

@@ -13,8 +13,8 @@ from zkprov.cli.change_command import exit_refused
 from zkprov.cli.fleet_change import RememberingCommand, fleet_change
 from zkprov.cli.options import duration_option, operator_option, output_option
 from zkprov.cli.output import print_document
-from zkprov.cli.run_command import SignalHandler
 from zkprov.cli.suggested import typed_target
+from zkprov.cli.surroundings import surroundings
 from zkprov.cli.target_options import ensemble_of, playbooks_option, target_options
 from zkprov.reports.terminal import say
 
@@ -61,10 +61,14 @@ def create(ctx: click.Context, /, data_of: str | None, made_by: str | None, outp
 
     with ensemble_of(given) as ensemble, showing_progress("checking the ensemble") as meters:
         health = Watcher(ensemble, clients=False).watch_until_clear()
-        ensemble.stop = SignalHandler(
-            again=f"zkprov backup create{typed_target()}    also removes what this one left behind",
-            first="removing the copied files",
-        ).stop
+        ensemble.stop = (
+            surroundings()
+            .stop_signal(
+                again=f"zkprov backup create{typed_target()}    also removes what this one left behind",
+                first="removing the copied files",
+            )
+            .stop
+        )
         made = make(ensemble, health, operator_name(made_by), data_of, meters)
     if isinstance(made, Refusal):
         exit_refused(made, output)

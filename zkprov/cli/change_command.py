@@ -23,7 +23,7 @@ from zkprov.cli.options import (
     typed_options,
     with_options,
 )
-from zkprov.cli.output import print_json
+from zkprov.cli.output import print_json, show
 from zkprov.cli.run_command import run_with_journal
 from zkprov.cli.suggested import completed_refusal, typed_target
 from zkprov.cli.target_options import ensemble_of, target_options
@@ -292,7 +292,7 @@ def exit_refused(refused: Refusal, output: str) -> NoReturn:
         known.refused(completed_refusal(refused))
     if output == "json":
         print_json(ChangeDocument(refusal=refused))
-    show_refusal(completed_refusal(refused))
+    show(completed_refusal(refused), show_refusal)
     raise click.exceptions.Exit(refused.exit_code)
 
 
@@ -303,4 +303,4 @@ def print_plan(made: Plan, output: str) -> None:
     if output == "json":
         print_json(ChangeDocument(plan=made))
     else:
-        show_plan(made)
+        show(made, show_plan)

@@ -12,6 +12,7 @@ import click
 
 from zkprov.cli import CHANGES, COMMANDS, zkprov
 from zkprov.cli.shared_options import with_subcommands
+from zkprov.cli.surroundings import surroundings
 from zkprov.model.errors import BadInput
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ def places() -> tuple[Path, ...]:
 def configured(ctx: click.Context) -> Defaults | None:
     """The values of the configuration file, with full paths; None if there is no file. Raises `BadInput`."""
     if _READ not in ctx.meta:
-        path = _find()
+        path = _find() if surroundings().reads_config_file else None
         ctx.meta[_READ] = None if path is None else _read(path)
     found: Defaults | None = ctx.meta[_READ]
     return found

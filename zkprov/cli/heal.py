@@ -10,7 +10,7 @@ import click
 from zkprov.cli import completion
 from zkprov.cli.change_command import Made, TypedChange, exit_refused, nothing_to_do, plan_and_run, plan_only
 from zkprov.cli.options import plan_options, run_options, season_option, step_options, with_options
-from zkprov.cli.output import print_json
+from zkprov.cli.output import print_json, show
 from zkprov.cli.run_command import open_journal
 from zkprov.cli.suggested import completed_result
 from zkprov.cli.target_options import target_options
@@ -67,7 +67,7 @@ def _print_nothing_to_heal(ensemble: Ensemble, output: str, journal: Journal) ->
 
     ended = nothing_to_heal(f"{ensemble.inventory.ensemble}: there is no split; nothing to heal", ensemble, journal)
     if output == "text":
-        show_result(completed_result(ended))
+        show(completed_result(ended), show_result)
     elif ended.evidence:
         from zkprov.reports.documents import ChangeDocument
 

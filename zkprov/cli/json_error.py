@@ -14,9 +14,9 @@ _OPTION = re.compile(r"--output|-[yvK]*o")
 _JOINED = re.compile(r"(?:--output=|-[yvK]*o)(.+)")
 
 
-def error_document(problem: str, remedy: str, exit_code: int) -> None:
+def error_document(words: Sequence[str], problem: str, remedy: str, exit_code: int) -> None:
     """Print the error as a refusal, if JSON was requested and nothing is on stdout yet."""
-    if not wants_json(sys.argv[1:]) or (isinstance(sys.stdout, Guarded) and sys.stdout.wrote):
+    if not wants_json(words) or (isinstance(sys.stdout, Guarded) and sys.stdout.wrote):
         return
     from zkprov.cli.output import print_json
     from zkprov.plan.plan import Refusal

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
@@ -13,6 +12,7 @@ import click
 from zkprov.cli.ci_reports import report_options
 from zkprov.cli.duration_types import Duration
 from zkprov.cli.param_type import ParamType
+from zkprov.cli.surroundings import surroundings
 from zkprov.cli.target_options import source_options
 
 if TYPE_CHECKING:
@@ -50,14 +50,15 @@ class Until(ParamType[float]):
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
         if isinstance(value, float):
             return value
+        now = surroundings().clock.now()
         try:
             at = datetime.fromisoformat(str(value))
         except ValueError:
-            return time.time() + Duration().convert(value, param, ctx)
+            return now + Duration().convert(value, param, ctx)
         if at.tzinfo is None:
             self.fail(f"{value!r} has no time zone; write e.g. {value}+01:00, or {value}Z", param, ctx)
         # `resume` finishes the work on a server that was begun, whatever the time is
-        if at.timestamp() <= time.time() and (ctx is None or ctx.info_name != "resume"):
+        if at.timestamp() <= now and (ctx is None or ctx.info_name != "resume"):
             self.fail(f"{value} is in the past", param, ctx)
         return at.timestamp()
 

@@ -5,28 +5,35 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
 import click
 
+from zkprov.cli.surroundings import surroundings
 from zkprov.model.errors import BadInput
 
 T = TypeVar("T")
 
 
+def show(value: T, print_value: Callable[[T], object]) -> None:
+    """Print a plan, a refusal, a result or a document by `print_value`, and let the surroundings know its value."""
+    surroundings().show(value, partial(print_value, value))
+
+
 def print_json(document: object) -> None:
     from zkprov.reports.documents import as_json
 
-    click.echo(as_json(document))
+    show(document, lambda value: click.echo(as_json(value)))
 
 
-def print_document(document: T, output: str, show: Callable[[T], None]) -> None:
-    """Print the document as JSON, or as `show` does. `output`: the value of `--output`."""
+def print_document(document: T, output: str, print_text: Callable[[T], None]) -> None:
+    """Print the document as JSON, or as `print_text` does. `output`: the value of `--output`."""
     if output == "json":
         print_json(document)
     else:
-        show(document)
+        show(document, print_text)
 
 
 def warn(text: str) -> None:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from zkprov.cli import completion
+from zkprov.cli.surroundings import surroundings
 from zkprov.cli.target_options import ensemble_of, inventory_of, target_options, templates_option
 
 if TYPE_CHECKING:
@@ -42,7 +44,8 @@ def render(ctx: click.Context, /, host: str, diff: bool, offline: bool, **given:
         made = preview_offline(inventory, host, given["templates"], "--offline asks no server")
     else:
         inventory = inventory_of(given, check_passwords=False)
-        made = preview_host(inventory, host, given["templates"], given["timeout_s"])
+        make_ensemble = partial(surroundings().ensemble, inventory, given["timeout_s"], given["templates"])
+        made = preview_host(inventory, host, given["templates"], make_ensemble)
 
     for name, text in made.files.items():
         if diff:

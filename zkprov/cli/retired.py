@@ -9,7 +9,7 @@ import click
 from zkprov.cli.options import output_option, real_reason
 from zkprov.cli.output import print_json
 from zkprov.cli.suggested import completed, typed_target
-from zkprov.cli.target_options import ensemble_of, inventory_of, target_options
+from zkprov.cli.target_options import ensemble_of, target_options
 
 
 @click.group()
@@ -61,18 +61,19 @@ def list_retired(output: str, **given: Any) -> None:
 @retired.command()
 @click.argument("server_id", metavar="ID", type=click.IntRange(0))
 @target_options()
-def clear(server_id: int, timeout_s: float, **given: Any) -> None:
+def clear(server_id: int, **given: Any) -> None:
     """Forget a removed server, so that its id can be used again.
 
     ID is the id of the server. First confirm what happened to its disk with `zkprov retired attest`.
     """
     from zkprov.operations.remove_node.attest import clear_retired
 
-    read = inventory_of(given)
-    if clear_retired(read, timeout_s, server_id):
-        click.echo(f"{read.ensemble}: server {server_id} is no longer listed; its id can be used again")
+    with ensemble_of(given) as ensemble:
+        was_valid = clear_retired(ensemble, server_id)
+    if was_valid:
+        click.echo(f"{ensemble.inventory.ensemble}: server {server_id} is no longer listed; its id can be used again")
     else:
-        click.echo(f"{read.ensemble}: the invalid entry about server {server_id} is deleted")
+        click.echo(f"{ensemble.inventory.ensemble}: the invalid entry about server {server_id} is deleted")
 
 
 @retired.command()
@@ -81,7 +82,7 @@ def clear(server_id: int, timeout_s: float, **given: Any) -> None:
 @click.option("--destroyed", "fate", flag_value="destroyed", help="The disk no longer exists.")
 @click.option("--wiped", "fate", flag_value="wiped", help="The disk is empty, and the host may use the id again.")
 @click.option("--reason", required=True, callback=real_reason, help="How you know it.")
-def attest(server_id: int, timeout_s: float, fate: str | None, reason: str, **given: Any) -> None:
+def attest(server_id: int, fate: str | None, reason: str, **given: Any) -> None:
     """Confirm that the disk of a removed server is gone or wiped.
 
     ID is the id of the server. zkprov looks for its data, and refuses if the data is still there. If zkprov cannot read
@@ -91,7 +92,7 @@ def attest(server_id: int, timeout_s: float, fate: str | None, reason: str, **gi
 
     if fate is None:
         raise click.UsageError("add --destroyed or --wiped")
-    read = inventory_of(given)
-    seen = attest_retired(read, timeout_s, server_id, fate, reason)
-    click.echo(f"{read.ensemble}: the disk of server {server_id} is recorded as {fate}\n  {seen}")
+    with ensemble_of(given) as ensemble:
+        seen = attest_retired(ensemble, server_id, fate, reason)
+    click.echo(f"{ensemble.inventory.ensemble}: the disk of server {server_id} is recorded as {fate}\n  {seen}")
     click.echo(f"next   zkprov retired clear {server_id}{typed_target()}  # forgets the server")

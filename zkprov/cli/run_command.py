@@ -16,8 +16,9 @@ from zkprov.cli.ci_reports import current
 from zkprov.cli.confirm import confirm_run
 from zkprov.cli.interrupted import on_signal
 from zkprov.cli.options import LOCK_TIMEOUT, UNTIL
-from zkprov.cli.output import print_json
+from zkprov.cli.output import print_json, show
 from zkprov.cli.suggested import completed_result, typed_target
+from zkprov.cli.surroundings import surroundings
 from zkprov.live.area import AREA
 from zkprov.log_writer import drain_before_exit
 from zkprov.model.errors import BadInput, ZkprovError
@@ -43,16 +44,16 @@ def run_with_journal(
     `given`: the typed options, of which `--output`, `--events`, `--yes` and `--as` are used if the command has them.
     """
     from zkprov.engine.runner import Runner
-    from zkprov.ensemble.clock import SystemClock
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.registry import HANDLERS
-    from zkprov.reports import text
-    from zkprov.reports.progress import Progress
 
-    output, events = given.get("output"), given.get("events")
-    with open_journal(ctx, create=True) as journal, event_lines(events) as lines:
-        progress, reports = Progress(), current()
-        stopping = SignalHandler(again=f"zkprov resume{typed_target()}")
+    around, reports = surroundings(), current()
+    with (
+        open_journal(ctx, create=True) as journal,
+        event_lines(given.get("events")) as lines,
+        around.progress() as progress,
+    ):
+        stopping = around.stop_signal(again=f"zkprov resume{typed_target()}")
         readers: list[Callable[[Event], None]] = [progress, *([lines] if lines else [])]
         readers += [reports.account] if reports else []
         runner = Runner(
@@ -60,7 +61,7 @@ def run_with_journal(
             journal,
             HANDLERS,
             who=operator_name(given.get("made_by")),
-            clock=SystemClock(),
+            clock=around.clock,
             stop=stopping.stop,
             readers=readers,
         )
@@ -71,8 +72,7 @@ def run_with_journal(
         runner.until = ctx.meta.get(UNTIL)
         stopping.last_acts = [runner.give_up, *([reports.cut_off] if reports else [])]
         try:
-            with progress:
-                result = _with_clients(work(runner), ensemble, journal)
+            result = _with_clients(work(runner), ensemble, journal)
         finally:
             runner.close()
     if result is None:
@@ -80,12 +80,7 @@ def run_with_journal(
     if reports:
         reports.account.ended(result)
     try:
-        if output == "json":
-            from zkprov.reports.documents import ChangeDocument
-
-            print_json(ChangeDocument(plan=plan, result=result))
-        elif events != "-":
-            text.show_result(completed_result(result))
+        _show_result(result, plan, given)
         sys.stdout.flush()
     except BrokenPipeError:
         # the program that read the output has ended; the journal and the exit code have the result
@@ -94,6 +89,16 @@ def run_with_journal(
             with contextlib.suppress(OSError, ValueError):
                 os.dup2(nowhere, stream.fileno())
     return result.exit_code
+
+
+def _show_result(result: Result, plan: Plan | None, given: Mapping[str, Any]) -> None:
+    from zkprov.reports.documents import ChangeDocument
+    from zkprov.reports.text import show_result
+
+    if given.get("output") == "json":
+        print_json(ChangeDocument(plan=plan, result=result))
+    elif given.get("events") != "-":
+        show(completed_result(result), show_result)
 
 
 def _with_clients(result: Result | None, ensemble: Ensemble, journal: Journal) -> Result | None:
@@ -123,9 +128,7 @@ def journal_path(ctx: click.Context) -> Path:
 
 def open_journal(ctx: click.Context, *, create: bool = False) -> contextlib.closing[Journal]:
     """The journal, for `with`. `create`: make the file if there is none."""
-    from zkprov.engine.journal import Journal
-
-    return contextlib.closing(Journal(journal_path(ctx), create=create))
+    return contextlib.closing(surroundings().journal(journal_path(ctx), create=create))
 
 
 GIVE_UP_S = 4.2

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import textwrap
-import time
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -16,7 +15,8 @@ from zkprov.cli.output import print_json
 from zkprov.cli.param_type import ParamType
 from zkprov.cli.run_command import journal_path, run_with_journal
 from zkprov.cli.suggested import typed_target
-from zkprov.cli.target_options import ensemble_of, inventory_of, source_options, target_options
+from zkprov.cli.surroundings import surroundings
+from zkprov.cli.target_options import ensemble_of, source_options, target_options
 from zkprov.cli.unfinished_run import check_journal
 from zkprov.model.durations import utc
 from zkprov.model.errors import BadInput
@@ -143,7 +143,7 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
 @click.option(
     "--reason", required=True, callback=real_reason, help="Reason, shown to every operator whose run is blocked."
 )
-def pause(timeout_s: float, reason: str, **given: Any) -> None:
+def pause(reason: str, **given: Any) -> None:
     """Block all changes by zkprov.
 
     No run starts, and a running one stops before its next action. `zkprov unpause` allows changes again.
@@ -151,28 +151,27 @@ def pause(timeout_s: float, reason: str, **given: Any) -> None:
     from zkprov.ensemble.operator import operator_name
     from zkprov.ensemble.write_session import ledger_writer
 
-    read = inventory_of(given)
-    with ledger_writer(read, timeout_s) as ledger:
-        ledger.pause(f"{reason} (by {operator_name()}, {utc(int(time.time() * 1000))})")
-    click.echo(f"{read.ensemble}: paused; zkprov changes nothing\nnext   zkprov unpause{typed_target()}")
+    with ensemble_of(given) as ensemble, ledger_writer(ensemble) as ledger:
+        now_ms = int(surroundings().clock.now() * 1000)
+        ledger.pause(f"{reason} (by {operator_name()}, {utc(now_ms)})")
+    click.echo(f"{ensemble.inventory.ensemble}: paused; zkprov changes nothing\nnext   zkprov unpause{typed_target()}")
 
 
 @click.command()
 @target_options()
-def unpause(timeout_s: float, **given: Any) -> None:
+def unpause(**given: Any) -> None:
     """Allow changes by zkprov again.
 
     Continue a run that was stopped by the pause with `zkprov resume`.
     """
     from zkprov.ensemble.write_session import ledger_writer
 
-    read = inventory_of(given)
-    with ledger_writer(read, timeout_s) as ledger:
+    with ensemble_of(given) as ensemble, ledger_writer(ensemble) as ledger:
         was = ledger.unpause()
     if not was:
-        click.echo(f"{read.ensemble}: was not paused")
+        click.echo(f"{ensemble.inventory.ensemble}: was not paused")
         return
-    click.echo(f"{read.ensemble}: no longer paused")
+    click.echo(f"{ensemble.inventory.ensemble}: no longer paused")
     click.echo(f"next   zkprov resume{typed_target()}  # if the pause stopped a run")
 
 
@@ -188,7 +187,7 @@ class When(ParamType[float]):
         from zkprov.engine.journal_search import parse_time
 
         try:
-            return parse_time(str(value), time.time(), end=self._end)
+            return parse_time(str(value), surroundings().clock.now(), end=self._end)
         except ValueError:
             example = "2026-11-24, 2026-11-24T22:00 (UTC), or 7d for seven days ago"
             self.fail(f"{value!r} is not a time; write e.g. {example}", param, ctx)
@@ -273,12 +272,11 @@ def history(
 
     The state `interrupted` means that zkprov was killed during the run. With `--outcome` and in JSON, it is `stopped`.
     """
-    from zkprov.engine.journal import Journal
     from zkprov.engine.journal_search import REFUSED, find_runs
     from zkprov.plan.run_state import OPEN_STATES
     from zkprov.reports.run.listing import show_runs
 
-    journal = Journal(journal_path(ctx), create=False)
+    journal = surroundings().journal(journal_path(ctx), create=False)
     if run is None:
         # one more than is shown, to know whether there are older ones
         most = limit or (None if output == "json" else SHOWN + 1)

@@ -17,8 +17,9 @@ from zkprov.cli.options import (
     yes_option,
 )
 from zkprov.cli.output import print_document
-from zkprov.cli.run_command import SignalHandler, journal_path, open_journal
+from zkprov.cli.run_command import journal_path, open_journal
 from zkprov.cli.suggested import typed_target
+from zkprov.cli.surroundings import surroundings
 from zkprov.cli.target_options import ensemble_of, inventory_of, target_options
 from zkprov.cli.verbose_option import is_verbose_option
 from zkprov.live.line import working
@@ -256,7 +257,10 @@ def apply(
     if relative := next((path for path in only if not path.startswith("/")), ""):
         raise click.BadParameter(f"{relative!r} must begin with /", param_hint="--only")
     read = inventory_of(given)
-    with ReplayCommand(file, read, timeout_s, operator_name(made_by), lock_timeout_s) as applying:
+    with (
+        surroundings().ensemble(read, timeout_s) as ensemble,
+        ReplayCommand(file, ensemble, operator_name(made_by), lock_timeout_s) as applying,
+    ):
         applying.check_matching(only)
         if not dry_run:
             count = applying.open(only)
@@ -264,7 +268,7 @@ def apply(
                 f"{read.ensemble}: {count} writes of {file} will be replayed, or skipped if in conflict", err=True
             )
             ask_to_apply(yes)
-        stopping = SignalHandler(again="run the same command again; the file has the result of each write")
+        stopping = surroundings().stop_signal(again="run the same command again; the file has the result of each write")
         with showing_progress("checking the ensemble") as meters:
             done = applying.carry_out(only, stopping.stop, dry_run=dry_run, meters=meters)
         rows = [row(one.letter, one.outcome) for one in done.letters]

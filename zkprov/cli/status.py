@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import sys
-import time
+import threading
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -14,7 +15,9 @@ from zkprov.cli.duration_types import Duration
 from zkprov.cli.fleet_options import fleet_look
 from zkprov.cli.monitoring_options import metrics_options, notify_option, outlets, plugin
 from zkprov.cli.options import output_option
+from zkprov.cli.output import show
 from zkprov.cli.suggested import completed
+from zkprov.cli.surroundings import surroundings
 from zkprov.cli.target_options import ensemble_of, target_options
 
 if TYPE_CHECKING:
@@ -62,19 +65,20 @@ def status(
 
     if notify and not watch and ctx.get_parameter_source("notify") is click.core.ParameterSource.COMMANDLINE:
         raise click.UsageError("--notify needs --watch")
+    clock = surroundings().clock
     with (
         outlets(metrics_file, notify if watch else None) as out,
         _watcher(given) as look,
         WatchScreen() as screen,
     ):
-        began = time.monotonic()
+        began = clock.monotonic()
         with working("asking the servers"):
             health = look.once() if watch else look.watch_until_clear()
         with contextlib.suppress(KeyboardInterrupt) if watch else contextlib.nullcontext():
             out.publish(health, _print(health, output, gates=False, screen=screen if watch else None))
             while watch:
-                time.sleep(max(0.0, began + interval - time.monotonic()))
-                began = time.monotonic()
+                clock.wait(threading.Event(), began + interval - clock.monotonic())
+                began = clock.monotonic()
                 # a passing state is shown too, because the next survey follows soon
                 health = look.once()
                 out.publish(health, _print(health, output, gates=False, screen=screen))
@@ -172,7 +176,8 @@ def _print(
 
     if output == "json":
         encoded = msgspec.json.encode(document)
-        click.echo((encoded if screen else msgspec.json.format(encoded, indent=2)).decode())
+        text = (encoded if screen else msgspec.json.format(encoded, indent=2)).decode()
+        show(document, lambda _: click.echo(text))
         sys.stdout.flush()
         return document
     if output == "nagios":
@@ -185,7 +190,7 @@ def _print(
     following = [completed(step) for step in document.next]
     shown = msgspec.structs.replace(document, next=following)
     if screen is None:
-        show_status(shown, gates=gates)
+        show(shown, partial(show_status, gates=gates))
     else:
         screen.show(lambda out: show_status(shown, out=out))
     return document

@@ -6,7 +6,7 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from functools import wraps
+from functools import partial, wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
@@ -18,6 +18,7 @@ from zkprov.cli.config_file import configured_value, path_in_use
 from zkprov.cli.duration_types import Duration
 from zkprov.cli.sudo_option import sudo_option
 from zkprov.cli.suggested import F, remember_joined, sources_option, target_option
+from zkprov.cli.surroundings import surroundings
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory_sources import inventory_options, joined_sources, sources_of
 from zkprov.model.shell import shell_command
@@ -150,21 +151,22 @@ def source_options(what: str = OVERRIDING) -> Callable[[F], F]:
 
 def ensemble_of(given: Mapping[str, Any]) -> Ensemble:
     """The ensemble that the typed options select: that of `--connect`, otherwise that of the inventory. Raises `BadInput`."""
-    from zkprov.ensemble.ensemble import Ensemble
-
     connect: Connect | None = given.get("connect")
     if connect:
         return connect.ensemble(given["timeout_s"])
-    return Ensemble(
-        inventory_of(given),
-        timeout_s=given["timeout_s"],
-        templates=given.get("templates"),
-        playbooks=given.get("playbooks"),
-    )
+    inventory = inventory_of(given)
+    return surroundings().ensemble(inventory, given["timeout_s"], given.get("templates"), given.get("playbooks"))
 
 
 def inventory_of(given: Mapping[str, Any], *, check_passwords: bool = True) -> Inventory:
     """The inventory that the options, the environment, the configuration file or a lab select. Raises `BadInput`."""
+    read = surroundings().inventory(partial(_read_selected, given, check_passwords=check_passwords))
+    if (known := account()) is not None:
+        known.ensemble = read.ensemble
+    return read
+
+
+def _read_selected(given: Mapping[str, Any], *, check_passwords: bool) -> Inventory:
     from zkprov.inventory.read import read_inventory
 
     group = _named_ensemble(given["ensemble"])
@@ -172,10 +174,7 @@ def inventory_of(given: Mapping[str, Any], *, check_passwords: bool = True) -> I
         # that group belongs to the inventory of the same file
         group = configured_value(click.get_current_context(), "ensemble")
     with naming_origin(given["inventory"]):
-        read = read_inventory(inventory_path(given["inventory"], group), group, check_passwords=check_passwords)
-    if (known := account()) is not None:
-        known.ensemble = read.ensemble
-    return read
+        return read_inventory(inventory_path(given["inventory"], group), group, check_passwords=check_passwords)
 
 
 @contextmanager

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import sqlite3
 import threading
 import time
@@ -17,7 +16,7 @@ import msgspec
 
 from zkprov.engine import database
 from zkprov.engine.events import Event
-from zkprov.engine.process_lock import lock_file
+from zkprov.engine.process_lock import AttemptLocks, ProcessLock
 from zkprov.engine.progress import ProgressSampler
 from zkprov.model.errors import BadInput, InterruptedRun, ZkprovError
 from zkprov.plan.plan import Plan
@@ -92,33 +91,37 @@ class Journal:
         self._lock = threading.RLock()
         """Held for each use of the connection. On Python 3.14, two threads can otherwise get each other's rows."""
         with self._translating_errors():
-            if create:
-                path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-            elif not path.exists():
-                self._db = database.in_memory(f"{SCHEMA};{LATER}")
-                return
-            self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
-            found = self._format()
-            if found > FORMAT:
-                raise BadInput(
-                    f"the journal has format {found}; this zkprov reads formats up to {FORMAT}",
-                    place=str(path),
-                    remedy="use a newer zkprov, or another --journal",
-                )
-            tables = {name for (name,) in self._db.execute("SELECT name FROM sqlite_master WHERE type='table'")}
-            if tables and not {"run", "event"} <= tables:
-                raise BadInput(
-                    "this file is not a zkprov journal", place=str(path), remedy="name another file with --journal"
-                )
-            database.check_structure(self._db, f"{SCHEMA};{LATER}")
-            self._db.execute("PRAGMA journal_mode=WAL")
-            self._db.execute("PRAGMA synchronous=FULL")
-            if found == 0:
-                self._create_tables()
-            self._db.execute(LATER)
-            self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
-            path.chmod(0o600)
-            database.share_between_threads(self._db)
+            self._open(path, create=create)
+
+    def _open(self, path: Path, *, create: bool) -> None:
+        """Sets `_db` to a connection that has all tables."""
+        if create:
+            path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+        elif not path.exists():
+            self._db = database.in_memory(f"{SCHEMA};{LATER}")
+            return
+        self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
+        found = self._format()
+        if found > FORMAT:
+            raise BadInput(
+                f"the journal has format {found}; this zkprov reads formats up to {FORMAT}",
+                place=str(path),
+                remedy="use a newer zkprov, or another --journal",
+            )
+        tables = {name for (name,) in self._db.execute("SELECT name FROM sqlite_master WHERE type='table'")}
+        if tables and not {"run", "event"} <= tables:
+            raise BadInput(
+                "this file is not a zkprov journal", place=str(path), remedy="name another file with --journal"
+            )
+        database.check_structure(self._db, f"{SCHEMA};{LATER}")
+        self._db.execute("PRAGMA journal_mode=WAL")
+        self._db.execute("PRAGMA synchronous=FULL")
+        if found == 0:
+            self._create_tables()
+        self._db.execute(LATER)
+        self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
+        path.chmod(0o600)
+        database.share_between_threads(self._db)
 
     def _format(self) -> int:
         return int(self._db.execute("PRAGMA user_version").fetchone()[0])
@@ -283,14 +286,13 @@ class Journal:
 
         A run whose lock is not on this machine stays as it is recorded.
         """
-        if run.state is not State.RUNNING:
-            return run
-        try:
-            with lock_file(self.path, run.id, run.attempt).open("rb") as file:
-                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except OSError:
-            return run
-        return msgspec.structs.replace(run, state=State.STOPPED)
+        if run.state is State.RUNNING and self.process_lock().is_abandoned(run.id, run.attempt):
+            return msgspec.structs.replace(run, state=State.STOPPED)
+        return run
+
+    def process_lock(self) -> AttemptLocks:
+        """A new holder of locks on the runs of this journal. It holds none yet."""
+        return ProcessLock(self.path)
 
     def with_first_start(self, run: Run) -> Run:
         """The run with the time of its first event, because each resume records another start."""

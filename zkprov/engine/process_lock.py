@@ -11,6 +11,7 @@ import hashlib
 import os
 import re
 from pathlib import Path
+from typing import Protocol
 
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.shell import shell_command
@@ -48,6 +49,19 @@ def lock(path: Path, who: str) -> int | str:
     return descriptor
 
 
+class AttemptLocks(Protocol):
+    """The attempts that one process has locked."""
+
+    def take(self, run: str, attempt: int, who: str) -> None:
+        """May be repeated. Raises `BusyError` if another process has the attempt, even if that process is frozen."""
+
+    def is_abandoned(self, run: str, attempt: int) -> bool:
+        """Whether a process on this machine locked the attempt, and was killed."""
+
+    def close(self) -> None:
+        """Release all attempts."""
+
+
 class ProcessLock:
     """The locked attempts of this process, as files in a folder beside the journal."""
 
@@ -56,16 +70,23 @@ class ProcessLock:
         self._held: dict[Path, int] = {}
 
     def take(self, run: str, attempt: int, who: str) -> None:
-        """May be repeated. Raises `BusyError` if another process has the attempt, even if that process is frozen."""
         path = lock_file(self._journal, run, attempt)
         while path not in self._held:
             taken = lock(path, who)
             if isinstance(taken, str):
-                raise _busy(run, taken)
+                raise busy_with(run, taken)
             if os.fstat(taken).st_nlink:
                 self._held[path] = taken
             else:
                 os.close(taken)  # another process has just removed this file
+
+    def is_abandoned(self, run: str, attempt: int) -> bool:
+        try:
+            with lock_file(self._journal, run, attempt).open("rb") as file:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except OSError:
+            return False
+        return True
 
     def close(self) -> None:
         while self._held:
@@ -74,7 +95,8 @@ class ProcessLock:
             os.close(descriptor)
 
 
-def _busy(run: str, holder: str) -> BusyError:
+def busy_with(run: str, holder: str) -> BusyError:
+    """The error for a run that another process has locked. `holder`: the text in the locked file."""
     pid = re.search(HOLDER, holder)
     end = shell_command("kill {} (if it hangs: kill -9 {})", pid[1], pid[1]) if pid else "see zkprov history"
     what = f"run {run} is in progress on this machine, started by {holder}"

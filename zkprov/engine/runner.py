@@ -20,7 +20,6 @@ from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, OwnRun, handler_of
 from zkprov.engine.journal import Journal, Run
 from zkprov.engine.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
-from zkprov.engine.process_lock import ProcessLock
 from zkprov.engine.result import Result
 from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
 from zkprov.engine.resume.repair import repair_leftovers
@@ -86,7 +85,7 @@ class Runner:
         ensemble.stop = stop
         self.acceptance = Acceptance(ensemble, journal, handlers)
         self._current_run = ""
-        self._process_lock = ProcessLock(journal.path)
+        self._process_lock = journal.process_lock()
 
     def close(self) -> None:
         """Lets other processes continue the runs of this one."""

@@ -13,7 +13,6 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -46,8 +45,8 @@ def writer(ensemble: Ensemble) -> Iterator[Ledger]:
 
 
 @contextlib.contextmanager
-def ledger_writer(inventory: Inventory, timeout_s: float) -> Iterator[Ledger]:
+def ledger_writer(ensemble: Ensemble) -> Iterator[Ledger]:
     """The ledger, for commands that write one entry. Its ACLs are corrected first."""
-    with Ensemble(inventory, timeout_s=timeout_s) as ensemble, writer(ensemble) as ledger:
+    with writer(ensemble) as ledger:
         ledger.close_to_others(ensemble.identities)
         yield ledger

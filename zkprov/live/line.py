@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from typing import Self
 
 import msgspec
@@ -20,6 +21,17 @@ LOG_EVERY_S = 25.0
 
 _open: list[LiveLine] = []
 """Only the last one is shown, because its block is within those of the others."""
+_hidden = ContextVar("hidden", default=False)
+
+
+@contextlib.contextmanager
+def hidden() -> Iterator[None]:
+    """Within this block no activity is shown, and so no thread starts. For output that has no reader meanwhile."""
+    token = _hidden.set(True)
+    try:
+        yield
+    finally:
+        _hidden.reset(token)
 
 
 class LiveLine:
@@ -38,7 +50,8 @@ class LiveLine:
 
     def __enter__(self) -> Self:
         _open.append(self)
-        threading.Thread(target=self._tick, daemon=True, name="zkprov-live").start()
+        if not _hidden.get():
+            threading.Thread(target=self._tick, daemon=True, name="zkprov-live").start()
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -178,7 +178,7 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
         result = _add_others(runner, plan, options) or result
         if result is not None and result.exit_code:
             return _continued_by_bootstrap(result)
-        with ledger_writer(ensemble.inventory, ensemble.timeout_s) as ledger:
+        with ledger_writer(ensemble) as ledger:
             ledger.end_founding()
     return result
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import secrets
+from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
@@ -74,14 +75,16 @@ def preview_offline(inventory: Inventory, name: str, templates: Path | None, why
     return _render_offline(inventory, host_of(inventory, name), templates, why).preview()
 
 
-def preview_host(inventory: Inventory, name: str, templates: Path | None, timeout_s: float) -> Preview:
+def preview_host(
+    inventory: Inventory, name: str, templates: Path | None, make_ensemble: Callable[[], Ensemble]
+) -> Preview:
     """The preview with the ensemble's facts; like `preview_offline` if the ensemble cannot be asked.
 
     Raises `BadInput` for an unknown host, and as `render_files`.
     """
     host = host_of(inventory, name)
     try:
-        ensemble = Ensemble(inventory, timeout_s=timeout_s, templates=templates)
+        ensemble = make_ensemble()
     except BadInput as missing:
         return preview_offline(inventory, name, templates, f"zkprov lacks credentials for the servers ({missing})")
     with ensemble:

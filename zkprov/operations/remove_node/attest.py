@@ -16,7 +16,7 @@ from zkprov.ensemble.write_session import ledger_writer
 from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory import InventoryHost
 from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.printable import printable
 from zkprov.model.shell import shell_command
@@ -24,19 +24,18 @@ from zkprov.model.used_folders import is_used
 from zkprov.remote.disk_files import REMEDY as NO_DATA
 
 
-def attest_retired(inventory: Inventory, timeout_s: float, server_id: int, fate: str, reason: str) -> str:
+def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -> str:
     """Record that a disk is destroyed or wiped, and who confirmed it. Returns what zkprov itself saw of the disk, in words.
 
     Raises `BadInput` for an unknown server, and if its data is still there.
     """
-    with Ensemble(inventory, timeout_s=timeout_s) as ensemble:
-        known = _retired_server(ensemble, server_id)
-        if known is None:
-            what = "zkprov did not write this entry, and does not use it"
-            raise BadInput(what, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
-        again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
-        seen = _look_for_data(ensemble, known, again)
-    with ledger_writer(inventory, timeout_s) as ledger:
+    known = _retired_server(ensemble, server_id)
+    if known is None:
+        what = "zkprov did not write this entry, and does not use it"
+        raise BadInput(what, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
+    again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
+    seen = _look_for_data(ensemble, known, again)
+    with ledger_writer(ensemble) as ledger:
         # the former reason names the run that removed the server: if that run is resumed, it finds its entry by it
         reasons = "; ".join(filter(None, (known.reason, f"{fate}: {reason} ({operator_name()})")))
         ledger.retire(msgspec.structs.replace(known, fate=fate, reason=reasons))
@@ -44,20 +43,19 @@ def attest_retired(inventory: Inventory, timeout_s: float, server_id: int, fate:
     return seen
 
 
-def clear_retired(inventory: Inventory, timeout_s: float, server_id: int) -> bool:
+def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
     """Remove the entry. Returns False if it was invalid: then nothing else about that id is forgotten.
 
     Raises `BadInput` until the disk is confirmed as gone, because it could still vote.
     """
-    with Ensemble(inventory, timeout_s=timeout_s) as ensemble:
-        known = _retired_server(ensemble, server_id)
+    known = _retired_server(ensemble, server_id)
     if known is not None and known.fate not in GONE:
         raise BadInput(
             f"the disk of server {server_id} is {known.fate}, so its server may still vote",
             place=_znode(server_id),
             remedy=f"zkprov retired attest {server_id} --wiped --reason …  when it is wiped; --destroyed if it no longer exists",
         )
-    with ledger_writer(inventory, timeout_s) as ledger:
+    with ledger_writer(ensemble) as ledger:
         ledger.clear_retired(server_id)
         if known is not None:
             _forget_voter(ledger, server_id)

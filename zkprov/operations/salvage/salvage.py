@@ -27,7 +27,6 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.host import Host
 from zkprov.model.dead_letter import SETTLED, Fate, Origin
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
-from zkprov.model.inventory import Inventory
 from zkprov.model.shell import shell_command
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import cut_by_leaders
@@ -230,14 +229,13 @@ class Applied(msgspec.Struct):
 class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
     """Replays one file on one ensemble. Use it with `with`. Raises as `DeadLetterFile`."""
 
-    def __init__(self, file: Path, inventory: Inventory, timeout_s: float, who: str, lock_timeout_s: float) -> None:
+    def __init__(self, file: Path, ensemble: Ensemble, who: str, lock_timeout_s: float) -> None:
         self._file = DeadLetterFile(file, to_apply=True)
         self.origin = self._file.origin
-        self._ensemble = Ensemble(inventory, timeout_s=timeout_s)
+        self._ensemble = ensemble
         self._who, self._lock_timeout_s = who, lock_timeout_s
 
     def __exit__(self, *_: object) -> None:
-        self._ensemble.close()
         self._file.close()
 
     def check_matching(self, only: Sequence[str]) -> None:

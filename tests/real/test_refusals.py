@@ -31,7 +31,7 @@ from tests.real.driver import (
     wait_for,
     word,
 )
-from zkprov.ensemble.ensemble import SESSION_S
+from zkprov.ensemble.servers import SESSION_S
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab

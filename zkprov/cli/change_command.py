@@ -264,7 +264,10 @@ def _make_between_runs(ctx: click.Context, make: Make, change: TypedChange) -> M
         ctx.meta[LOCK_TIMEOUT] = max(1.0, left_s)
         return bool(seen) and left_s > 0
 
-    return plan_between_runs(lambda: make(change), lambda made: isinstance(made, Refusal) and made.exit_code == 4, wait)
+    def is_refused(made: Made) -> bool:
+        return isinstance(made, Refusal) and made.exit_code == 4
+
+    return plan_between_runs(lambda: make(change), is_refused, wait, change.ensemble.clock)
 
 
 def note_for_ci(made: Plan) -> Plan:

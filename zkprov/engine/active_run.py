@@ -6,8 +6,6 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
-from zkprov.engine.at_once import at_once
-from zkprov.engine.canary import Canary
 from zkprov.engine.events import Event, Events
 from zkprov.engine.gates import GateWaiter
 from zkprov.engine.journal import Journal
@@ -17,6 +15,8 @@ from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger, RunDocument
+from zkprov.ensemble.servers import RunCanary
+from zkprov.ensemble.tasks import at_once
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.facts import Survey
 from zkprov.plan.plan import Plan
@@ -54,7 +54,7 @@ class BaseRun:
     @property
     def meters(self) -> Meters:
         """Reports long phases. The journal (the first reader) has no record of a run without a plan."""
-        return Meters.outside_run(*self._context.readers[1:])
+        return Meters.outside_run(*self._context.readers[1:], clock=self.clock)
 
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal."""
@@ -158,7 +158,7 @@ class ActiveRun(PlanRun):
         super().__init__(plan, context, attempt)
         self.client, self.ledger = client, ledger
         self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop, unneeded=plan.unneeded)
-        self.canary: Canary | None = None
+        self.canary: RunCanary | None = None
         self.first = 1
         """The number of the first step of this attempt."""
         self.promoted_at: dict[int, float] = {}
@@ -208,7 +208,7 @@ class ActiveRun(PlanRun):
                 return name
             return ""
 
-        return tuple(filter(None, at_once(unfence, self.plan.hosts)))
+        return tuple(filter(None, at_once(self.ensemble.tasks, unfence, self.plan.hosts)))
 
     def document(self, state: State, head: int) -> RunDocument:
         return RunDocument(self.plan.id, state, head, self.attempt, self.who, self.plan)

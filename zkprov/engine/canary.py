@@ -1,156 +1,42 @@
-"""A client that writes below `/zkprov` during a run, to measure for how long other clients could not write.
-
-Other sessions write numbers at the same time, to show that no write was lost (`ensemble/canary`).
-"""
+"""Runs the canary during a run, and adds its account of the writes to the result."""
 
 from __future__ import annotations
 
 import contextlib
-import heapq
-import threading
-import time
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Iterator
 
 import msgspec
 
 from zkprov.checks.verdict import Verdict
-from zkprov.connect.kazoo_client import close
 from zkprov.engine.result import Result
-from zkprov.ensemble.canary.numbered_writes import BRIEF_S, NumberedWrites
-from zkprov.ensemble.canary.numbers import Account
-from zkprov.model.errors import ZkprovError
-
-if TYPE_CHECKING:
-    from kazoo.client import KazooClient
-
-EVERY_S = 0.1
-PATH = "/zkprov/canary"
-PAUSE_S = 0.1
-"""Shorter pauses are not reported, except the longest one of a step."""
-MOST = 20
-"""Only the longest pauses of a step are reported, because each one is an event on disk."""
-
+from zkprov.ensemble.canary.numbered_writes import BRIEF_S
+from zkprov.ensemble.servers import RunCanary
 
 PATIENCE_S = 12.0
 """How long the canary waits for a member that does not answer, before the result is unknown."""
 
 
-class Pause(NamedTuple):
-    """A time without a successful write. `began`: by the monotonic clock."""
+@contextlib.contextmanager
+def writing(canary: RunCanary) -> Iterator[RunCanary]:
+    """The canary writes within this block."""
+    canary.start()
+    try:
+        yield canary
+    finally:
+        canary.finish(BRIEF_S)
 
-    began: float
-    lasted_s: float
 
-
-class Canary:
-    """Writes every 0.1 s in a thread of its own. Use it with `with`.
-
-    `connect` opens its session in that thread. If that raises `ZkprovError`, nothing is measured.
-    """
-
-    def __init__(
-        self, connect: Callable[[], KazooClient], acl: list[Any], numbers: NumberedWrites | None = None
-    ) -> None:
-        self._connect, self._acl, self._numbers = connect, acl, numbers
-        self._client: KazooClient | None = None
-        self._stop = threading.Event()
-        self._guard = threading.Lock()
-        self._longest = 0.0
-        self.total = 0.0
-        """The longest pause of the whole run, in seconds."""
-        self._since: float | None = None
-        self._pauses: list[tuple[float, float]] = []  # a heap of (lasted, began)
-        self._thread = threading.Thread(target=self._write_until_stopped, daemon=True, name="zkprov-canary")
-
-    def start(self) -> None:
-        self._thread.start()
-        if self._numbers is not None:
-            self._numbers.start()
-
-    def __enter__(self) -> Canary:
-        self.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.finish(BRIEF_S)
-
-    def finish(self, patience_s: float) -> Account | None:
-        """End all writes, and verify the numbers. A second call does nothing but return the same account again."""
-        self._end()
-        return self._numbers.finish(patience_s) if self._numbers is not None else None
-
-    def with_writes(self, result: Result) -> Result:
-        """The result with the account of the numbers. If a write was lost or duplicated, it is no success."""
-        account = self.finish(BRIEF_S if result.exit_code else PATIENCE_S)
-        if account is None:
-            return result
-        result = msgspec.structs.replace(result, writes=account)
-        if account.verdict is not Verdict.FAIL:
-            return result
-        return msgspec.structs.replace(
-            result,
-            exit_code=result.exit_code or 3,
-            evidence=(*result.evidence, *account.reasons),
-            next=("zkprov check --trees", *result.next),
-        )
-
-    def _end(self) -> None:
-        self._stop.set()
-        # a write that hangs ends when its client is closed
-        if self._thread.ident is not None:
-            self._thread.join(0.3)
-        client, self._client = self._client, None
-        if client is not None:
-            close(client)
-
-    def _write_until_stopped(self) -> None:
-        with contextlib.suppress(ZkprovError):
-            self._client = self._connect()
-            self._write_on(self._client)
-
-    def _write_on(self, client: KazooClient) -> None:
-        while not self._stop.is_set():
-            began = time.monotonic()
-            with self._guard:
-                self._since = self._since or began
-            with contextlib.suppress(Exception):
-                self._write(client)
-                with self._guard:
-                    since = self._since or began
-                    took = time.monotonic() - since
-                    self._since = None
-                    self._note(took, since)
-                    self._longest, self.total = max(self._longest, took), max(self.total, took)
-            self._stop.wait(EVERY_S)
-
-    def _write(self, client: KazooClient) -> None:
-        from kazoo.exceptions import NodeExistsError, NoNodeError
-
-        try:
-            client.set_async(PATH, b"").get(timeout=5)
-        except NoNodeError:
-            with contextlib.suppress(NodeExistsError):
-                client.create_async(PATH, b"", self._acl).get(timeout=5)
-
-    def _note(self, took: float, since: float) -> None:
-        heapq.heappush(self._pauses, (took, since))
-        if len(self._pauses) > MOST:
-            heapq.heappop(self._pauses)
-
-    def take_pauses(self) -> tuple[Pause, ...]:
-        """The pauses to report since the last call, in order. One that has not ended yet is returned again by the next call."""
-        with self._guard:
-            if self._since is not None:
-                self._note(time.monotonic() - self._since, self._since)
-            found, self._pauses = self._pauses, []
-        longest = max(found, default=None)
-        return tuple(sorted(Pause(since, took) for took, since in found if took >= PAUSE_S or (took, since) == longest))
-
-    def take_longest(self) -> float:
-        """The longest pause since the last call, in seconds, including one that has not ended yet."""
-        with self._guard:
-            lasting = 0.0 if self._since is None else time.monotonic() - self._since
-            longest, self._longest = max(self._longest, lasting), 0.0
-            self.total = max(self.total, longest)
-            return longest
+def with_writes(canary: RunCanary, result: Result) -> Result:
+    """The result with the account of the numbers. If a write was lost or duplicated, it is no success."""
+    account = canary.finish(BRIEF_S if result.exit_code else PATIENCE_S)
+    if account is None:
+        return result
+    result = msgspec.structs.replace(result, writes=account)
+    if account.verdict is not Verdict.FAIL:
+        return result
+    return msgspec.structs.replace(
+        result,
+        exit_code=result.exit_code or 3,
+        evidence=(*result.evidence, *account.reasons),
+        next=("zkprov check --trees", *result.next),
+    )

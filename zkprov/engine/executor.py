@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.checks.verdict import GateResult
-from zkprov.connect.kazoo_client import reconnect_to
 from zkprov.engine.active_run import ActiveRun, RunContext
 from zkprov.engine.closing_events import emit_write_pauses
 from zkprov.engine.dependents import DependentChecks
@@ -154,7 +153,7 @@ class Executor(ActiveRun):
             self.ensemble.use_endpoints(endpoints)
             if avoided - self.plan.leaving:
                 # a leader that hands over leadership would keep requests in its queue (measured: up to 1.8 s)
-                reconnect_to(self.client, endpoints)
+                self.ensemble.servers.reconnect(self.client, endpoints)
 
     def _on_play_event(self, line: dict[str, Any]) -> None:
         """Emits an event for a task of a playbook that has ended."""

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Literal
 
 from zkprov.engine.events import Event, Events
-from zkprov.ensemble.clock import Clock, SystemClock
+from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock
 
 PROGRESS = "progress"
 """The kind of the event."""
@@ -55,9 +55,8 @@ class Meters:
         self.events, self._clock = events, clock
 
     @classmethod
-    def outside_run(cls, *readers: Callable[[Event], None]) -> Meters:
+    def outside_run(cls, *readers: Callable[[Event], None], clock: Clock = SYSTEM_CLOCK) -> Meters:
         """For work that has no plan. Its events have an empty `run`."""
-        clock = SystemClock()
         return cls(Events("", clock.now, list(readers)), clock)
 
     @property

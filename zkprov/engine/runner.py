@@ -5,14 +5,14 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.topology import topology_of
-from zkprov.engine.at_once import at_once
-from zkprov.engine.canary import Canary
+from zkprov.engine.canary import with_writes, writing
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.events import Event
 from zkprov.engine.executor import Executor, why_too_late
@@ -34,7 +34,6 @@ from zkprov.engine.staleness import (
 from zkprov.engine.time_limit import NewLimits
 from zkprov.engine.write_access import acting_on, locked, not_paused
 from zkprov.ensemble import reconfig
-from zkprov.ensemble.canary.numbered_writes import NumberedWrites
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.ensemble import Ensemble
@@ -42,6 +41,8 @@ from zkprov.ensemble.ledger import Ledger, RunDocument
 from zkprov.ensemble.ledger_members import ensure_ledger
 from zkprov.ensemble.moved_members import look_where_it_is, look_where_they_are
 from zkprov.ensemble.reconfig_rights import rights_remedy
+from zkprov.ensemble.servers import RunCanary
+from zkprov.ensemble.tasks import at_once
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.ledger_entries import OpenRun
 from zkprov.model.server import HostPort
@@ -114,7 +115,9 @@ class Runner:
             self.check_free(plan)
         check_rendering(self.ensemble, plan, survey)
         with acting_on(self, survey) as (client, ledger, endpoints):
-            refused = reconfig.why_no_reconfig(client, plan.servers[0]) if plan.servers and plan.reconfigures else ""
+            refused = ""
+            if plan.servers and plan.reconfigures:
+                refused = reconfig.why_no_reconfig(client, plan.servers[0], self.clock)
             if refused:
                 raise NotHealthyError(
                     f"this ensemble cannot be changed from here: {refused}",
@@ -160,7 +163,7 @@ class Runner:
                     return None
                 raise
 
-        for name, holder in zip(plan.hosts, at_once(fenced_by, plan.hosts), strict=True):
+        for name, holder in zip(plan.hosts, at_once(self.ensemble.tasks, fenced_by, plan.hosts), strict=True):
             if holder in (None, plan.id):
                 continue
             raise self._busy_host(name, holder)
@@ -291,8 +294,8 @@ class Runner:
             self.begin(plan, head, attempt)
             ensure_ledger(self.ensemble, ledger, plan)
             run = self._open_run(plan, client, ledger, head, attempt)
-            with self._canary(run, endpoints) as canary:
-                return emit_run_ended(run, canary.with_writes(more(run.carry_out(head))))
+            with writing(self._canary(run, endpoints)) as canary:
+                return emit_run_ended(run, with_writes(canary, more(run.carry_out(head))))
 
     def end_in_ledger(self, plan: Plan, head: int, attempt: int) -> None:
         """Records in the ledger that a run is aborted, if the ledger has it as unfinished."""
@@ -366,7 +369,7 @@ class Runner:
         return run
 
     def _carry_out(self, run: Executor, first: int, endpoints: Sequence[HostPort]) -> Result:
-        with self._canary(run, endpoints) as canary:
+        with writing(self._canary(run, endpoints)) as canary:
             if first > 1:
                 run.current_step = run.plan.steps[first - 1]  # a stop before that step must not record an earlier one
             try:
@@ -376,9 +379,10 @@ class Runner:
                 result = run.stopped_result(run.current_step, stopped)
             else:
                 result = run.carry_out(first)
-            return emit_run_ended(run, canary.with_writes(run.with_doubts(result)))
+            return emit_run_ended(run, with_writes(canary, run.with_doubts(result)))
 
-    def _canary(self, run: Executor, endpoints: Sequence[HostPort]) -> Canary:
-        numbers = NumberedWrites(self.ensemble, run.ledger.acl, self.journal.path.parent / "canary")
-        run.canary = Canary(lambda: self.ensemble.connect(endpoints, self.stop), run.ledger.acl, numbers)
+    def _canary(self, run: Executor, endpoints: Sequence[HostPort]) -> RunCanary:
+        connect = partial(self.ensemble.connect, endpoints, self.stop)
+        folder = self.journal.path.parent / "canary"
+        run.canary = self.ensemble.servers.canary(self.ensemble, connect, run.ledger.acl, folder)
         return run.canary

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import time
-
 from zkprov.checks.health import check_health
 from zkprov.checks.time_limits import patience_s
 from zkprov.checks.topology import release_of, topology_of
 from zkprov.checks.verdict import Purpose
 from zkprov.checks.zoo_cfg_digests import digests, renewed
 from zkprov.engine.result import Result
+from zkprov.ensemble.clock import sleep
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.ensemble.server_files import render_joiner
@@ -86,13 +85,13 @@ def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, standing: Ru
     Raises `StaleError` if only the configuration is as planned, `NotHealthyError` if a member does not serve, and `Unsafe`.
     """
     ran = standing.run if standing is not None and standing.state is State.DONE else ""
-    deadline = time.monotonic() + patience_s(survey, REST_S)
+    deadline = ensemble.clock.monotonic() + patience_s(survey, REST_S)
     while True:
         health = check_health(survey, Purpose.LOOK)
         found = find_final_list(plan, health, ran)
-        if found is None or found.done or found.danger or found.lacks or time.monotonic() > deadline:
+        if found is None or found.done or found.danger or found.lacks or ensemble.clock.monotonic() > deadline:
             break
-        time.sleep(LOOK_S)
+        sleep(ensemble.clock, LOOK_S)
         survey = ensemble.survey(clients=False)
     if found is None:
         return None

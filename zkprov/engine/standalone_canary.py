@@ -8,9 +8,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from zkprov.engine.canary import PATIENCE_S, Canary
+from zkprov.engine.canary import PATIENCE_S
 from zkprov.ensemble.canary.numbered_writes import BRIEF_S, NumberedWrites
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.ensemble.canary.pauses import Canary
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger
@@ -38,7 +39,7 @@ def watch_writes(
     """
     survey = ensemble.survey(clients=False)
     with acting_session(ensemble, survey) as client:
-        acl = Ledger(client, ensemble.is_known).acl
+        acl = Ledger.of(ensemble, client).acl
     numbers = NumberedWrites(ensemble, acl, folder)
     canary = Canary(lambda: ensemble.connect(endpoints_of(survey)), acl, numbers)
     began = looked = time.monotonic()

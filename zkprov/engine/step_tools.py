@@ -81,7 +81,7 @@ def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> No
     placed = f" in {seat}" if seat is not None else ""
     what = f"reconfig joining {want.line}{placed} from config {live.version_hex}"
     run.events.emit("act", what=what, from_config=live.version_hex)
-    await_reconfig(run, step, reconfig.join(run.client, want, live, seat=seat, stop=run.stop))
+    await_reconfig(run, step, reconfig.join(run.client, want, live, seat=seat, stop=run.stop, clock=run.clock))
 
 
 def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.Outcome) -> None:

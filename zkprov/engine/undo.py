@@ -44,7 +44,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> 
     run.fence(step.number)
     what = f"reconfig joining {meant.line} from config {live.version_hex}"
     run.events.emit("undo", what=what, from_config=live.version_hex)
-    outcome = reconfig.join(run.client, meant, live, seat=seat, stop=run.stop)
+    outcome = reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock)
     run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
     if run.stop.is_set():
         raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")

@@ -14,9 +14,9 @@ from zkprov.engine.events import Events
 from zkprov.engine.run_texts import paused_text
 from zkprov.ensemble import lock
 from zkprov.ensemble.endpoints import endpoints_of
-from zkprov.ensemble.ensemble import SESSION_S
 from zkprov.ensemble.ledger import LOCK, Ledger
 from zkprov.ensemble.ledger_requests import PATIENCE_S
+from zkprov.ensemble.servers import SESSION_S
 from zkprov.ensemble.write_session import acting_session
 from zkprov.model.errors import BusyError
 from zkprov.model.facts import Survey
@@ -42,7 +42,7 @@ def acting_on(context: RunContext, survey: Survey) -> Iterator[tuple[KazooClient
     """A client, the ledger, and where members serve clients. Raises `NotHealthyError` if no member serves."""
     with acting_session(context.ensemble, survey, context.stop) as client:
         fixed = unchangeable_list(topology_of(survey))
-        ledger = Ledger(client, context.ensemble.is_known, context.stop, fixed)
+        ledger = Ledger.of(context.ensemble, client, context.stop, fixed)
         # after a change of leader, no write succeeds until a quorum has the data
         with ledger.patient_for(PATIENCE_S + time_for_data_s(context.ensemble.size)):
             yield client, ledger, endpoints_of(survey)

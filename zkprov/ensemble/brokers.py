@@ -24,8 +24,9 @@ from zkprov.connect.keyring import NO_KEYS, Credentials, Keyring
 from zkprov.connect.names import addresses_of
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls, context_of
-from zkprov.ensemble.dependents import MARGIN_S, find_in_tree
+from zkprov.ensemble.dependents import find_in_tree
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.network_servers import MARGIN_S
 from zkprov.inventory.read import read_password
 from zkprov.model.dependents import PRESETS, VARIABLE, Dependent
 from zkprov.model.kafka import Broker, BrokerAccess, Controller, ControllerAccess, KafkaCluster, Login
@@ -154,19 +155,9 @@ def _without_brokers(kafka: Dependent) -> str:
 
 def _has_znode(ensemble: Ensemble, path: str) -> bool:
     """Whether the znode exists, as the first server says that answers."""
-    survey, sessions = ensemble.last, ensemble.sessions
+    survey = ensemble.last
     serving = [f.client for f in survey.servers if f.client and f.config.value] if survey is not None else []
-
-    async def exists_at(at: HostPort) -> bool | None:
-        dialer = sessions.dialer(ensemble.timeout_s)
-
-        async def ask() -> bool:
-            session = await sessions.session(at, dialer)
-            return await session.stat(path) is not None
-
-        return (await dialer.fact(f"{path}@{at}", ask)).value
-
-    answers = (sessions.run(exists_at(at), ensemble.timeout_s + MARGIN_S) for at in serving)
+    answers = (ensemble.servers.has_znode(at, path, ensemble.timeout_s) for at in serving)
     return next((answer for answer in answers if answer is not None), False)
 
 
@@ -185,15 +176,18 @@ def ask_clusters(ensemble: Ensemble, configurations: Iterable[Members]) -> tuple
     members = {s.id: s for m in configurations for s in m.servers}
     hosts = {name for server in members.values() for name in client_endpoints(server, None)[0]}
     hosts |= {host.address for host in ensemble.inventory.hosts}
-    limit_s = 2 * TIMES * ensemble.timeout_s + MORE_S + MARGIN_S
-    found = []
-    for dependent, access in named:
-        controllers = access.controllers or ControllerAccess({})
-        to_brokers = _secrets(access.tls, access.login, access.brokers)
-        to_controllers = _secrets(controllers.tls, controllers.login, controllers.voters.values(), "controller_")
-        asking = _ask_cluster(ensemble, dependent, access, to_brokers, to_controllers, hosts)
-        found.append(ensemble.sessions.run(asking, limit_s))
-    return tuple(found)
+    return tuple(ensemble.servers.ask_kafka(ensemble, dependent, access, hosts) for dependent, access in named)
+
+
+def ask_over_network(
+    ensemble: Ensemble, dependent: Dependent, access: BrokerAccess, hosts: Iterable[str]
+) -> KafkaCluster:
+    """One real Kafka cluster. See `Servers.ask_kafka`."""
+    controllers = access.controllers or ControllerAccess({})
+    to_brokers = _secrets(access.tls, access.login, access.brokers)
+    to_controllers = _secrets(controllers.tls, controllers.login, controllers.voters.values(), "controller_")
+    asking = _ask_cluster(ensemble, dependent, access, to_brokers, to_controllers, hosts)
+    return ensemble.sessions.run(asking, 2 * TIMES * ensemble.timeout_s + MORE_S + MARGIN_S)
 
 
 class _Secrets(NamedTuple):

@@ -9,8 +9,9 @@ from functools import partial
 from zkprov.checks.time_limits import number_of, tick_s
 from zkprov.checks.topology import ServerStanding, Topology, topology_of
 from zkprov.connect.dial import MORE_S, Dialer
-from zkprov.ensemble.dependents import MARGIN_S, TIMES, reading_order
+from zkprov.ensemble.dependents import TIMES, reading_order
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.network_servers import MARGIN_S
 from zkprov.model.client_look import ClientLook, Connected
 from zkprov.model.dependents import Dependent, DependentState
 from zkprov.model.facts import IN_WORDS, ClientSession, Fact, Mode, Outcome, ServerFacts
@@ -31,6 +32,11 @@ SERVERS_TRIED = 2
 def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientLook:
     """Asks the servers that the last survey has shown. Never raises for what a server does."""
     topology = topology_of(ensemble.last or ensemble.survey(clients=False))
+    return ensemble.servers.look_at_clients(ensemble, topology, dependents)
+
+
+def look_over_network(ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+    """`look_at_clients` for real servers."""
     rounds = SERVERS_TRIED * len(dependents) + 2
     limit_s = rounds * (TIMES * ensemble.timeout_s + MORE_S) + MARGIN_S
     return ensemble.sessions.run(_look(ensemble, topology, dependents), limit_s)

@@ -32,3 +32,11 @@ class SystemClock:
 
     def wait(self, stop: threading.Event, seconds: float) -> bool:
         return stop.wait(max(0.0, seconds))
+
+
+SYSTEM_CLOCK = SystemClock()
+
+
+def sleep(clock: Clock, seconds: float) -> None:
+    """Wait for the whole time, also if a run is told to stop."""
+    clock.wait(threading.Event(), seconds)

@@ -9,7 +9,6 @@ one of these, or the parent has another number of children there. Only then its 
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
@@ -17,8 +16,8 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from zkprov.checks.topology import Topology
 from zkprov.checks.tree_comparison import Suspect, servers_by_equal_trees
+from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock, sleep
 from zkprov.model.znode_stats import Compared, Difference, Reading, Scope, Unread, Znode
-from zkprov.observe.znode_stats import TreeReader
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -65,14 +64,17 @@ def compare(ensemble: Ensemble, topology: Topology, scope: Scope, report: Report
     readable = [f for f in topology.members if f.serving and not f.accepts_no_clients]
     at = {f.name: f.client for f in readable if f.client is not None}
     absent = [f"{f.name}: it serves no clients" for f in topology.members if f.name not in at]
-    with TreeReader(ensemble.sessions, at) as reader:
-        return Comparison(reader, tuple(at), scope, report).run(absent)
+    with ensemble.servers.tree_reader(at) as reader:
+        return Comparison(reader, tuple(at), scope, report, ensemble.clock).run(absent)
 
 
 class Comparison:
     """One walk through the trees of `servers`, depth first."""
 
-    def __init__(self, reader: Reader, servers: Sequence[str], scope: Scope, report: Report) -> None:
+    def __init__(
+        self, reader: Reader, servers: Sequence[str], scope: Scope, report: Report, clock: Clock = SYSTEM_CLOCK
+    ) -> None:
+        self._clock = clock
         self._reader, self._servers, self._scope, self._report = reader, tuple(servers), scope, report
         self._znodes = 0
         self._suspects: list[Suspect] = []
@@ -187,7 +189,7 @@ class Comparison:
         for _ in range(READINGS):
             if not suspects:
                 return
-            time.sleep(AGAIN_S)
+            sleep(self._clock, AGAIN_S)
             readings = self._stats([suspect.path for suspect in suspects])
             if not readings:
                 return

@@ -7,16 +7,13 @@ from collections.abc import Set
 from zkprov.checks.leaders import leaders_of
 from zkprov.checks.newcomers import ledger_in
 from zkprov.checks.topology import Topology, topology_of
-from zkprov.connect.dial import MORE_S
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.dependents import PRESETS, VARIABLE, Dependent, Watch
 from zkprov.model.facts import Fact, Mode, Outcome, Survey
 from zkprov.model.server import HostPort
-from zkprov.observe.dependents import Found, find_dependents
+from zkprov.observe.dependents import Found
 
 KAFKA = PRESETS["kafka"]
-MARGIN_S = 30.0
-"""Extra time for the event loop on a slow machine."""
 TIMES = 5
 """Reading a system may take so many times the time of a survey."""
 
@@ -81,14 +78,4 @@ def watch_kafka(ensemble: Ensemble, chroots: Set[str]) -> bool:
 
 def _find_at(ensemble: Ensemble, at: HostPort) -> Fact[Found]:
     """The known systems, as the server at `at` has them."""
-    sessions, limit_s = ensemble.sessions, TIMES * ensemble.timeout_s
-
-    async def find() -> Fact[Found]:
-        dialer = sessions.dialer(limit_s)
-
-        async def ask() -> Found:
-            return await find_dependents(await sessions.session(at, dialer))
-
-        return await dialer.fact(f"dependents@{at}", ask)
-
-    return sessions.run(find(), limit_s + MORE_S + MARGIN_S)
+    return ensemble.servers.find_dependents(at, TIMES * ensemble.timeout_s)

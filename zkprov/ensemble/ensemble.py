@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
-import time
 from collections.abc import Callable, Sequence
 from functools import cache, partial
 from pathlib import Path
@@ -17,9 +16,14 @@ from zkprov.checks.time_limits import QUICK_S, cut_short
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
+from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock
+from zkprov.ensemble.ids import SYSTEM_IDS, Ids
 from zkprov.ensemble.machines import DiskReader, Machines, PlaySettings, is_accessible, why_inaccessible
+from zkprov.ensemble.network_servers import NetworkServers
 from zkprov.ensemble.real_machines import RealMachines
 from zkprov.ensemble.recent_starts import RecentStarts
+from zkprov.ensemble.servers import Questions, Servers
+from zkprov.ensemble.tasks import THREADS, Tasks
 from zkprov.hosts.host import Host
 from zkprov.inventory.identities import digest_of, known_identities
 from zkprov.inventory.sasl_users import sasl_of
@@ -37,16 +41,12 @@ from zkprov.model.server import HostPort, Server
 from zkprov.model.start_facts import UNCHANGED, StartChange, StartFacts
 from zkprov.model.tls_mode import ClientFiles
 from zkprov.observe.questions import WORDS
-from zkprov.observe.sessions import Loop, Sessions, opens_session
-from zkprov.observe.survey import SurveyRequest, take_survey
+from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-
-SESSION_S = 6.0
-"""The session timeout of clients that make changes. A killed run holds the lock no longer than this."""
 
 SURVEYS = 4
 """How many surveys a plan may take."""
@@ -70,8 +70,18 @@ class Ensemble:
         sasl: Sasl | None = None,
         loop: Loop | None = None,
         machines: Machines | None = None,
+        servers: Servers | None = None,
+        clock: Clock | None = None,
+        ids: Ids | None = None,
+        tasks: Tasks | None = None,
     ) -> None:
-        """`loop`: an event loop for its sessions, which it may share with other ensembles."""
+        """`loop`: an event loop for its sessions, which it may share with other ensembles.
+
+        `machines`, `servers`, `clock`, `ids` and `tasks` are the real ones, unless a simulation passes in its own.
+        """
+        self.clock: Clock = clock or SYSTEM_CLOCK
+        self.ids = ids or SYSTEM_IDS
+        self.tasks: Tasks = tasks or THREADS
         self.inventory, self.timeout_s, self.templates = inventory, timeout_s, templates
         self.stop = threading.Event()
         """Ends a playbook that is running. A run replaces this by its own event."""
@@ -81,16 +91,7 @@ class Ensemble:
         self._tls, self._sasl = tls or tls_of(inventory), sasl or sasl_of(inventory)
         self.machines = machines or RealMachines(inventory)
         self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
-        self.sessions = Sessions(
-            timeout_s=10.0,
-            tls=self._tls,
-            keyring=self._keyring(None, self._sasl),
-            tunnels=self.tunnels,
-            loop=loop,
-            admin_tls=cache(partial(admin_context, inventory)),
-            demanded_keyring=self._demanded_keyring,
-            opened=lambda: self.machines.last_opened,
-        )
+        self.servers: Servers = servers or self._network_servers(loop)
         self.retired: tuple[Retired, ...] = ()
         self.dependents = inventory.dependents
         """The systems whose znodes every survey reads."""
@@ -102,9 +103,29 @@ class Ensemble:
         self._last_at, self._has_clients = float("-inf"), False
         self.places: dict[str, Server] = {}
         """Host → the line that tells where to look for its server, in place of the inventory."""
-        self._recent_starts = RecentStarts(self.next_start_of)
+        self._recent_starts = RecentStarts(self.next_start_of, self.clock.monotonic)
         self.surveys_starts = False
         """Whether surveys also read what would start on each host. A run reads that only before a stop."""
+
+    def _network_servers(self, loop: Loop | None) -> NetworkServers:
+        sessions = Sessions(
+            timeout_s=10.0,
+            tls=self._tls,
+            keyring=self._keyring(None, self._sasl),
+            tunnels=self.tunnels,
+            loop=loop,
+            admin_tls=cache(partial(admin_context, self.inventory)),
+            demanded_keyring=self._demanded_keyring,
+            opened=lambda: self.machines.last_opened,
+        )
+        return NetworkServers(sessions, self._tls, self.tunnels)
+
+    @property
+    def sessions(self) -> Sessions:
+        """The lasting sessions, for code that works only with real servers."""
+        if not isinstance(self.servers, NetworkServers):
+            raise TypeError("only servers on the network have sessions")
+        return self.servers.sessions
 
     @classmethod
     def connected(
@@ -134,7 +155,7 @@ class Ensemble:
 
     def close(self) -> None:
         """Close all sessions and connections. A second call does nothing."""
-        self.sessions.close()
+        self.servers.close()
         self.machines.close()
 
     def read_credential(self) -> None:
@@ -144,7 +165,7 @@ class Ensemble:
             with contextlib.suppress(ZkprovError):  # whoever needs it gets the error too
                 acting_credential(self.inventory)
 
-        threading.Thread(target=read, daemon=True, name="zkprov-credential").start()
+        self.tasks.start(read, "zkprov-credential")
 
     def is_listed(self, at: HostPort) -> bool:
         """Whether the operator has named this address, in the inventory or with `--connect`.
@@ -223,26 +244,21 @@ class Ensemble:
     def _connect(
         self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None = None
     ) -> KazooClient:
-        from zkprov.connect.kazoo_client import connect
-
-        tls = self._tls.context if self._tls else None
-        client = connect(endpoints, keyring, SESSION_S, stop=stop, tls=tls, tunnels=self.tunnels)
+        client = self.servers.connect(endpoints, keyring, stop)
         self._acting.add(client)
         return client
 
     def use_endpoints(self, endpoints: Sequence[HostPort]) -> None:
         """Set where clients for changes reconnect to, because members come and go during a run."""
-        from zkprov.connect.kazoo_client import redirect
-
         for client in list(self._acting):
-            redirect(client, endpoints)
+            self.servers.redirect(client, endpoints)
 
     @property
     def own_session_ids(self) -> frozenset[str]:
         """The ids (`0x…`) of all sessions of this zkprov, which must not count as clients of a server."""
         held = [client.client_id for client in self._acting]
         self._acted |= {f"{unsigned(one[0]):#x}" for one in held if one is not None}
-        return self.sessions.own_ids | self._acted
+        return self.servers.own_session_ids | self._acted
 
     def targets(self, names: Sequence[str] | None = None) -> list[Target]:
         """The hosts of the inventory (or those in `names`), and the address of every retired server."""
@@ -263,8 +279,7 @@ class Ensemble:
         If the ledger names retired servers that were not asked, the survey is repeated with them.
         `clients`: whether to ask for each server's clients, which no gate needs.
         """
-        asked = self.survey_request(names, clients=clients)
-        survey = take_survey(timeout_s=self.timeout_s, **asked._asdict())
+        survey = self.servers.survey(self.questions(names, clients=clients), self.timeout_s)
         if names is None and self.knows_more_retired(survey):
             return self.survey(clients=clients)
         if names is None:
@@ -273,7 +288,7 @@ class Ensemble:
 
     def recent_survey(self, *, clients: bool = True) -> Survey:
         """The last survey of everything if it ended within `QUICK_S`, otherwise a new one. For plans, which are checked again later."""
-        recent = time.monotonic() - self._last_at <= QUICK_S and (self._has_clients or not clients)
+        recent = self.clock.monotonic() - self._last_at <= QUICK_S and (self._has_clients or not clients)
         return self.last if self.last is not None and recent else self.survey(clients=clients)
 
     def forget_survey(self) -> None:
@@ -289,11 +304,11 @@ class Ensemble:
             survey = self.survey()
         return survey
 
-    def survey_request(self, names: Sequence[str] | None = None, *, clients: bool = True) -> SurveyRequest:
-        return SurveyRequest(
+    def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
+        """What a survey asks. See `survey`."""
+        return Questions(
             self.targets(names),
             self.inventory.ensemble,
-            self.sessions,
             words=WORDS if clients else ("mntr", "conf"),
             discover=names is None,
             own_sessions=self.own_session_ids,
@@ -306,7 +321,7 @@ class Ensemble:
         if fresh - set(self.retired):
             self.retired = tuple(sorted(fresh, key=lambda r: r.id))
             return True
-        self.last, self._last_at = survey, time.monotonic()
+        self.last, self._last_at = survey, self.clock.monotonic()
         if any(facts.srvr.value for facts in survey.servers):
             self._last_served = survey
         return False
@@ -318,7 +333,7 @@ class Ensemble:
 
     def opens_session(self, at: HostPort) -> bool | None:
         """Whether the server opens a session within the time of a survey; None if anything else goes wrong."""
-        return opens_session(self.sessions, at, self.timeout_s)
+        return self.servers.opens_session(at, self.timeout_s)
 
     def zxid_at(self, at: HostPort) -> int | None:
         """The last transaction that the server has applied; None if it does not report one."""
@@ -333,22 +348,14 @@ class Ensemble:
         return self._glance([Target(name, self._at(self.inventory_host(name)).client) for name in names])
 
     def _glance(self, targets: Sequence[Target]) -> tuple[ServerFacts, ...]:
-        survey = take_survey(
-            targets,
-            ensemble=self.inventory.ensemble,
-            timeout_s=self.timeout_s,
-            sessions=self.sessions,
-            want_sessions=False,
-            words=(),
-            discover=False,
-        )
-        return survey.servers
+        questions = Questions(targets, self.inventory.ensemble, want_sessions=False, words=(), discover=False)
+        return self.servers.survey(questions, self.timeout_s).servers
 
     def wake_admin_server(self, name: str) -> None:
         """Ask a host's AdminServer in the background. Its first answers after a start take Java half a second longer than later ones."""
         host = self._at(self.inventory_host(name))
         targets = [Target(name, host.client, host.admin)]
-        threading.Thread(target=partial(self._glance, targets), daemon=True, name="zkprov-wake").start()
+        self.tasks.start(partial(self._glance, targets), "zkprov-wake")
 
     def inventory_host(self, name: str) -> InventoryHost:
         host = self.inventory.host(name)

@@ -7,10 +7,7 @@ seen, so the write fails if another run has taken over.
 from __future__ import annotations
 
 import contextlib
-import secrets
 import threading
-import time
-import uuid
 from collections.abc import Callable, Mapping, Sequence, Set
 from typing import TYPE_CHECKING
 
@@ -18,6 +15,8 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.ensemble import lock
+from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock
+from zkprov.ensemble.ids import SYSTEM_IDS, Ids
 from zkprov.ensemble.ledger_protection import close_ledger, protected_since
 from zkprov.ensemble.ledger_requests import LedgerRequests
 from zkprov.model.acls import Identity
@@ -45,6 +44,10 @@ from zkprov.plan.run_state import State
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
     from kazoo.recipe.lock import Lock
+
+    from zkprov.ensemble.ensemble import Ensemble
+
+    TakeLock = Callable[[KazooClient, str, str, float, threading.Event, Callable[[str, float], None]], Lock]
 
 MAX_RUN_BYTES = 512_000
 RUN = f"{LEDGER}/run"
@@ -90,13 +93,30 @@ class Ledger(LedgerRequests):
     """
 
     def __init__(
-        self, client: KazooClient, is_known: bool, stop: threading.Event | None = None, fixed: Members | None = None
+        self,
+        client: KazooClient,
+        is_known: bool,
+        stop: threading.Event | None = None,
+        fixed: Members | None = None,
+        *,
+        clock: Clock = SYSTEM_CLOCK,
+        ids: Ids = SYSTEM_IDS,
+        take_lock: TakeLock = lock.take,
     ) -> None:
-        super().__init__(client, is_known, stop)
+        super().__init__(client, is_known, stop, clock)
+        self._ids, self._take_lock = ids, take_lock
         self._fixed = fixed
         self._run_version = -1
-        self._holder = secrets.token_hex(8)
+        self._holder = ids.token(8)
         self._lock: Lock | None = None
+
+    @classmethod
+    def of(
+        cls, ensemble: Ensemble, client: KazooClient, stop: threading.Event | None = None, fixed: Members | None = None
+    ) -> Ledger:
+        """The ledger of `ensemble`, through one of its clients."""
+        take_lock = ensemble.servers.take_lock
+        return cls(client, ensemble.is_known, stop, fixed, clock=ensemble.clock, ids=ensemble.ids, take_lock=take_lock)
 
     def close_to_others(self, ours: Set[Identity]) -> tuple[str, ...]:
         """Correct open ACLs, left by an older release or by another client that created the ledger. Returns the znodes
@@ -139,7 +159,7 @@ class Ledger(LedgerRequests):
         if self._get(path) is None:
             entries = [(LEDGER, b""), (f"{LEDGER}/members", b""), (f"{LEDGER}/retired", b"")]
             entries = [(p, data) for p, data in entries if self._get(p) is None]
-            document = EnsembleDocument(uuid=str(uuid.uuid4()), founding=founding, down=tuple(sorted(down)))
+            document = EnsembleDocument(uuid=self._ids.uuid(), founding=founding, down=tuple(sorted(down)))
             entries.append((path, _encoded(document)))
             for server_id in sorted(live.voters & voting):
                 entry = MemberDocument(
@@ -277,7 +297,7 @@ class Ledger(LedgerRequests):
         if len(data) > MAX_RUN_BYTES:
             what = f"the plan needs {len(data)} bytes; a znode holds {MAX_RUN_BYTES}"
             raise ZkprovError(what, remedy="plan fewer hosts at once")
-        began = time.monotonic()
+        began = self._clock.monotonic()
         # a server closes the connection of a request that is too large
         remedy = f"zkprov status  if all is well: jute.maxbuffer of the servers must be above {len(data)}"
         with self._translating_errors("the run's entry", remedy):
@@ -324,7 +344,7 @@ class Ledger(LedgerRequests):
         """Take the courtesy lock, and wait up to `wait_s` seconds for it. See `lock.take`."""
         self._create_lock()
         with self._translating_errors("the lock"):
-            self._lock = lock.take(self._client, LOCK, who, wait_s, stop, meanwhile)
+            self._lock = self._take_lock(self._client, LOCK, who, wait_s, stop, meanwhile)
 
     def _create_lock(self) -> None:
         """Create the lock's znode with the right ACL. kazoo's lock would create it open to every client."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from zkprov.ensemble import lock
 from zkprov.ensemble.acls import CONFIG, LEDGER, acl_of, kazoo_acls
+from zkprov.ensemble.clock import Clock, sleep
 from zkprov.model.acls import WRITE, writers
 from zkprov.model.errors import NotAllowed, NotHealthyError, ZkprovError
 from zkprov.model.printable import printable
@@ -33,10 +33,10 @@ REMEDIES = {
 class LedgerRequests:
     """Raises `NotAllowed` without the right to write, and `NotHealthyError` if the ensemble does not answer in time."""
 
-    def __init__(self, client: KazooClient, is_known: bool, stop: threading.Event | None) -> None:
+    def __init__(self, client: KazooClient, is_known: bool, stop: threading.Event | None, clock: Clock) -> None:
         from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
 
-        self._client = client
+        self._client, self._clock = client, clock
         self._acl = [*READ_ACL_UNSAFE, *CREATOR_ALL_ACL] if is_known else OPEN_ACL_UNSAFE
         self._granted = not is_known
         self._stop = stop or threading.Event()
@@ -130,7 +130,7 @@ class LedgerRequests:
         """ZooKeeper's answer. `once`: do not ask again if the connection is lost."""
         from kazoo.exceptions import OperationTimeoutError
 
-        began = time.monotonic()
+        began = self._clock.monotonic()
         while True:
             try:
                 reply = ask()
@@ -142,23 +142,23 @@ class LedgerRequests:
             except lock.lost_connection_errors():
                 if once or self._is_too_late(began):
                     raise
-                time.sleep(0.05)
+                sleep(self._clock, 0.05)
 
     def _retry(self, work: Callable[[], T]) -> T:
         """The result of `work`, which begins again if a connection is lost, or if others change the same znodes."""
         from kazoo.exceptions import NodeExistsError, NoNodeError
 
-        began = time.monotonic()
+        began = self._clock.monotonic()
         while True:
             try:
                 return work()
             except (*lock.lost_connection_errors(), NodeExistsError, NoNodeError):
                 if self._is_too_late(began):
                     raise
-                time.sleep(0.05)
+                sleep(self._clock, 0.05)
 
     def _is_too_late(self, began: float) -> bool:
-        now = time.monotonic()
+        now = self._clock.monotonic()
         if self._stop.is_set():
             self._stopping_since = self._stopping_since or now
             return now - self._stopping_since > STOPPING_S

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from zkprov.checks.digest_comparison import DIGEST_EVERY
 from zkprov.checks.digests import awaits_digest
 from zkprov.checks.health import Health
@@ -32,11 +30,11 @@ def cause_digest(ensemble: Ensemble, health: Health) -> bool:
         return False
 
     next_digest = (head.zxid // DIGEST_EVERY + 1) * DIGEST_EVERY
-    deadline = time.monotonic() + WITHIN_S
+    deadline = ensemble.clock.monotonic() + WITHIN_S
     for _ in range(SESSIONS + 1):
         zxid = ensemble.zxid_at(server.client)
         if zxid is None or zxid >= next_digest:
             return zxid is not None
-        if ensemble.stop.is_set() or time.monotonic() > deadline or not ensemble.opens_session(server.client):
+        if ensemble.stop.is_set() or ensemble.clock.monotonic() > deadline or not ensemble.opens_session(server.client):
             break
     return False

@@ -5,9 +5,7 @@ from __future__ import annotations
 import contextlib
 import getpass
 import os
-import secrets
 import socket
-import time
 from typing import TYPE_CHECKING
 
 from zkprov import __version__
@@ -31,5 +29,5 @@ def operator_name(given: str | None = None) -> str:
 def new_provenance(ensemble: Ensemble, made_by: str | None) -> Provenance:
     """For a plan that is made now. `made_by`: see `operator_name`."""
     return Provenance(
-        secrets.token_hex(3), time.time(), operator_name(made_by), __version__, ensemble.templates_digest()
+        ensemble.ids.token(3), ensemble.clock.now(), operator_name(made_by), __version__, ensemble.templates_digest()
     )

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import TypeVar
 
 from zkprov.checks.newcomers import ledger_of
+from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock, sleep
 from zkprov.ensemble.ensemble import Ensemble
 
 T = TypeVar("T")
@@ -16,7 +16,9 @@ LOOKS = 3
 """How often a plan is made again although no other run is seen: one may have ended just now, or be electing."""
 
 
-def plan_between_runs(plan: Callable[[], T], refused: Callable[[T], bool], wait: Callable[[], bool]) -> T:
+def plan_between_runs(
+    plan: Callable[[], T], refused: Callable[[T], bool], wait: Callable[[], bool], clock: Clock = SYSTEM_CLOCK
+) -> T:
     """Make a plan while no other run changes the ensemble.
 
     Another run may begin in the meantime, and then the members look unhealthy. So a plan that was refused for that is
@@ -29,20 +31,20 @@ def plan_between_runs(plan: Callable[[], T], refused: Callable[[T], bool], wait:
     made, looks = plan(), 0
     while refused(made) and looks < LOOKS:
         looks = 0 if wait() else looks + 1
-        time.sleep(EVERY_S)
+        sleep(clock, EVERY_S)
         made = plan()
     return made
 
 
 def wait_for_others(ensemble: Ensemble, limit_s: float, tell: Callable[[str], None]) -> float:
     """Returns how many seconds of `limit_s` are left. `tell` gets the name of each run that is waited for."""
-    deadline, reported = time.monotonic() + limit_s, ""
-    while (left_s := deadline - time.monotonic()) > 0:
+    deadline, reported = ensemble.clock.monotonic() + limit_s, ""
+    while (left_s := deadline - ensemble.clock.monotonic()) > 0:
         known = ledger_of(ensemble.survey(clients=False))
         if known is None or not known.lock_holder or known.paused:
             return left_s
         if known.lock_holder != reported:
             reported = known.lock_holder
             tell(reported)
-        time.sleep(min(EVERY_S, left_s))
+        sleep(ensemble.clock, min(EVERY_S, left_s))
     return 0.0

@@ -8,13 +8,13 @@ effect with the next real write, not with `sync`.
 from __future__ import annotations
 
 import threading
-import time
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from zkprov.debug_log import Exchange, Shown
+from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock
 from zkprov.ensemble.lock import lost_connection_errors, request_errors
 from zkprov.model.members import Members, Seat
 from zkprov.model.server import Server
@@ -66,6 +66,7 @@ def join(
     seat: Seat | None = None,
     patience_s: float = 30.0,
     stop: threading.Event | None = None,
+    clock: Clock = SYSTEM_CLOCK,
 ) -> Outcome:
     """Add `want`, or change its role, address or `seat`. The reconfig is valid only from the version of `live` (R3).
 
@@ -73,15 +74,22 @@ def join(
     sent twice.
     """
     if live.hierarchical or want.client is None:
-        return replace(client, live, live.with_server(want, seat), want.id, patience_s, stop)
-    return _ask(client, (want.line, None, None), live.version, patience_s, stop)
+        return replace(client, live, live.with_server(want, seat), want.id, patience_s, stop, clock)
+    return _ask(client, (want.line, None, None), live.version, patience_s, stop, clock)
 
 
-def leave(client: KazooClient, server_id: int, live: Members, *, stop: threading.Event | None = None) -> Outcome:
+def leave(
+    client: KazooClient,
+    server_id: int,
+    live: Members,
+    *,
+    stop: threading.Event | None = None,
+    clock: Clock = SYSTEM_CLOCK,
+) -> Outcome:
     """Remove a server from the configuration. See `join`."""
     if live.hierarchical:
-        return replace(client, live, live.without(server_id), server_id, stop=stop)
-    return _ask(client, (None, str(server_id), None), live.version, 30.0, stop)
+        return replace(client, live, live.without(server_id), server_id, stop=stop, clock=clock)
+    return _ask(client, (None, str(server_id), None), live.version, 30.0, stop, clock)
 
 
 def replace(
@@ -91,6 +99,7 @@ def replace(
     about: int,
     patience_s: float = 30.0,
     stop: threading.Event | None = None,
+    clock: Clock = SYSTEM_CLOCK,
 ) -> Outcome:
     """Send a complete configuration.
 
@@ -102,17 +111,17 @@ def replace(
         raise ValueError(f"more or less than one server would change: {changed}")
     if before.same_list(after):
         raise ValueError(f"nothing would change for {about}")
-    return _ask(client, (None, None, "\n".join(after.lines)), before.version, patience_s, stop)
+    return _ask(client, (None, None, "\n".join(after.lines)), before.version, patience_s, stop, clock)
 
 
-def why_no_reconfig(client: KazooClient, server: Server) -> str:
+def why_no_reconfig(client: KazooClient, server: Server, clock: Clock = SYSTEM_CLOCK) -> str:
     """Why ZooKeeper would refuse any reconfig; empty if it would not. Nothing is changed.
 
     Two requests that must fail show this: a reconfig, and a write to /zookeeper/config, both from an impossible
     version. ACLs are checked before versions.
     """
     ways = (None, None, server.line) if server.client is None else (server.line, None, None)
-    said = _ask(client, ways, NEVER_A_VERSION, ASKED_S, None)
+    said = _ask(client, ways, NEVER_A_VERSION, ASKED_S, None, clock)
     if said.answer is Answer.REFUSED and REFUSALS["BadVersionError"] not in said.why:
         return said.why
     return why_no_right(client)
@@ -139,6 +148,7 @@ def _ask(
     from_config: int,
     patience_s: float,
     stop: threading.Event | None,
+    clock: Clock,
 ) -> Outcome:
     """`ways`: joining, leaving, or the complete configuration; only one of them is set."""
     joining, leaving, complete = ways
@@ -148,7 +158,7 @@ def _ask(
         "test of rights: a reconfig that must fail" if is_test else f"reconfig from config {from_config:x} {change}"
     )
     with Exchange("leader", question, Shown.ALWAYS if is_test else Shown.TWICE) as logged:
-        outcome = _send(client, ways, from_config, patience_s, stop)
+        outcome = _send(client, ways, from_config, patience_s, stop, clock)
         logged.answer(outcome.answer, outcome.why)
     return outcome
 
@@ -159,6 +169,7 @@ def _send(
     from_config: int,
     patience_s: float,
     stop: threading.Event | None,
+    clock: Clock,
 ) -> Outcome:
     from kazoo.exceptions import KazooException
 
@@ -166,9 +177,9 @@ def _send(
         raise ValueError("a reconfig needs a known version")
     try:
         reply = client.reconfig_async(*ways, from_config)
-        deadline = time.monotonic() + patience_s
+        deadline = clock.monotonic() + patience_s
         while not reply.ready():
-            if time.monotonic() > deadline or (stop is not None and stop.is_set()):
+            if clock.monotonic() > deadline or (stop is not None and stop.is_set()):
                 return Outcome(Answer.UNKNOWN, "no answer yet")
             reply.wait(0.02)
         reply.get(block=False)

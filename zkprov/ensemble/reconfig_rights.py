@@ -45,7 +45,7 @@ def missing_right(ensemble: Ensemble, plan: Plan) -> tuple[str, str]:
         return "", ""
     try:
         with acting_session(ensemble, ensemble.last) as client:
-            refused = why_no_reconfig(client, plan.servers[0])
+            refused = why_no_reconfig(client, plan.servers[0], ensemble.clock)
     except NotAllowed as rejected:
         return rejected.problem, rejected.remedy
     except ZkprovError:

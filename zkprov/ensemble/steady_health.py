@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Mapping, Set
 
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.time_limits import patience_s
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
+from zkprov.ensemble.clock import sleep
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.logged_gates import log_gates
 from zkprov.ensemble.next_digest import cause_digest
@@ -28,7 +28,7 @@ def steady_health(
     If there are newcomers, a write gives the ensemble's present time. Without the permission to write, the time of
     the last write counts, so that no newcomer seems older than it is.
     """
-    began = time.monotonic()
+    began = ensemble.clock.monotonic()
     survey = ensemble.recent_survey()
     known = ledger_of(survey)
     if known is not None and any(not m.seasoned for m in known.members.values()):
@@ -40,15 +40,15 @@ def steady_health(
         began + patience_s(survey, REST_S),
     )
     if cause_digest(ensemble, health):
-        deadline = time.monotonic() + patience_s(survey, REST_S)
+        deadline = ensemble.clock.monotonic() + patience_s(survey, REST_S)
     while (
         (gate := first_stop(health.gates))
         and not gate.unsafe
         and gate.verdict is not Verdict.PASS
-        and time.monotonic() < deadline
+        and ensemble.clock.monotonic() < deadline
     ):
         log_gates(health)
-        time.sleep(0.2)
+        sleep(ensemble.clock, 0.2)
         health = check_health(
             ensemble.survey(), Purpose.CHANGE, earlier=health.topology.survey, excused=silent, releases=releases
         )

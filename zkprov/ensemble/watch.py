@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 
 from zkprov.checks.digests import awaits_digest
@@ -12,6 +11,7 @@ from zkprov.checks.leaders import deposed_limit_s
 from zkprov.checks.lost_history import LastHealthy
 from zkprov.checks.stuck_leader import SHUT_S
 from zkprov.checks.verdict import Purpose, Verdict
+from zkprov.ensemble.clock import Clock, sleep
 from zkprov.ensemble.dependents import watch_brokers
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.logged_gates import log_gates
@@ -46,6 +46,10 @@ class Watcher:
     def __exit__(self, *_: object) -> None:
         self._ensemble.close()
 
+    @property
+    def clock(self) -> Clock:
+        return self._ensemble.clock
+
     def once(self) -> Health:
         survey = self._ensemble.survey(clients=self._clients)
         if self._clients and watch_brokers(self._ensemble, survey):
@@ -70,7 +74,7 @@ class Watcher:
 
     def judge(self, survey: Survey, trees: Compared | None = None) -> Health:
         """Judge a survey that was just taken, and remember for how long there are several leaders."""
-        now = time.monotonic()
+        now = self.clock.monotonic()
         doubted = 0.0 if self._doubted_since is None else now - self._doubted_since
         # With trees, a survey is judged a second time. Compared with itself, its followers would seem to be stuck.
         earlier = self._before if survey is self._last else self._last
@@ -121,13 +125,13 @@ class Watcher:
         The survey is also repeated if it cannot tell an incident from an election.
         """
         health = self._first_clear_survey()
-        deadline = time.monotonic() + deposed_limit_s(health.topology.survey) + 2 * AGAIN_S
+        deadline = self.clock.monotonic() + deposed_limit_s(health.topology.survey) + 2 * AGAIN_S
         looks = 1
-        until = time.monotonic() + 2 * SHUT_S
+        until = self.clock.monotonic() + 2 * SHUT_S
         while (
-            self.doubts(health) or (health.suspected and (looks < LOOKS or time.monotonic() < until))
-        ) and time.monotonic() < deadline:
-            time.sleep(AGAIN_S)
+            self.doubts(health) or (health.suspected and (looks < LOOKS or self.clock.monotonic() < until))
+        ) and self.clock.monotonic() < deadline:
+            sleep(self.clock, AGAIN_S)
             health, looks = self.once(), looks + 1
         return health
 
@@ -143,7 +147,7 @@ class Watcher:
             if not may_be_in_sync and not awaits_digest(health.gates):
                 break
             cause_digest(self._ensemble, health)
-            time.sleep(AGAIN_S)
+            sleep(self.clock, AGAIN_S)
             health = self.once()
         return health
 

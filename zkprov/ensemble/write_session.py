@@ -7,7 +7,6 @@ import threading
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from zkprov.connect.kazoo_client import close
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger
@@ -35,13 +34,13 @@ def acting_session(
     try:
         yield client
     finally:
-        close(client)
+        ensemble.servers.disconnect(client)
 
 
 @contextlib.contextmanager
 def writer(ensemble: Ensemble) -> Iterator[Ledger]:
     with acting_session(ensemble) as client:
-        yield Ledger(client, ensemble.is_known)
+        yield Ledger.of(ensemble, client)
 
 
 @contextlib.contextmanager

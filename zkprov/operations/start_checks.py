@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
-
 from zkprov.checks.next_start import GATE
 from zkprov.checks.topology import Topology, topology_of
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.engine.active_run import PlanRun
 from zkprov.engine.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.tasks import at_once
 from zkprov.model.facts import Fact
 from zkprov.model.start_facts import StartFacts
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.start_checks import PlannedStart, judge_planned, not_accepted, planned_starts, with_start_checks
-
-AT_ONCE = 32
 
 
 def check_starts(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
@@ -24,9 +21,8 @@ def check_starts(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     if not starts:
         return plan
     topology = topology_of(ensemble.last or ensemble.survey())
-    with ThreadPoolExecutor(min(AT_ONCE, len(starts))) as pool:
-        found = pool.map(lambda start: ensemble.next_start_of(start.host, start.change), starts)
-        verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, found, strict=True)}
+    found = at_once(ensemble.tasks, lambda start: ensemble.next_start_of(start.host, start.change), starts)
+    verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, found, strict=True)}
     return with_start_checks(plan, verdicts)
 
 

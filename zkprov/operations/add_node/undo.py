@@ -35,7 +35,7 @@ def undo_joiner(run: ActiveRun, step: Step, asked: bool) -> str | None:
             raise NotHealthyError(f"{step.host} is still a member", remedy="zkprov resume")
         what = f"reconfig leaving {step.server} from config {live.version_hex}"
         run.events.emit("undo", what=what, from_config=live.version_hex)
-        outcome = reconfig.leave(run.client, step.server, live, stop=run.stop)
+        outcome = reconfig.leave(run.client, step.server, live, stop=run.stop, clock=run.clock)
         run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
         if run.stop.is_set():
             raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from zkprov.checks.server_reports import reported_release
 from zkprov.checks.standalone import lone_standalone
-from zkprov.connect.kazoo_client import close
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.reconfig import why_no_right
 from zkprov.inventory.super_user import super_settings
@@ -56,7 +55,7 @@ def _why_no_right(ensemble: Ensemble, facts: ServerFacts) -> str:
     try:
         return why_no_right(client)
     finally:
-        close(client)
+        ensemble.servers.disconnect(client)
 
 
 def _read_layouts(ensemble: Ensemble, name: str) -> dict[str, Layout]:

@@ -92,7 +92,7 @@ class ConversionSteps(PlanRun):
             # on other hosts, the playbook runs these hooks
             if is_local:
                 self._run_hook("before", StepKind.BACKUP)
-            with copy_progress([self.host], name, self.meters):
+            with copy_progress([self.host], name, self.meters, self.ensemble.tasks):
                 backups.copy(self.host, name, plan.id, data=True)
             saved = backups.seal(self.host, name, about)
             if is_local:

@@ -10,12 +10,11 @@ from zkprov.checks.health import check_health
 from zkprov.checks.newcomers import ledger_in
 from zkprov.checks.overwritten import overwritten
 from zkprov.checks.topology import Topology, topology_of
-from zkprov.connect.kazoo_client import close
-from zkprov.engine.at_once import at_once
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
 from zkprov.ensemble.reconfig import NO_RIGHT, why_no_right
+from zkprov.ensemble.tasks import at_once
 from zkprov.inventory.super_user import USER, acting_credential, algorithm_of, hashed, super_settings
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
@@ -96,7 +95,9 @@ def _with_disks(ensemble: Ensemble, topology: Topology) -> list[ServerFacts]:
 def _left_on_disks(ensemble: Ensemble, members: Sequence[ServerFacts]) -> dict[str, Members]:
     names = [f.name for f in members]
     found = {}
-    for name, file in zip(names, at_once(lambda n: ensemble.host(n).newest_dynamic_file(), names), strict=True):
+    for name, file in zip(
+        names, at_once(ensemble.tasks, lambda n: ensemble.host(n).newest_dynamic_file(), names), strict=True
+    ):
         if file is not None:
             path, text = file
             # the other hosts have the file too
@@ -120,7 +121,9 @@ def _rights(ensemble: Ensemble, members: Sequence[ServerFacts]) -> Rights:
         return Digest.OURS if written == ours else Digest.OTHER
 
     names = [f.name for f in members]
-    digests = {name: digest for name, digest in zip(names, at_once(digest_on, names), strict=True) if digest}
+    digests = {
+        name: digest for name, digest in zip(names, at_once(ensemble.tasks, digest_on, names), strict=True) if digest
+    }
     answers = {f.name: answer for f in members if (answer := _ask_rights(ensemble, f)) is not None}
     return Rights(
         digests,
@@ -148,4 +151,4 @@ def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> tuple[bool, bool] | N
     except request_errors():
         return None
     finally:
-        close(client)
+        ensemble.servers.disconnect(client)

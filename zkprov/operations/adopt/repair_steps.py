@@ -16,12 +16,12 @@ from zkprov.checks.server_reports import has_list_on_disk, leads
 from zkprov.checks.topology import topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.active_run import LOOK_S, PlanRun, RunContext
-from zkprov.engine.at_once import at_once
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.other_release import report_other_release
 from zkprov.engine.server_start import START_S, StartWatch
 from zkprov.engine.step_tools import agreement, take_fence
 from zkprov.engine.time_limit import time_limit
+from zkprov.ensemble.tasks import at_once
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import HIDDEN
@@ -189,7 +189,7 @@ class RepairSteps(PlanRun):
         """Raises `GateFailed` if one of these servers would not start again, or not as planned. Reports another release."""
         self._check_repaired(survey)
         topology = topology_of(survey)
-        for name, start in zip(names, at_once(self.ensemble.next_start_of, names), strict=True):
+        for name, start in zip(names, at_once(self.ensemble.tasks, self.ensemble.next_start_of, names), strict=True):
             if reasons := why_next_start_fails(topology, name):
                 what = f"{name} would not start again: {reasons[0]}"
                 raise GateFailed(GateResult(NEXT_START, Verdict.FAIL, what, remedy="correct this line"))
@@ -225,7 +225,7 @@ class RepairSteps(PlanRun):
     def _on_hosts(self, names: Sequence[str], what: str, act: Callable[[Host], None]) -> None:
         if names:
             self.events.emit("act", what=f"{', '.join(names)}: {what}")
-            at_once(lambda name: act(self._hosts[name]), names)
+            at_once(self.ensemble.tasks, lambda name: act(self._hosts[name]), names)
 
     def _start(self, names: Sequence[str], survey: Survey) -> None:
         """Start these servers, if the fresh `survey` shows that every zoo.cfg is still repaired."""

@@ -6,11 +6,11 @@ from collections.abc import Container
 
 from zkprov.checks.releases import running_releases
 from zkprov.checks.topology import Topology, release_of, topology_of
-from zkprov.engine.at_once import at_once
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.reconfig import why_no_right
 from zkprov.ensemble.steady_health import steady_health
+from zkprov.ensemble.tasks import at_once
 from zkprov.ensemble.write_session import acting_session
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
@@ -97,4 +97,4 @@ def read_layouts(ensemble: Ensemble, topology: Topology) -> dict[str, Layout]:
         except ZkprovError as problem:
             return Layout(switches=False, problem=problem.problem)
 
-    return dict(zip(asked, at_once(read, asked), strict=True))
+    return dict(zip(asked, at_once(ensemble.tasks, read, asked), strict=True))

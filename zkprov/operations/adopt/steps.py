@@ -144,7 +144,7 @@ def adopt(run: ActiveRun, step: Step) -> str:
     """Check that all members agree on a dynamic configuration, and that zkprov may change it."""
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after, also=_why_not_dynamic)
     live = live_of(health)
-    if refused := reconfig.why_no_reconfig(run.client, live.servers[0]):
+    if refused := reconfig.why_no_reconfig(run.client, live.servers[0], run.clock):
         remedy = rights_remedy(refused, run.ensemble)
         raise GateFailed(GateResult("right", Verdict.FAIL, f"the members cannot be changed: {refused}", remedy=remedy))
     run.record_intent(step)

@@ -7,6 +7,7 @@ import threading
 from collections.abc import Iterator, Sequence
 
 from zkprov.engine.progress import Meters
+from zkprov.ensemble.tasks import THREADS, Tasks
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import ZkprovError
@@ -17,24 +18,24 @@ ASK_EVERY_S = 1.0
 
 
 @contextlib.contextmanager
-def copy_progress(hosts: Sequence[Host], name: str, meters: Meters) -> Iterator[None]:
+def copy_progress(hosts: Sequence[Host], name: str, meters: Meters, tasks: Tasks = THREADS) -> Iterator[None]:
     """Within this block, reports how much of their data the hosts have in the backup `name`."""
     meter = meters.start(PHASE, hosts[0].name if len(hosts) == 1 else "")
     ended, reporting = threading.Event(), threading.Lock()
+    total = 0
 
     def measure() -> None:
-        total = None
-        while not ended.wait(ASK_EVERY_S):
-            # if a host has a problem, the copy itself reports it
-            with contextlib.suppress(ZkprovError):
-                total = total or sum(backups.data_size(host) for host in hosts)
-                done = sum(_copied_bytes(host, name) for host in hosts)
-                with reporting:
-                    if not ended.is_set():
-                        meter.report(PHASE, min(done, total), total, "bytes")
+        nonlocal total
+        # if a host has a problem, the copy itself reports it
+        with contextlib.suppress(ZkprovError):
+            total = total or sum(backups.data_size(host) for host in hosts)
+            done = sum(_copied_bytes(host, name) for host in hosts)
+            with reporting:
+                if not ended.is_set():
+                    meter.report(PHASE, min(done, total), total, "bytes")
 
     if hosts and meters.are_read:
-        threading.Thread(target=measure, daemon=True, name="zkprov-copy-progress").start()
+        tasks.repeat(measure, "zkprov-copy-progress", ASK_EVERY_S, until=ended)
     try:
         yield
     finally:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
@@ -58,7 +57,7 @@ def create(
         again = ("zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side")
         ways = (("zkprov status", "shows both sides"), again)
         return Refusal("R8", "cannot determine which data is the ensemble's.", (health.headline,), ways)
-    made = make_backup(ensemble, health, by=by, now=time.time(), source=source, meters=meters)
+    made = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
     if not made.backups:
         why = "; ".join(f"{member}: {reason}" for member, reason in made.missing)
         what = f"nothing was saved: {why or 'no member is a host of the inventory'}"
@@ -72,7 +71,8 @@ def find(ensemble: Ensemble) -> FoundBackups:
     def backups_on(name: str) -> tuple[Backup, ...]:
         return backups.list_backups(ensemble.host(name))
 
-    answers = on_all({h.name: partial(backups_on, h.name) for h in ensemble.inventory.hosts}, ensemble.stop)
+    calls = {h.name: partial(backups_on, h.name) for h in ensemble.inventory.hosts}
+    answers = on_all(calls, ensemble.stop, tasks=ensemble.tasks)
     found = [b for answer in answers.values() if not isinstance(answer, ZkprovError) for b in answer]
     unread = tuple((n, answer.problem) for n, answer in answers.items() if isinstance(answer, ZkprovError))
     return FoundBackups(newest_first(found), unread)

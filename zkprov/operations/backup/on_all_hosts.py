@@ -6,11 +6,12 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Mapping
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TypeVar
 
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.tasks import THREADS, Tasks
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -21,7 +22,7 @@ POLL_S = 0.1
 
 
 def on_all(
-    calls: Mapping[str, Callable[[], T]], stop: threading.Event, grace_s: float = 0.0
+    calls: Mapping[str, Callable[[], T]], stop: threading.Event, grace_s: float = 0.0, *, tasks: Tasks = THREADS
 ) -> dict[str, T | ZkprovError]:
     """The result of each call, or its ZkprovError, in the order of `calls`. Raises any other exception.
 
@@ -39,7 +40,7 @@ def on_all(
             ended.put((name, error))
 
     for name, call in calls.items():
-        threading.Thread(target=one, args=(name, call), daemon=True).start()
+        tasks.start(partial(one, name, call), f"zkprov-{name}")
     found: dict[str, T | ZkprovError] = {}
     until: float | None = None
     while len(found) < len(calls):
@@ -67,7 +68,9 @@ def at_once(ensemble: Ensemble, hosts: Mapping[str, Host]) -> int:
     return min(PLAYS_AT_ONCE, len(hosts))
 
 
-def copy_disks(hosts: Mapping[str, Host], name: str, run: str, most: int, stop: threading.Event) -> None:
+def copy_disks(
+    hosts: Mapping[str, Host], name: str, run: str, most: int, stop: threading.Event, tasks: Tasks = THREADS
+) -> None:
     """Copy configuration, epochs and data of each host into its backup `name`, up to `most` hosts at a time.
 
     After a failure or a signal, no other copy begins, and this waits for those that run. Raises the ZkprovError
@@ -84,7 +87,7 @@ def copy_disks(hosts: Mapping[str, Host], name: str, run: str, most: int, stop: 
             failed.set()
             raise
 
-    with ThreadPoolExecutor(max(1, most)) as pool:
+    with tasks.pool(max(1, most)) as pool:
         copies = [pool.submit(one, host) for host in hosts.values()]
     problems = [problem for copy in copies if (problem := copy.exception()) is not None]
     if unexpected := next((p for p in problems if not isinstance(p, ZkprovError)), None):

@@ -16,7 +16,6 @@ mismatch is counted then, and both loads have the same result.
 
 from __future__ import annotations
 
-import secrets
 import threading
 from collections.abc import Mapping, Set
 from functools import partial
@@ -97,7 +96,7 @@ def make_backup(
     source = source or data_source(health, members.keys(), leaving)
     if source is not None:
         members.setdefault(source.name, source)
-    name = name_of(now, run or f"{BY_HAND}-{secrets.token_hex(3)}")
+    name = name_of(now, run or f"{BY_HAND}-{ensemble.ids.token(3)}")
     # a disk that could not be read a moment ago is not tried again, because that waits for a timeout
     missing = {n: str(f.disk) for n, f in members.items() if not f.up and f.disk.value is None and f is not source}
     hosts = {n: ensemble.host(n) for n in members if n not in missing}
@@ -108,8 +107,8 @@ def make_backup(
     copies = {n: _HostCopy(host, name) for n, host in hosts.items()}
     try:
         calls = {n: partial(one.copy, run, data=n == data_of) for n, one in copies.items()}
-        with copy_progress([host for n, host in hosts.items() if n == data_of], name, meters):
-            copied = on_all(calls, ensemble.stop)
+        with copy_progress([host for n, host in hosts.items() if n == data_of], name, meters, ensemble.tasks):
+            copied = on_all(calls, ensemble.stop, tasks=ensemble.tasks)
         _check_stop(ensemble.stop, run)
         failed = {n: result for n, result in copied.items() if isinstance(result, ZkprovError)}
         for host in sorted(failed, key=lambda n: n != data_of):
@@ -127,7 +126,7 @@ def make_backup(
         _check_stop(ensemble.stop, run)
         seals = {n: partial(backups.seal, host, name, infos[n]) for n, host in hosts.items()}
         meters.start("writing the manifests")
-        sealed = on_all(seals, ensemble.stop, SEALED_S)
+        sealed = on_all(seals, ensemble.stop, SEALED_S, tasks=ensemble.tasks)
         for manifest in sealed.values():
             if isinstance(manifest, ZkprovError):
                 raise manifest
@@ -136,7 +135,7 @@ def make_backup(
         for host in hooked:
             ensemble.hooks("after", "backup", host, run)
     except ZkprovError as problem:
-        left = _remove_unsealed(copies, name, ensemble.stop)
+        left = _remove_unsealed(ensemble, copies, name)
         if left or isinstance(problem, InterruptedRun):
             problem.also(left or f"the unfinished backup {name} was removed")
         raise
@@ -180,9 +179,9 @@ class _HostCopy:
             return "unknown"
 
 
-def _remove_unsealed(copies: Mapping[str, _HostCopy], name: str, stop: threading.Event) -> str:
+def _remove_unsealed(ensemble: Ensemble, copies: Mapping[str, _HostCopy], name: str) -> str:
     """Remove all copies that are not sealed. Returns where parts of the backup remain, in words."""
-    found = on_all({n: one.remove for n, one in copies.items()}, stop, REMOVED_S)
+    found = on_all({n: one.remove for n, one in copies.items()}, ensemble.stop, REMOVED_S, tasks=ensemble.tasks)
     states = {n: found.get(n, "unknown") for n in copies}
     where = {state: ", ".join(n for n in copies if states[n] == state) for state in ("whole", "partial", "unknown")}
     texts = {

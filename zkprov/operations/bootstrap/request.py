@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import time
-
 from zkprov.checks.certificates import founders_certificates
 from zkprov.checks.health import check_health
+from zkprov.ensemble.clock import sleep
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.host_files import read_stores
 from zkprov.ensemble.server_files import with_super_user
@@ -28,18 +27,18 @@ def look(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal
     Raises BadInput, also if no super user could change the new ensemble.
     """
     host = founder_of(ensemble.inventory)
-    deadline = time.monotonic() + FOUNDER_S
+    deadline = ensemble.clock.monotonic() + FOUNDER_S
     while True:
         holder = ensemble.host(host.name).fenced_by()
         health = check_health(ensemble.survey())
         found = plan_founding(health, ensemble.inventory, holder)
-        if not isinstance(found, Refusal) or time.monotonic() > deadline:
+        if not isinstance(found, Refusal) or ensemble.clock.monotonic() > deadline:
             break
         if ensemble.host(host.name).fenced_by() != holder:
             continue  # another bootstrap began or ended during the survey
         if found.exit_code == BusyError.exit_code or not patient or not starting(health, ensemble.inventory):
             break
-        time.sleep(LOOK_S)
+        sleep(ensemble.clock, LOOK_S)
     if isinstance(found, BootstrapPlan) and found.stage in (Stage.BARE, Stage.BEGUN):
         found = _why_certificates_unfit(ensemble, health.topology.survey.began) or found
     files = ensemble.inventory.client_files

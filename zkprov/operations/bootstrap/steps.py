@@ -15,7 +15,6 @@ from zkprov.checks.gates import serving_voters
 from zkprov.checks.health import check_health
 from zkprov.checks.newcomers import disks_of
 from zkprov.checks.topology import Topology, topology_of
-from zkprov.connect.kazoo_client import close
 from zkprov.engine.active_run import BaseRun
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.result import Result
@@ -72,9 +71,9 @@ def first_ledger(run: BaseRun, name: str, founder: Server) -> Iterator[tuple[Top
         raise NotHealthyError(f"the members are {live} instead of {alone}", place=name, remedy="zkprov status")
     client = run.ensemble.connect((run.ensemble.inventory_host(name).client,), run.stop)
     try:
-        yield topology, live, Ledger(client, run.ensemble.is_known, run.stop)
+        yield topology, live, Ledger.of(run.ensemble, client, run.stop)
     finally:
-        close(client)
+        run.ensemble.servers.disconnect(client)
 
 
 class BootstrapRun(BaseRun):

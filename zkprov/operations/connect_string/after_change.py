@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import threading
-
 import msgspec
 
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.servers import Questions
 from zkprov.model.clients import Clients, ServerSessions, is_uneven
 from zkprov.model.errors import ZkprovError
 from zkprov.model.facts import ServerFacts
 from zkprov.model.server_settings import leads_without_clients
-from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
 from zkprov.operations.connect_string.plan import choose_servers, client_addresses_differ, why_no_string
 from zkprov.operations.connect_string.request import wanted_by
@@ -39,9 +37,7 @@ def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
         except Exception as wrong:  # the change is done, whatever goes wrong here
             found.append(msgspec.structs.replace(found[-1], why=str(wrong) or type(wrong).__name__))
 
-    looking = threading.Thread(target=look, daemon=True, name="zkprov-clients")
-    looking.start()
-    looking.join(limit_s)
+    ensemble.tasks.start(look, "zkprov-clients", wait_s=limit_s)
     return found[-1]
 
 
@@ -63,15 +59,8 @@ def _count_sessions(ensemble: Ensemble, topology: Topology) -> tuple[ServerSessi
     """Asks the members for their sessions, and for nothing else."""
     without_clients = {facts.name for facts in topology.members if leads_without_clients(facts)}
     targets = [Target(facts.name, facts.client) for facts in topology.members if facts.client is not None]
-    survey = take_survey(
-        targets,
-        ensemble=ensemble.inventory.ensemble,
-        timeout_s=ensemble.timeout_s * ANSWER_PART,
-        sessions=ensemble.sessions,
-        want_sessions=False,
-        words=("cons",),
-        discover=False,
-    )
+    questions = Questions(targets, ensemble.inventory.ensemble, want_sessions=False, words=("cons",), discover=False)
+    survey = ensemble.servers.survey(questions, ensemble.timeout_s * ANSWER_PART)
     names = {member_id: topology.name_of(member_id) for member_id in sorted(topology.live.ids if topology.live else ())}
     return tuple(
         _sessions_of(member_id, name, survey.by_name(name))

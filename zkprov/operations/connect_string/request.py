@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import time
-
 import msgspec
 
 from zkprov.checks.health import Health
 from zkprov.checks.newcomers import ledger_in
+from zkprov.ensemble.clock import sleep
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import RUN, RunDocument
 from zkprov.ensemble.watch import Watcher
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.server import HostPort
-from zkprov.observe.znode_data import read_znode
 from zkprov.operations.connect_string.plan import LastRun, Servers, Wanted, choose_servers, why_no_string
 from zkprov.plan.plan import FORMAT
 
@@ -63,11 +61,11 @@ def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_o
 
 def _one_ensemble(look: Watcher) -> Health:
     """A survey with one leader and a quorum. Waits for an election to end."""
-    deadline = time.monotonic() + ELECTION_S
+    deadline = look.clock.monotonic() + ELECTION_S
     while (wrong := why_no_string(health := look.watch_until_clear())) is not None:
-        if wrong.exit_code == 3 or time.monotonic() > deadline:
+        if wrong.exit_code == 3 or look.clock.monotonic() > deadline:
             raise wrong
-        time.sleep(AGAIN_S)
+        sleep(look.clock, AGAIN_S)
     return health
 
 
@@ -96,7 +94,7 @@ def _read(ensemble: Ensemble, health: Health, path: str) -> Fact[bytes]:
     members = sorted(health.topology.members, key=lambda f: f.name not in leaders)
     fact = Fact[bytes](path)
     for at in (f.client for f in members if f.serving and f.client is not None):
-        fact = read_znode(ensemble.sessions, at, path, ensemble.timeout_s)
+        fact = ensemble.servers.read_znode(at, path, ensemble.timeout_s)
         if fact.outcome in (Outcome.OK, Outcome.ABSENT, Outcome.DENIED):
             break
     return fact

@@ -17,7 +17,7 @@ from zkprov.ensemble.watch import AGAIN_S, Watcher
 from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.observe.sessions import Loop
-from zkprov.observe.survey import take_surveys
+from zkprov.observe.survey import SurveyRequest, take_surveys
 
 SOCKETS_EACH = 4
 """Sockets for one server: a session, a connection to its AdminServer, and two questions."""
@@ -107,7 +107,7 @@ def _round(
 
     Judging begins after all have answered, because it would delay the answers.
     """
-    surveys = take_surveys([look.ensemble.survey_request(clients=False) for look in pending], loop, timeout_s=timeout_s)
+    surveys = take_surveys([_request(look.ensemble) for look in pending], loop, timeout_s=timeout_s)
     at_once: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
     for look, survey in zip(pending, surveys, strict=True):
@@ -128,3 +128,7 @@ def _round(
 
 async def _end(looks: Sequence[_WatchedEnsemble]) -> None:
     await asyncio.gather(*(look.ensemble.sessions.end_all() for look in looks))
+
+
+def _request(ensemble: Ensemble) -> SurveyRequest:
+    return SurveyRequest(sessions=ensemble.sessions, **ensemble.questions(clients=False)._asdict())

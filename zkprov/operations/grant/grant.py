@@ -15,7 +15,6 @@ import msgspec
 from zkprov import __version__
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.topology import live_list
-from zkprov.connect.kazoo_client import close
 from zkprov.engine.events import Events
 from zkprov.engine.journal import Journal
 from zkprov.ensemble import acls, reconfig
@@ -182,9 +181,9 @@ class GrantRun:
         """Why zkprov, as `granting.who` only, still cannot change members; empty if it can."""
         client = self.ensemble.connect_as(granting.who, endpoints_of(self._survey))
         try:
-            return reconfig.why_no_reconfig(client, self._members.servers[0])
+            return reconfig.why_no_reconfig(client, self._members.servers[0], self.ensemble.clock)
         finally:
-            close(client)
+            self.ensemble.servers.disconnect(client)
 
     @property
     def _members(self) -> Members:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Mapping, Sequence, Set
 
 import msgspec
@@ -47,16 +46,16 @@ def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Hea
 
     Raises NotHealthyError if this cannot be determined, or no server leads.
     """
-    since = time.monotonic()
+    since = ensemble.clock.monotonic()
     first = ensemble.survey()
     watch_brokers(ensemble, first)
     suspected = check_health(first).suspected
     for _ in range(SURVEYS):
-        ensemble.stop.wait(APART_S)
+        ensemble.clock.wait(ensemble.stop, APART_S)
         survey = ensemble.whole_survey()
         # a leader that opens no session becomes an incident only after a while
-        since = since if suspected else time.monotonic()
-        health = check_health(survey, earlier=first, shut_s=time.monotonic() - since)
+        since = since if suspected else ensemble.clock.monotonic()
+        health = check_health(survey, earlier=first, shut_s=ensemble.clock.monotonic() - since)
         suspected = health.suspected
         if (found := _survey_split(ensemble, first, health, remembered)) is not None:
             return found

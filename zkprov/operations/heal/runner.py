@@ -9,7 +9,6 @@ import msgspec
 
 from zkprov.checks.digest_comparison import DIGEST_EVERY
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.connect.kazoo_client import close
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.gates import GateFailed
@@ -202,9 +201,9 @@ def confirm(run: ActiveRun, step: Step) -> str:
         try:
             client = run.ensemble.connect((address,), run.stop)
             try:
-                Ledger(client, run.ensemble.is_known, run.stop).now_ms()
+                Ledger.of(run.ensemble, client, run.stop).now_ms()
             finally:
-                close(client)
+                run.ensemble.servers.disconnect(client)
         except InterruptedRun:
             raise
         except ZkprovError as problem:

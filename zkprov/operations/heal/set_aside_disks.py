@@ -374,7 +374,7 @@ def _in_ledger(ensemble: Ensemble) -> tuple[Run, ...]:
     """The last run of the ensemble, if it was a repair. Empty also if no member serves."""
     try:
         with acting_session(ensemble) as client:
-            found = Ledger(client, ensemble.is_known).read_run()
+            found = Ledger.of(ensemble, client).read_run()
     except NotHealthyError:
         return ()
     except ZkprovError as error:

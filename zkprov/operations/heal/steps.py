@@ -99,8 +99,8 @@ class HealSteps(PlanRun):
         name, hosts = name_of(self.plan.made_at, self.plan.id), {n: self.ensemble.host(n) for n in step.hosts}
         self.events.emit("act", what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts")
         try:
-            with copy_progress(list(hosts.values()), name, self.meters):
-                copy_disks(hosts, name, self.plan.id, at_once(self.ensemble, hosts), self.stop)
+            with copy_progress(list(hosts.values()), name, self.meters, self.ensemble.tasks):
+                copy_disks(hosts, name, self.plan.id, at_once(self.ensemble, hosts), self.stop, self.ensemble.tasks)
         except InterruptedRun:
             raise
         except ZkprovError as problem:

@@ -22,7 +22,7 @@ def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
     survey, before = ensemble.survey(), None
     if any(f.serving for f in survey.servers):
         # the second survey shows whether there was only an election
-        ensemble.stop.wait(APART_S)
+        ensemble.clock.wait(ensemble.stop, APART_S)
         before, survey = survey, ensemble.survey()
     health = check_health(survey, earlier=before)
     reached: dict[str, DataExtent | str] = {}

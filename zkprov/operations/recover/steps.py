@@ -7,7 +7,6 @@ starts, so that no higher configuration can take it over.
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
@@ -153,7 +152,7 @@ class RecoverRun(BaseRun):
             self._stop_server(host, name)
             if why := why_disk_changed(survivor, backups.read_data_extent(host)):
                 raise self._end_as_outdated(why)
-            with copy_progress([host], backup, self.meters):
+            with copy_progress([host], backup, self.meters, self.ensemble.tasks):
                 saved = backups.copy(host, backup, recovery.run, data=True)
             release, now_s = self.ensemble.inventory_host(name).release or "", self.clock.now()
             info = BackupInfo(recovery.ensemble, name, survivor.id, release, now_s, by, recovery.run, __version__)
@@ -267,7 +266,7 @@ def recover(
     """
     begun = recovery
     if isinstance(begun, Recovery):
-        name = name_of(runner.clock.now(), f"recover-{secrets.token_hex(3)}")
+        name = name_of(runner.clock.now(), f"recover-{runner.ensemble.ids.token(3)}")
         begun = UnfinishedRecovery(begun, name, runner.who, options.season_s)
     with recorded(runner, begun.id, begun.recovery, options) as record, resumable(AGAIN):
 

@@ -106,7 +106,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         else:
             what = f"reconfig leaving {step.server} from config {live.version_hex}"
             run.events.emit("act", what=what, from_config=live.version_hex)
-            await_reconfig(run, step, reconfig.leave(run.client, step.server, live, stop=run.stop))
+            await_reconfig(run, step, reconfig.leave(run.client, step.server, live, stop=run.stop, clock=run.clock))
 
 
 def _await_removal(run: ActiveRun, step: Step) -> Health:

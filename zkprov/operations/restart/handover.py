@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 
 from zkprov.checks.health import Health
 from zkprov.checks.leader_handover import why_no_transfer
@@ -50,17 +50,17 @@ def hand_over(run: ActiveRun, host: Host, step: Step, live: Members, meant: Serv
     """
     observer = meant.with_role(Role.OBSERVER)
     shorter = live.with_server(observer)
-    with ThreadPoolExecutor(2) as beside:
+    with run.ensemble.tasks.pool(2) as beside:
         ready = threading.Event()
         ending = beside.submit(_stop_observer, host, observer, live, ready)
         ending.add_done_callback(lambda _: ready.set())
-        ready.wait(READY_S)
+        run.clock.wait(ready, READY_S)
         _check_may_hand_over(run, step)
         watched = not ending.done()
         what = f"reconfig joining {observer.line} from config {live.version_hex}"
         run.events.emit("act", what=what + "; then its host stops it" * watched, from_config=live.version_hex)
         run.stands = f"{step.host} may be an observer now" + ", and may be down" * watched
-        outcome = reconfig.join(run.client, observer, live, patience_s=BACK_S, stop=run.stop)
+        outcome = reconfig.join(run.client, observer, live, patience_s=BACK_S, stop=run.stop, clock=run.clock)
         run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
         # the host stops the leader only after the reconfig, whose answer is often lost
         applied = outcome.answer is reconfig.Answer.APPLIED or _has_ended(ending)
@@ -141,7 +141,7 @@ def _give_vote_back(run: ActiveRun, meant: Server, shorter: Members, seat: Seat 
             if not now.same_list(shorter):
                 return reconfig.Outcome(reconfig.Answer.REFUSED, f"another client changed the members: {now}")
             left_s = max(0.1, deadline - run.clock.monotonic())
-            last = reconfig.join(run.client, meant, now, seat=seat, patience_s=left_s, stop=run.stop)
+            last = reconfig.join(run.client, meant, now, seat=seat, patience_s=left_s, stop=run.stop, clock=run.clock)
         if last.answer is not reconfig.Answer.APPLIED:
             run.clock.wait(run.stop, GLANCE_S)
     return last

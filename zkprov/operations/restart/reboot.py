@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 
 from zkprov.checks.health import Health
 from zkprov.checks.topology import Topology, topology_of
@@ -16,6 +15,7 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.tasks import at_once
 from zkprov.hosts.host import Host
 from zkprov.hosts.reboot import this_machine
 from zkprov.model.boot import Boot
@@ -49,10 +49,7 @@ def read_boots(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Boot | str
         except NotHealthyError as problem:
             return problem.problem
 
-    if not names:
-        return {}
-    with ThreadPoolExecutor(min(32, len(names))) as pool:
-        return dict(zip(names, pool.map(one, names), strict=True))
+    return dict(zip(names, at_once(ensemble.tasks, one, names), strict=True))
 
 
 def check_not_this_machine(ensemble: Ensemble, boots: dict[str, Boot | str], names: Sequence[str]) -> None:

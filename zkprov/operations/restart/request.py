@@ -96,5 +96,5 @@ def missing_rights(ensemble: Ensemble, topology: Topology, over: bool) -> tuple[
         return "", ""
     with acting_session(ensemble) as client:
         unrecorded = why_no_right(client) if recorded else ""
-        no_right = why_no_reconfig(client, live.servers[0]) if over else ""
+        no_right = why_no_reconfig(client, live.servers[0], ensemble.clock) if over else ""
     return no_right, unrecorded if unrecorded == REFUSALS["NoAuthError"] else ""

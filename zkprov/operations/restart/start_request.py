@@ -8,8 +8,8 @@ from zkprov.checks.health import check_health
 from zkprov.checks.lost_quorum import lacks_quorum
 from zkprov.checks.own_disk import is_blank
 from zkprov.checks.topology import Topology, topology_of
-from zkprov.engine.at_once import at_once
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.tasks import at_once
 from zkprov.model.errors import ZkprovError
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -28,7 +28,7 @@ def request_start(
     """
     survey = ensemble.recent_survey()
     if _is_electing(topology_of(survey)):
-        ensemble.stop.wait(ELECTION_S)
+        ensemble.clock.wait(ensemble.stop, ELECTION_S)
         survey = ensemble.survey()
     health = check_health(survey)
     live = health.topology.live
@@ -57,5 +57,7 @@ def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, tuple[int,
             return None
         return disk.history.current or 0, max(disk.history.end or 0, logged[0] if logged else 0)
 
-    found = zip(topology.members, at_once(read, [facts.name for facts in topology.members]), strict=True)
+    found = zip(
+        topology.members, at_once(ensemble.tasks, read, [facts.name for facts in topology.members]), strict=True
+    )
     return {topology.member_id(facts): extent for facts, extent in found if extent is not None}

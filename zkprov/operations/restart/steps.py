@@ -280,7 +280,7 @@ def _restore_vote(run: ActiveRun, step: Step, meant: Server) -> None:
         if still_fresh_after_intent(run, step, deadline, health):
             what = f"reconfig joining {meant.line} from config {live.version_hex}"
             run.events.emit("act", what=what, from_config=live.version_hex)
-            await_reconfig(run, step, reconfig.join(run.client, meant, live, seat=seat, stop=run.stop))
+            await_reconfig(run, step, reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock))
         present = config_line_of(run.plan, run.ledger.live(), step.server)
 
 

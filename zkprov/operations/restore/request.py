@@ -105,7 +105,7 @@ def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) ->
     if ledger is not None and ledger.open_run is not None:
         raise unfinished(ledger.open_run)
     with acting_session(ensemble, health.topology.survey) as client:
-        refused = reconfig.why_no_reconfig(client, recovery.founder)
+        refused = reconfig.why_no_reconfig(client, recovery.founder, ensemble.clock)
     if refused:
         what = f"zkprov could not add the members again: {refused}"
         raise NotHealthyError(what, place=recovery.ensemble, remedy=rights_remedy(refused, ensemble))

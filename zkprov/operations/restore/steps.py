@@ -7,7 +7,6 @@ end the restore until then. Each attempt looks at the ensemble again, because it
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable, Iterator
 
 import msgspec
@@ -289,7 +288,7 @@ def restore(
 
 def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRecovery:
     """Its fence ends with its id, which tells it from another operator's restore with the same first server."""
-    run = secrets.token_hex(3)
+    run = runner.ensemble.ids.token(3)
     inherited = recovery.restored_from.fence
     fenced = msgspec.structs.replace(recovery.restored_from, fence=inherited or f"{recovery.run}-{run}")
     name = name_of(runner.clock.now(), f"restore-{run}")

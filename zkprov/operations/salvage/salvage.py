@@ -15,10 +15,8 @@ from types import MappingProxyType
 import msgspec
 
 from zkprov import __version__
-from zkprov.connect.kazoo_client import close
 from zkprov.engine.progress import UNREAD, Meters
 from zkprov.engine.write_access import not_paused
-from zkprov.ensemble.clock import SystemClock
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger import Ledger
@@ -122,7 +120,7 @@ def kept_live(ensemble: Ensemble) -> KeptSide:
     try:
         tree, unread = read_tree(client, acls=ensemble.is_known)
     finally:
-        close(client)
+        ensemble.servers.disconnect(client)
     return KeptSide(ensemble.inventory.ensemble, tree, None, tuple(unread))
 
 
@@ -258,7 +256,7 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         look()
         survey = self._ensemble.last or self._ensemble.survey(clients=False)
         client = self._ensemble.connect(endpoints_of(survey), stop)
-        ledger = Ledger(client, self._ensemble.is_known, stop)
+        ledger = Ledger.of(self._ensemble, client, stop)
         applied = Applied([], Counter(), 0, 0, "")
 
         meter, total = meters.start("replaying writes"), self.open(only)
@@ -270,7 +268,7 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
             else:
                 applied.more += 1
 
-        replayer = Replayer(self._file, client, SystemClock(), stop, look, dry_run=dry_run)
+        replayer = Replayer(self._file, client, self._ensemble.clock, stop, look, dry_run=dry_run)
         try:
             with contextlib.ExitStack() as held:
                 if not dry_run:
@@ -282,6 +280,6 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         except InterruptedRun as stopped:
             applied.stopped = f"{stopped}; next: {stopped.remedy}" if stopped.remedy else str(stopped)
         finally:
-            close(client)
+            self._ensemble.servers.disconnect(client)
         applied.counts, applied.earlier = replayer.counts, replayer.earlier
         return applied

@@ -48,7 +48,7 @@ def undo_move(run: ActiveRun, step: Step, _asked: bool = False) -> str | None:
             return None
         what = f"reconfig joining {moved.server.line} from config {live.version_hex}"
         run.events.emit("undo", what=what, from_config=live.version_hex)
-        outcome = reconfig.join(run.client, moved.server, live, stop=run.stop)
+        outcome = reconfig.join(run.client, moved.server, live, stop=run.stop, clock=run.clock)
         run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
         if run.stop.is_set():
             raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")

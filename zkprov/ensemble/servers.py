@@ -1,0 +1,142 @@
+"""Everything that zkprov asks of running servers, and does on them.
+
+`network_servers.py` does this over the network. A simulation passes in its own servers.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
+from contextlib import AbstractContextManager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+from zkprov.observe.questions import WORDS
+
+if TYPE_CHECKING:
+    from kazoo.client import KazooClient
+    from kazoo.recipe.lock import Lock
+
+    from zkprov.checks.topology import Topology
+    from zkprov.connect.keyring import Keyring
+    from zkprov.ensemble.canary.numbers import Account
+    from zkprov.ensemble.canary.pauses import Pause
+    from zkprov.ensemble.compare_trees import Reader
+    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.client_look import ClientLook
+    from zkprov.model.dependents import Dependent
+    from zkprov.model.facts import Fact, Survey
+    from zkprov.model.kafka import BrokerAccess, KafkaCluster
+    from zkprov.model.server import HostPort
+    from zkprov.observe.dependents import Found
+    from zkprov.observe.target import Target
+
+SESSION_S = 6.0
+"""The session timeout of clients that make changes. A killed run holds the lock no longer than this."""
+
+
+class Questions(NamedTuple):
+    """What one survey asks. `observe.survey.take_survey` explains the fields."""
+
+    targets: Sequence[Target]
+    ensemble: str
+    want_sessions: bool = True
+    words: Collection[str] = WORDS
+    discover: bool = True
+    own_sessions: Collection[str] = ()
+    dependents: Sequence[Dependent] = ()
+
+
+class RunCanary(Protocol):
+    """The canary of a run. It writes from `start` to `finish`."""
+
+    total: float
+    """The longest write pause of the whole run, in seconds."""
+
+    def start(self) -> None: ...
+
+    def finish(self, patience_s: float) -> Account | None:
+        """End all writes and verify them; None if it wrote no numbers. A second call returns the same account."""
+
+    def take_pauses(self) -> tuple[Pause, ...]:
+        """The write pauses to report since the last call, in order."""
+
+    def take_longest(self) -> float:
+        """The longest write pause since the last call, in seconds."""
+
+
+class Reading(Protocol):
+    """Questions that change nothing. None of them raises for what a server does."""
+
+    @property
+    def own_session_ids(self) -> frozenset[str]:
+        """The ids (`0x…`) of the sessions that were opened for reading, or by the canary's numbered writes."""
+
+    def survey(self, questions: Questions, timeout_s: float) -> Survey: ...
+
+    def opens_session(self, at: HostPort, timeout_s: float) -> bool | None:
+        """Whether the server opens a session in time; None if anything else goes wrong."""
+
+    def read_znode(self, at: HostPort, path: str, timeout_s: float) -> Fact[bytes]:
+        """The data as the server at `at` has it; ABSENT if there is no such znode."""
+
+    def has_znode(self, at: HostPort, path: str, timeout_s: float) -> bool | None:
+        """Whether the znode exists, whatever its ACL is; None if the server does not answer."""
+
+    def tree_reader(self, servers: Mapping[str, HostPort]) -> AbstractContextManager[Reader]:
+        """Reads the trees of these servers side by side."""
+
+
+class Writing(Protocol):
+    """Clients that may change the ensemble."""
+
+    def connect(self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None) -> KazooClient:
+        """A client with a session of `SESSION_S`. Raises like `connect.kazoo_client.connect`."""
+
+    def redirect(self, client: KazooClient, endpoints: Sequence[HostPort]) -> None:
+        """Use `endpoints` from the client's next connection on."""
+
+    def reconnect(self, client: KazooClient, endpoints: Sequence[HostPort]) -> None:
+        """Move the client to one of `endpoints` now, with the same session."""
+
+    def disconnect(self, client: KazooClient) -> None:
+        """End the session of a client in any state. Never raises."""
+
+    def take_lock(
+        self,
+        client: KazooClient,
+        path: str,
+        who: str,
+        wait_s: float,
+        stop: threading.Event,
+        meanwhile: Callable[[str, float], None],
+    ) -> Lock:
+        """See `lock.take`."""
+
+    def canary(self, ensemble: Ensemble, connect: Callable[[], KazooClient], acl: list[Any], folder: Path) -> RunCanary:
+        """A canary that has not started. `acl`: of its znodes. `folder`: where its dead letter file is."""
+
+
+class Watching(Protocol):
+    """Looks at the clients of the ensemble."""
+
+    def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
+        """The known systems, as the server at `at` has them."""
+
+    def look_at_clients(self, ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+        """The sessions on the servers of `topology`, and the znodes of `dependents`."""
+
+    def ask_kafka(
+        self, ensemble: Ensemble, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
+    ) -> KafkaCluster:
+        """What the brokers and controllers say. `hosts`: the names that may be in their connect strings.
+
+        Raises `BadInput` if the credentials in `access` cannot be used.
+        """
+
+
+class Servers(Reading, Writing, Watching, Protocol):
+    """The servers of one ensemble."""
+
+    def close(self) -> None:
+        """End the sessions for reading. A second call does nothing."""

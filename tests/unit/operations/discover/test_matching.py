@@ -52,17 +52,16 @@ def reader(monkeypatch: pytest.MonkeyPatch, reachable: set[str], resolves: dict[
     def read_hosts(_ensemble: Any, wanted: Any) -> dict[str, HostSetup]:
         return {host.name: HostSetup(problem="" if host.name in reachable else "no route") for host, _ in wanted}
 
-    def read_reachability(_connections: Any, _hosts: Any, names: list[str]) -> list[Any]:
+    def reachability(_hosts: Any, names: list[str]) -> list[Any]:
         return [SimpleNamespace(names={name: [f"10.0.0.{name[-1]}"] for name in names})]
 
     def addresses(name: str) -> set[str]:
         return {name} if name.startswith("10.") else {resolves[name]} if name in resolves else set()
 
     monkeypatch.setattr(host_reader, "read_hosts", read_hosts)
-    monkeypatch.setattr(host_reader, "read_reachability", read_reachability)
     monkeypatch.setattr(host_reader, "addresses_of", addresses)
     monkeypatch.setattr(host_reader, "_ssh_hosts", lambda names, _: [SimpleNamespace(name=name) for name in names])
-    ensemble: Any = SimpleNamespace(connections=None)
+    ensemble: Any = SimpleNamespace(machines=SimpleNamespace(reachability=reachability))
     return HostReader(ensemble, ACCESS)
 
 

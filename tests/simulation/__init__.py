@@ -1,0 +1,1 @@
+"""One ensemble in memory, under the real command line. `docs/testing.md` explains it."""

@@ -1,0 +1,1 @@
+"""What zkprov gets in place of sockets, SSH and disks."""

@@ -1,0 +1,233 @@
+"""What a survey finds in a simulated world. Outcomes are those that `zkprov.observe` reports of real servers."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from tests.simulation.edges.znodes import identity_of, ledger_of
+from tests.simulation.process import Process
+from tests.simulation.world.history import DIGEST_EVERY
+from tests.simulation.world.machine import Phase, ReplyState, Server
+from tests.simulation.world.tree import Stamp, Tree
+from tests.simulation.world.world import World
+from zkprov.model.facts import Conf, Digests, Fact, LeaderView, Mode, Outcome, ServerFacts, Srvr, Survey, ZabState
+from zkprov.model.server import HostPort
+from zkprov.observe.answers import server_of
+from zkprov.observe.four_letter_words import NOT_SERVING
+from zkprov.observe.questions import WORDS
+from zkprov.observe.target import Target, client_of, merge
+
+ANSWER_S = 0.02
+"""How long a survey takes in which every server answers."""
+BY_SESSION = {"config": "/zookeeper/config", "identity": "identity", "ledger": "/zkprov", "session": "session"}
+BY_ADMIN_SERVER = ("zabstate", "leader", "voting_view", "hash")
+PHASES = {Phase.LOOKING: "ELECTION", Phase.SYNCING: "SYNCHRONIZATION", Phase.SERVING: "BROADCAST"}
+
+
+class Surveyor:
+    """Takes the surveys of one process. Like the real one, it keeps a session with each server between them."""
+
+    def __init__(self, process: Process) -> None:
+        self._process, self._world = process, process.world
+        self._sessions: dict[HostPort, tuple[Server, int]] = {}
+
+    def survey(
+        self,
+        targets: Sequence[Target],
+        ensemble: str,
+        timeout_s: float,
+        *,
+        want_sessions: bool = True,
+        words: Collection[str] = WORDS,
+        discover: bool = True,
+    ) -> Survey:
+        """All servers answer at the same moment. If one is silent, the survey then waits for its deadline."""
+        self._process.check_alive()
+        began, asked = self._world.now, merge(targets)
+        if discover:
+            asked += self._named_members(asked)
+        in_session = {t.client for t in asked if want_sessions and t.client and self.opens_session(t.client, keep=True)}
+        disks = {target.name: target.disk() for target in asked if target.disk}
+        servers = tuple(
+            self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
+            for target in asked
+        )
+        is_late = any(Outcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome) for s in servers)
+        self._process.spend(max(0.0, began + (timeout_s if is_late else ANSWER_S) - self._world.now))
+        return Survey(ensemble, began, round(self._world.now - began, 3), servers)
+
+    def opens_session(self, at: HostPort, *, keep: bool = False) -> bool:
+        """Opening a session is a write, so it needs a leader that can commit."""
+        server = self._answering(at)
+        if server is None or not server.serves:
+            return False
+        if keep and self._sessions.get(at) == (server, server.term):
+            return True
+        if self._world.submit(server, _change_nothing, 1 if keep else 2).state is not ReplyState.DONE:
+            return False
+        if keep:
+            self._sessions[at] = server, server.term
+        return True
+
+    def _answering(self, at: HostPort) -> Server | None:
+        server = self._world.server_at(at)
+        return server if server is not None and server.machine.answers and not server.frozen else None
+
+    def _named_members(self, asked: Sequence[Target]) -> list[Target]:
+        """The members that a serving target names, and that are no targets themselves."""
+        known, named = {target.client for target in asked}, []
+        servers = (self._answering(target.client) for target in asked if target.client)
+        configs = {server.config: server.id for server in servers if server is not None and server.serves}
+        for config, by in configs.items():
+            for line in config.servers:
+                at = client_of(line)[0] if line.client else HostPort(line.address.host, 2181)
+                if at not in known:
+                    known.add(at)
+                    named.append(Target(str(at), at, expected_id=line.id, known_as=(f"named by {by}",)))
+        return named
+
+    def _facts(
+        self, target: Target, disk: Fact[Any] | None, words: Collection[str], want_sessions: bool, in_session: bool
+    ) -> ServerFacts:
+        facts: dict[str, Any] = {}
+        if disk is not None:
+            facts["disk"] = disk
+            if target.start and disk.value is not None:
+                facts["start"] = target.start(disk.value)
+        at = target.client
+        if at is None:
+            return server_of(target, facts, target.expected_id)
+
+        server = self._answering(at)
+        sources = {word: f"{word}@{at}" for word in ("srvr", *words)}
+        by_session = {name: f"{source}@{at}" for name, source in BY_SESSION.items() if want_sessions}
+        by_admin = {name: f"{name}@{target.admin}" for name in BY_ADMIN_SERVER if target.admin}
+        if server is None:
+            facts |= _without_values(sources | by_session | by_admin, _why_silent(self._world, at))
+            return server_of(target, facts, self._expected_id(target))
+
+        if not server.serves:
+            facts |= _without_values(sources | by_session, Outcome.NOT_SERVING, NOT_SERVING)
+        else:
+            facts |= _facts_of(sources, _word_answers(self._world, server, sources))
+            if in_session:
+                facts |= _facts_of(by_session, _session_answers(server))
+            else:
+                facts |= _without_values(by_session, Outcome.TIMEOUT, "no session: no answer in time")
+            if in_session and "mntr" in words and _mismatches(server):
+                facts["new_mismatches"] = Fact(f"mismatches@{at}", Outcome.OK, 1)
+        if by_admin:
+            facts |= _facts_of(by_admin, _admin_answers(server))
+        return server_of(target, facts, self._expected_id(target))
+
+    def _expected_id(self, target: Target) -> int | None:
+        """The id that the serving servers give to the target's address, if they agree."""
+        if target.expected_id is not None or target.client is None:
+            return target.expected_id
+        configs = {s.config for s in self._world.servers if s.serves and s.machine.answers and not s.frozen}
+        ids = {line.id for config in configs for line in config.servers if target.client in line.client_endpoints}
+        return next(iter(ids)) if len(ids) == 1 else None
+
+
+def _change_nothing(tree: Tree, _: Stamp) -> tuple[Tree, None]:
+    return tree, None
+
+
+def _why_silent(world: World, at: HostPort) -> Outcome:
+    machine = world.machine_at(at.host)
+    refuses = machine is not None and machine.answers and world.server_at(at) is None
+    return Outcome.REFUSED if refuses else Outcome.TIMEOUT
+
+
+def _without_values(sources: dict[str, str], outcome: Outcome, detail: str = "") -> dict[str, Fact[Any]]:
+    return {name: Fact(source, outcome, detail=detail) for name, source in sources.items()}
+
+
+def _facts_of(sources: dict[str, str], answers: dict[str, Any]) -> dict[str, Fact[Any]]:
+    """An answer is a value, or the `Outcome` that says why there is none."""
+    return {
+        name: Fact(sources[name], answer) if isinstance(answer, Outcome) else Fact(sources[name], Outcome.OK, answer)
+        for name, answer in answers.items()
+        if name in sources
+    }
+
+
+def mode_of(server: Server) -> Mode:
+    if server.is_standalone:
+        return Mode.STANDALONE
+    if server.leads:
+        return Mode.LEADER
+    return Mode.OBSERVER if server.link and server.link.as_observer else Mode.FOLLOWER
+
+
+def _zxid(server: Server) -> int:
+    """A leader shows its epoch at once; a follower only with the first transaction in it."""
+    return max(server.applied.zxid, server.data.current_epoch << 32 if server.leads else 0)
+
+
+def _mismatches(server: Server) -> int:
+    leader = server.leader
+    differs = leader is not None and leader.is_running and leader.data.divergence != server.data.divergence
+    return DIGEST_EVERY if differs else 0
+
+
+def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[str, Any]:
+    mode = mode_of(server)
+    answers: dict[str, Any] = {
+        "srvr": Srvr(mode, _zxid(server), server.release, 1, len(server.applied.tree)),
+        "cons": (),
+    }
+    if "conf" in words:
+        shown = {key: server.settings[key] for key in ("tickTime", "initLimit", "syncLimit") if key in server.settings}
+        config = None if server.is_standalone else server.config
+        answers["conf"] = Conf({"serverId": str(server.id), "clientPort": str(server.client_port), **shown}, config)
+    if "mntr" in words:
+        answers["mntr"] = {
+            "zk_version": server.release,
+            "zk_server_state": str(mode),
+            "zk_uptime": str(int((world.now - server.started_at) * 1000)),
+            "zk_approximate_data_size": "1000",
+            "zk_digest_mismatches_count": str(_mismatches(server)),
+            **(_counts_of_learners(server) if mode is Mode.LEADER else {}),
+        }
+    return answers
+
+
+def _counts_of_learners(leader: Server) -> dict[str, str]:
+    """`zk_synced_followers` includes the followers without a vote."""
+    synced = [link for link in leader.links if link.is_synced]
+    followers = [link.learner.id for link in synced if not link.as_observer]
+    return {
+        "zk_synced_followers": str(len(followers)),
+        "zk_synced_non_voting_followers": str(sum(number not in leader.config.voters for number in followers)),
+        "zk_synced_observers": str(len(synced) - len(followers)),
+    }
+
+
+def _session_answers(server: Server) -> dict[str, Any]:
+    tree = server.applied.tree
+    return {
+        "config": Outcome.ABSENT if server.is_standalone else server.config,
+        "identity": identity_of(tree),
+        "ledger": ledger_of(tree),
+        "session": Outcome.ABSENT if server.is_standalone else server.id,
+    }
+
+
+def _admin_answers(server: Server) -> dict[str, Any]:
+    """Without a quorum, the AdminServer answers none of these commands."""
+    if not server.serves:
+        return dict.fromkeys(BY_ADMIN_SERVER, Outcome.NOT_SERVING)
+    logged = [(zxid, digest) for zxid, digest in server.applied.digests if zxid > server.digests_after]
+    digests = Digests({zxid: digest + server.data.divergence for zxid, digest in logged})
+    if server.is_standalone:
+        return {"zabstate": Outcome.NOT_SERVING, "leader": Outcome.ABSENT, "hash": digests}
+    leader, zxid = server.leader, _zxid(server)
+    assert leader is not None
+    is_voting = server.id in server.config.voters
+    return {
+        "zabstate": ZabState(server.id, is_voting, zxid >> 32, zxid, PHASES[server.phase], server.client_port),
+        "leader": LeaderView(server.leads, leader.id, leader.client.host),
+        "hash": digests,
+    }

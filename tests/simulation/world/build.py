@@ -1,0 +1,102 @@
+"""Makes the worlds with which scenarios begin."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+
+from tests.simulation.world.machine import Machine
+from tests.simulation.world.server_files import initialize_path
+from tests.simulation.world.world import World
+from zkprov.ensemble.server_files import as_static
+from zkprov.hosts.host import place_of
+from zkprov.hosts.templates import render_host
+from zkprov.model.inventory import STOPPED, Access, Inventory, InventoryHost, ReleaseSource
+from zkprov.model.members import Members
+from zkprov.model.release import Release
+from zkprov.model.server import Role, Server
+
+ENSEMBLE = "main"
+RELEASE = "3.9.5"
+RELEASES = ("3.7.2", "3.8.6", RELEASE)
+RUNNING_S = 3600.0
+"""For how long a new world's ensemble has been running."""
+
+
+def inventory_host(number: int, release: str = RELEASE, role: Role = Role.PARTICIPANT) -> InventoryHost:
+    """A host over SSH, at an address that is reserved for documentation."""
+    address = f"192.0.2.{number}"
+    sources = {
+        name: ReleaseSource(archive=f"https://archive.invalid/{name}.tgz", sha512="0" * 128) for name in RELEASES
+    }
+    return InventoryHost(
+        f"zk{number}",
+        address,
+        id=number,
+        access=Access(address),
+        role=role,
+        release=release,
+        archive=sources[release].archive if release in sources else f"https://archive.invalid/{release}.tgz",
+        archive_sha512="0" * 128,
+        releases=sources,
+        heap="1g",
+        foreign_config_manager=STOPPED,
+    )
+
+
+def inventory_of(world: World) -> Inventory:
+    """The inventory with all machines. Its digest changes with them."""
+    hosts = tuple(machine.host for machine in world.machines.values())
+    digest = "-".join(f"{h.name}.{h.id}.{h.address}.{h.client_port}.{h.release}.{len(h.settings)}" for h in hosts)
+    return Inventory(ENSEMBLE, "hosts.yml", hosts, digest)
+
+
+def add_spare(world: World, number: int, release: str = RELEASE) -> Machine:
+    """A machine without ZooKeeper."""
+    machine = Machine(inventory_host(number, release), release=release)
+    world.machines[machine.name] = machine
+    return machine
+
+
+def healthy(
+    voters: int, observers: int = 0, *, seed: int = 0, release: str = RELEASE, static: bool = False, leader: int = 0
+) -> World:
+    """An ensemble that has run for an hour, and that zkprov has never changed. The highest id leads by default."""
+    world = World(seed)
+    for number in range(1, voters + observers + 1):
+        role = Role.PARTICIPANT if number <= voters else Role.OBSERVER
+        world.machines[f"zk{number}"] = Machine(inventory_host(number, release, role), release=release)
+    machines = list(world.machines.values())
+    for machine in machines:
+        install(machine, config_of(machines), static=static)
+        machine.files[initialize_path(machine)] = ""
+        world.start(machine)
+        assert machine.server is not None, machine.last_failure
+        machine.server.until = world.now + 1
+        machine.server.is_designated = machine.host.id == leader
+    world.advance(10)
+    world.advance(RUNNING_S)
+    return world
+
+
+def config_of(machines: Iterable[Machine]) -> Members:
+    hosts = (machine.host for machine in machines)
+    return Members.of(*(Server(h.id or 0, (h.server_address,), h.role, h.client_part) for h in hosts))
+
+
+def install(machine: Machine, config: Members, *, static: bool = False) -> None:
+    """Writes the files of zkprov's templates. `static`: with the servers in zoo.cfg, and with ZooKeeper's defaults."""
+    host = machine.host
+    for name, text in _rendered(host.id or 0, machine.release, config, static):
+        machine.files[place_of(host, name)] = text
+    machine.releases = tuple(sorted({*machine.releases, machine.release}))
+
+
+@lru_cache(maxsize=512)
+def _rendered(number: int, release: str, config: Members, static: bool) -> Sequence[tuple[str, str]]:
+    host = inventory_host(number, release)
+    files = render_host(host, config, release=Release.parse(release))
+    if static:
+        files = as_static(files, config, host)
+        files["zoo.cfg"] = files["zoo.cfg"].replace("db.autocreate=false\n", "")
+    return tuple(files.items())

@@ -1,0 +1,144 @@
+"""What can happen to servers, disks and the network, and how an operator repairs it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from copy import copy
+from dataclasses import dataclass
+from math import inf
+
+from tests.simulation.world.build import config_of, install
+from tests.simulation.world.machine import Data, Machine
+from tests.simulation.world.world import Mishap, World
+from zkprov.model import disk_mark
+
+
+def crash(world: World, machine: Machine) -> None:
+    """The server ends, and stays down."""
+    world.stop(machine)
+
+
+def start(world: World, machine: Machine) -> None:
+    """Switches the machine on, or starts its server, as `systemctl start` does."""
+    world.power_on(machine)
+    if not machine.disabled:
+        world.start(machine)
+
+
+def bounce(world: World, machine: Machine) -> None:
+    """The server ends, and systemd starts it again."""
+    if machine.server is not None:
+        crash(world, machine)
+        start(world, machine)
+
+
+def power_off(world: World, machine: Machine) -> None:
+    """The machine answers nothing, and the other servers notice that only after `syncLimit`."""
+    world.reboot(machine, inf)
+
+
+def freeze(world: World, machine: Machine) -> None:
+    """The process is suspended, as by SIGSTOP or a long garbage collection."""
+    _set_frozen(world, machine, True)
+
+
+def thaw(world: World, machine: Machine) -> None:
+    _set_frozen(world, machine, False)
+
+
+def _set_frozen(world: World, machine: Machine, frozen: bool) -> None:
+    if machine.server is not None:
+        machine.server.frozen = frozen
+        world.react()
+
+
+def wipe(world: World, machine: Machine) -> None:
+    """The server gets an empty data disk with its `myid`. A server that was running is started again."""
+    was_running = machine.server is not None
+    world.stop(machine)
+    host = machine.host
+    machine.data = None
+    for folder in (host.data_dir, host.data_log_dir):
+        for name in (disk_mark.DISK, disk_mark.NOTE, f"version-2/{disk_mark.COPY}"):
+            machine.files.pop(f"{folder}/{name}", None)
+    if was_running:
+        start(world, machine)
+
+
+@dataclass(frozen=True)
+class DiskImage:
+    files: dict[str, str]
+    data: Data | None
+    disabled: bool
+
+
+def back_up(machine: Machine) -> DiskImage:
+    return DiskImage(dict(machine.files), copy(machine.data), machine.disabled)
+
+
+def restore(world: World, machine: Machine, image: DiskImage) -> None:
+    """The whole machine is restored from a backup, and starts."""
+    world.stop(machine)
+    machine.files, machine.data, machine.disabled = dict(image.files), copy(image.data), image.disabled
+    if machine.host.zoo_cfg in machine.files:
+        start(world, machine)
+
+
+def partition(world: World, machines: Sequence[Machine]) -> None:
+    """These machines reach only each other. zkprov still reaches all."""
+    inside = {machine.name for machine in machines}
+    world.cut |= {frozenset((one, other)) for one in inside for other in world.machines if other not in inside}
+    world.react()
+
+
+def cut_off(world: World, machine: Machine) -> None:
+    """zkprov cannot reach the machine. The other servers still can."""
+    machine.reachable = False
+    world.react()
+
+
+def mend(world: World) -> None:
+    """The network works again."""
+    world.cut.clear()
+    for machine in world.machines.values():
+        machine.reachable = True
+    world.react()
+
+
+def slow_sync(world: World, machine: Machine, seconds: float) -> None:
+    """Its next snapshots take that long. Above `initLimit`, the server never gets one."""
+    machine.sync_s = seconds
+    world.react()
+
+
+def break_start(world: World, machine: Machine) -> None:
+    """Its server ends at each later start."""
+    machine.start_fails = True
+    world.react()
+
+
+def lose_answer(world: World) -> None:
+    """The next reconfig is carried out, but its client loses the connection."""
+    world.mishap = Mishap.ANSWER_LOST
+
+
+def lose_request(world: World) -> None:
+    """The next reconfig never arrives, and its client loses the connection."""
+    world.mishap = Mishap.REQUEST_LOST
+
+
+def diverge(world: World, machine: Machine) -> None:
+    """The server's data differs from that of the others from now on."""
+    if machine.data is not None:
+        machine.data.divergence = world.random.getrandbits(32) + 1
+        world.react()
+
+
+def outage(world: World, spares: Sequence[Machine]) -> None:
+    """The spares get a static configuration in which they are a quorum, and elect a second leader."""
+    old = [server.machine for server in world.servers]
+    config = config_of([*old[: len(spares) - 1], *spares])
+    for machine in spares:
+        install(machine, config, static=True)
+        world.start(machine)
+    world.advance(5)

@@ -50,7 +50,7 @@ def _join_leader(world: World, server: Server, peers: list[Server]) -> bool:
 
 
 def _lead(world: World, candidate: Server, peers: list[Server]) -> bool:
-    """The candidate wins if a quorum has no better vote. See "The quorum rule" in the docstring of `oracle`."""
+    """The candidate wins if a quorum has no better vote."""
     if candidate.is_standalone:
         _begin_epoch(world, candidate, [])
         return True

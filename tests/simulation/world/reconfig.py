@@ -14,7 +14,7 @@ from kazoo.exceptions import (
 )
 
 from tests.simulation.world.machine import Reconfig, Server
-from zkprov.model.config.dynamic_config import parse_members
+from zkprov.model.config.dynamic_config import parse_members, parse_server_line
 from zkprov.model.members import Members
 
 ANY_CONFIG = -1
@@ -51,7 +51,8 @@ def _changed(config: Members, asked: Reconfig) -> Members:
     for text in filter(None, (asked.leaving or "").split(",")):
         config = config.without(int(text))
     for line in filter(None, (asked.joining or "").split(",")):
-        (server,) = parse_members(f"{line}\n", "reconfig", 0).servers
+        key, _, value = line.partition("=")
+        server = parse_server_line(key.removeprefix("server."), value, "reconfig")
         if server.client is None:
             raise BadArgumentsError
         config = config.with_server(server)

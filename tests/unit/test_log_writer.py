@@ -32,7 +32,7 @@ LATE_WRITER = f"""{START}
 log_writer.BEFORE_EXIT_S = log_writer.BEFORE_OUTPUT_S = {HANG_S}
 write = log_writer.LogWriter._write
 log_writer.LogWriter._write = lambda *given: (time.sleep(0.1), write(*given))
-from zkprov.cli import interrupted, run_command
+from zkprov.cli import interrupted, signal_handler
 from zkprov.reports.terminal import guarded, say
 debug_log.turn_on(1)
 debug_log.note("zk1", "the last line")
@@ -81,7 +81,7 @@ def test_dropped_lines_are_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     [
         "pass",
         "interrupted.exit_interrupted()",
-        "run_command.SignalHandler()._give_up()",
+        "signal_handler.SignalHandler()._give_up()",
         "with guarded(): say('result'); os._exit(0)",
     ],
 )

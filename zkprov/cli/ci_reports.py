@@ -104,7 +104,7 @@ class Reports:
                 warn(f"cannot write {self._junit}: {wrong.strerror}")
 
     def cut_off(self) -> None:
-        """Write the reports of a command that a signal ends at once (`run_command.SignalHandler`)."""
+        """Write the reports of a command that a signal ends at once (`SignalHandler`)."""
         from zkprov.reports.ci_account import Failure
 
         self.account.failure = Failure("interrupted", "Interrupted by a signal.", (), ("zkprov resume",))

@@ -19,7 +19,8 @@ from zkprov.cli.confirm import accept_unknown, ask_to_apply
 from zkprov.cli.fleet_options import requested_fleet, which_options
 from zkprov.cli.options import UNTIL, check_one_stdout, number_option
 from zkprov.cli.output import print_json, warn
-from zkprov.cli.run_command import SignalHandler, event_lines, journal_path
+from zkprov.cli.run_command import event_lines, journal_path
+from zkprov.cli.signal_handler import SignalHandler
 from zkprov.cli.suggested import F
 from zkprov.model.errors import BadInput
 

@@ -1,4 +1,4 @@
-"""Ends a command that only looks or plans, on SIGINT and SIGTERM. Runs have their own handler (`run_command.py`)."""
+"""Ends a command that only looks or plans, on SIGINT and SIGTERM. Runs have their own handler (`signal_handler.py`)."""
 
 from __future__ import annotations
 

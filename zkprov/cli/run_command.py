@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-import threading
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,13 +13,10 @@ import click
 
 from zkprov.cli.ci_reports import current
 from zkprov.cli.confirm import confirm_run
-from zkprov.cli.interrupted import on_signal
 from zkprov.cli.options import LOCK_TIMEOUT, UNTIL
 from zkprov.cli.output import print_json, show
 from zkprov.cli.suggested import completed_result, typed_target
 from zkprov.cli.surroundings import surroundings
-from zkprov.live.area import AREA
-from zkprov.log_writer import drain_before_exit
 from zkprov.model.errors import BadInput, ZkprovError
 
 if TYPE_CHECKING:
@@ -129,47 +125,6 @@ def journal_path(ctx: click.Context) -> Path:
 def open_journal(ctx: click.Context, *, create: bool = False) -> contextlib.closing[Journal]:
     """The journal, for `with`. `create`: make the file if there is none."""
     return contextlib.closing(surroundings().journal(journal_path(ctx), create=create))
-
-
-GIVE_UP_S = 4.2
-"""Time from the first signal until the process ends. It may end anywhere, because each action is recorded before it begins."""
-
-
-class SignalHandler:
-    """Sets `stop` at the first SIGINT or SIGTERM, and ignores later ones until the process ends.
-
-    If a server hangs, the process ends after `GIVE_UP_S` seconds with exit code 7. Without `give_up` it waits.
-    """
-
-    def __init__(
-        self,
-        stop: threading.Event | None = None,
-        *,
-        give_up: bool = True,
-        again: str = "",
-        first: str = "recording what was done",
-    ) -> None:
-        """`again`: the command that continues later. `first`: the last action before the process ends."""
-        self.stop = stop or threading.Event()
-        self._gives_up, self._again, self._first = give_up, again, first
-        self.last_acts: list[Callable[[], None]] = []
-        on_signal(self._caught)
-
-    def _caught(self, _number: int, _frame: object) -> None:
-        if not self.stop.is_set():
-            self.stop.set()
-            AREA.interject(f"stopping; {self._first}")
-            if self._gives_up:
-                timer = threading.Timer(GIVE_UP_S, self._give_up)
-                timer.daemon = True
-                timer.start()
-
-    def _give_up(self) -> None:
-        for last_act in self.last_acts:
-            last_act()
-        drain_before_exit()
-        AREA.interject(f"interrupted\nnext   {self._again}", last=True)
-        os._exit(7)
 
 
 @contextlib.contextmanager

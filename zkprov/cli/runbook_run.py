@@ -17,8 +17,9 @@ import click
 import msgspec
 
 from zkprov.cli.notified_commands import from_any_folder
-from zkprov.cli.run_command import SignalHandler, open_journal
+from zkprov.cli.run_command import open_journal
 from zkprov.cli.runbook_verbs import verbs
+from zkprov.cli.signal_handler import SignalHandler
 from zkprov.engine.subprocesses import ProgramResult
 from zkprov.engine.subprocesses import run as run_child
 from zkprov.ensemble.clock import SystemClock

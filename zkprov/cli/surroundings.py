@@ -63,7 +63,7 @@ class Surroundings:
 
     def stop_signal(self, *, again: str, first: str = "recording what was done") -> StopSignal:
         """From now on, a signal asks the command to stop. The arguments are those of `SignalHandler`."""
-        from zkprov.cli.run_command import SignalHandler
+        from zkprov.cli.signal_handler import SignalHandler
 
         return SignalHandler(again=again, first=first)
 

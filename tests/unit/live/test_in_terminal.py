@@ -140,9 +140,9 @@ def test_question_is_not_overwritten() -> None:
 
 def test_run_that_hangs_after_ctrl_c_leaves_the_terminal_usable() -> None:
     body = """
-        from zkprov.cli import run_command
-        run_command.GIVE_UP_S = 0.5
-        run_command.SignalHandler(again="zkprov resume")
+        from zkprov.cli import signal_handler
+        signal_handler.GIVE_UP_S = 0.5
+        signal_handler.SignalHandler(again="zkprov resume")
         with Progress() as progress:
             progress(begun); progress(copying); time.sleep(600)
     """

@@ -103,6 +103,10 @@ class World:
     def after(self, seconds: float, action: Callable[[], object]) -> None:
         self._timers.append((self.now + seconds, action))
 
+    def cancel(self, action: Callable[[], object]) -> None:
+        """Takes back `after`, unless the action is done."""
+        self._timers = [timer for timer in self._timers if timer[1] is not action]
+
     def advance(self, seconds: float) -> None:
         end = self.now + seconds
         while (at := self.next_event_at) <= end:

@@ -52,7 +52,7 @@ def connect(
     unlisted = [at for at in servers if keyring.withholds_from(at)]
     servers = handler.usable(servers)
     if not servers:
-        raise _no_session(servers, unlisted)
+        raise no_session(servers, unlisted)
     auth, sasl = keyring.credentials_for(servers[0])
     quiet = logging.getLogger("zkprov.kazoo")
     quiet.setLevel(logging.CRITICAL)
@@ -87,7 +87,7 @@ def connect(
             raise InterruptedRun("stopped by a signal; nothing was changed")
         if time.monotonic() - began > patience_s:
             close(client)
-            raise _no_session(servers, unlisted)
+            raise no_session(servers, unlisted)
     if ours is not None and ours.refused:
         close(client)
         remedy = "compare zkprov_sasl_user and its password with jaas.conf on the servers"
@@ -102,7 +102,7 @@ def connect(
     return client
 
 
-def _no_session(tried: Sequence[HostPort], unlisted: Sequence[HostPort]) -> NotHealthyError:
+def no_session(tried: Sequence[HostPort], unlisted: Sequence[HostPort]) -> NotHealthyError:
     """The error if none of `tried` opens a session. `unlisted`: the members that were left out."""
     if not unlisted:
         return NotHealthyError("no server opened a session", place=_first_of(tried), remedy="zkprov status")

@@ -1,0 +1,195 @@
+"""The part of kazoo's client that zkprov uses, on a simulated world.
+
+The client has the rights of the super user: ACLs are stored, but never checked.
+
+Each change has two points, such as `before write /zkprov/run` and `after write /zkprov/run`. The second one is reached
+when the request was sent, and before its answer is read.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+from kazoo.exceptions import InvalidACLError, KazooException, RolledBackError, RuntimeInconsistency
+from kazoo.security import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl_credential
+
+from tests.simulation.edges.session import Call, Read, Session
+from tests.simulation.process import Process
+from tests.simulation.world.machine import Change, Reconfig
+from tests.simulation.world.tree import ANY_VERSION, Stamp, Tree, parent_of
+from zkprov.ensemble.reconfig import NEVER_A_VERSION
+from zkprov.model.server import HostPort
+
+WRITE_S = 0.001
+CONTENDER = re.compile(r"/[0-9a-f]+__lock__\d*$")
+"""The end of the path of a lock's znode. It differs between runs, so the names of points leave it out."""
+
+
+class SimulatedClient:
+    """`auth`: the scheme and the credential with which it has authenticated."""
+
+    def __init__(self, process: Process, endpoints: Sequence[HostPort], auth: tuple[str, str] | None = None) -> None:
+        self._process, self._auth = process, auth
+        self.session = Session(process, endpoints)
+        self.default_acl: Sequence[ACL] | None = None
+
+    @property
+    def connected(self) -> bool:
+        self.session.tend()
+        return self.session.server is not None
+
+    @property
+    def client_id(self) -> tuple[int, bytes] | None:
+        return (self.session.id, b"") if self.session.server is not None else None
+
+    def get_async(self, path: str) -> Call:
+        return self._read(lambda tree: (tree.znode(path).data, tree.stat(path)))
+
+    def exists_async(self, path: str) -> Call:
+        return self._read(lambda tree: tree.stat(path) if tree.get(path) else None)
+
+    def get_children_async(self, path: str, include_data: bool = False) -> Call:
+        if include_data:
+            return self._read(lambda tree: (tree.children(path), tree.stat(path)))
+        return self._read(lambda tree: tree.children(path))
+
+    def get_acls_async(self, path: str) -> Call:
+        return self._read(lambda tree: (list(tree.znode(path).acl), tree.stat(path)))
+
+    def set_async(self, path: str, value: bytes, version: int = ANY_VERSION) -> Call:
+        return self._change(f"write {path}", partial(_set, path, value, version))
+
+    def create_async(
+        self,
+        path: str,
+        value: bytes = b"",
+        acl: Sequence[ACL] | None = None,
+        ephemeral: bool = False,
+        sequence: bool = False,
+        makepath: bool = False,
+    ) -> Call:
+        """With `makepath`, missing parents are created in the same transaction. kazoo needs one for each."""
+
+        def create(tree: Tree, stamp: Stamp) -> tuple[Tree, str]:
+            stored = self._stored(acl)
+            if makepath:
+                tree = _with_path(tree, parent_of(path), stamp, stored)
+            name = tree.sequential(path) if sequence else path
+            return tree.create(name, value, stamp, owner=self.session.id if ephemeral else 0, acl=stored), name
+
+        return self._change(f"write {path}", create)
+
+    def delete_async(self, path: str, version: int = ANY_VERSION) -> Call:
+        return self._change(f"delete {path}", partial(_delete, path, version))
+
+    def set_acls_async(self, path: str, acls: Sequence[ACL], version: int = ANY_VERSION) -> Call:
+        def set_acl(tree: Tree, _: Stamp) -> tuple[Tree, Any]:
+            changed = tree.set_acl(path, self._stored(acls), version)
+            return changed, changed.stat(path)
+
+        return self._change(f"set the ACL of {path}", set_acl)
+
+    def reconfig_async(
+        self, joining: str | None, leaving: str | None, new_members: str | None, from_config: int
+    ) -> Call:
+        name = "test of rights" if from_config == NEVER_A_VERSION else "reconfig"
+        return self._change(name, Reconfig(joining, leaving, new_members, from_config))
+
+    def transaction(self) -> Transaction:
+        return Transaction(self)
+
+    def get(self, path: str) -> Any:
+        return self.get_async(path).get()
+
+    def exists(self, path: str) -> Any:
+        return self.exists_async(path).get()
+
+    def get_children(self, path: str) -> Any:
+        return self.get_children_async(path).get()
+
+    def get_acls(self, path: str) -> Any:
+        return self.get_acls_async(path).get()
+
+    def set(self, path: str, value: bytes, version: int = ANY_VERSION) -> Any:
+        return self.set_async(path, value, version).get()
+
+    def create(self, path: str, value: bytes = b"", acl: Sequence[ACL] | None = None, **flags: bool) -> Any:
+        return self.create_async(path, value, acl, **flags).get()
+
+    def delete(self, path: str, version: int = ANY_VERSION) -> Any:
+        return self.delete_async(path, version).get()
+
+    def _read(self, read: Read) -> Call:
+        return self.session.send(Call(self.session, read=read))
+
+    def _change(self, name: str, change: Change | Reconfig) -> Call:
+        name = CONTENDER.sub("", name)
+        self._process.spend(WRITE_S)
+        self._process.point(f"before {name}")
+        call = self.session.send(Call(self.session, change=change))
+        self._process.point(f"after {name}")
+        return call
+
+    def _stored(self, acl: Sequence[ACL] | None) -> list[ACL]:
+        """The ACL as a server stores it, with the client's identity in place of the scheme `auth`."""
+        entries = acl or self.default_acl or OPEN_ACL_UNSAFE
+        return [ACL(entry.perms, self._identity()) if entry.id.scheme == "auth" else entry for entry in entries]
+
+    def _identity(self) -> Id:
+        if self._auth is None:
+            raise InvalidACLError
+        user, _, password = self._auth[1].partition(":")
+        return Id("digest", make_digest_acl_credential(user, password))
+
+
+class Transaction:
+    """Several changes that are made together or not at all. Its points are named after its first path."""
+
+    def __init__(self, client: SimulatedClient) -> None:
+        self._client = client
+        self._changes: list[tuple[str, Change]] = []
+
+    def create(self, path: str, value: bytes = b"", acl: Sequence[ACL] | None = None) -> None:
+        def create(tree: Tree, stamp: Stamp) -> tuple[Tree, str]:
+            return tree.create(path, value, stamp, acl=self._client._stored(acl)), path
+
+        self._changes.append((path, create))
+
+    def set_data(self, path: str, value: bytes, version: int = ANY_VERSION) -> None:
+        self._changes.append((path, partial(_set, path, value, version)))
+
+    def delete(self, path: str, version: int = ANY_VERSION) -> None:
+        self._changes.append((path, partial(_delete, path, version)))
+
+    def commit_async(self) -> Call:
+        return self._client._change(f"transaction {self._changes[0][0]}", self._carry_out)
+
+    def _carry_out(self, before: Tree, stamp: Stamp) -> tuple[Tree, list[Any]]:
+        """As in kazoo, an error is not raised. The results say which change has caused it."""
+        tree, results = before, list[Any]()
+        for number, (_, change) in enumerate(self._changes):
+            try:
+                tree, result = change(tree, stamp)
+            except KazooException as error:
+                later = len(self._changes) - number - 1
+                return before, [*[RolledBackError()] * number, error, *[RuntimeInconsistency()] * later]
+            results.append(result)
+        return tree, results
+
+
+def _set(path: str, value: bytes, version: int, tree: Tree, stamp: Stamp) -> tuple[Tree, Any]:
+    changed = tree.set(path, value, stamp, version)
+    return changed, changed.stat(path)
+
+
+def _delete(path: str, version: int, tree: Tree, _: Stamp) -> tuple[Tree, bool]:
+    return tree.delete(path, version), True
+
+
+def _with_path(tree: Tree, path: str, stamp: Stamp, acl: Sequence[ACL]) -> Tree:
+    if tree.get(path) is not None:
+        return tree
+    return _with_path(tree, parent_of(path), stamp, acl).create(path, b"", stamp, acl=acl)

@@ -1,0 +1,210 @@
+"""zkprov's `Servers` in a simulated world. `zkprov/ensemble/servers.py` says what each method does."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from pathlib import Path
+from typing import Any
+
+from tests.simulation.edges import lock
+from tests.simulation.edges.client import SimulatedClient
+from tests.simulation.edges.survey import Surveyor
+from tests.simulation.process import Process
+from tests.simulation.world.tree import Tree
+from zkprov.checks.time_limits import tick_s
+from zkprov.checks.topology import Topology
+from zkprov.connect.kazoo_client import no_session
+from zkprov.connect.keyring import Keyring
+from zkprov.ensemble.canary.pauses import Pause
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.servers import Questions
+from zkprov.model.client_look import ClientLook
+from zkprov.model.dependents import Dependent, DependentState
+from zkprov.model.errors import InterruptedRun
+from zkprov.model.facts import IN_WORDS, Fact, Mode, Outcome, Survey
+from zkprov.model.kafka import Broker, BrokerAccess, KafkaCluster
+from zkprov.model.server import HostPort
+from zkprov.model.znode_stats import Reading, Znode
+from zkprov.observe.dependents import Found
+
+CONNECT_S = 8.0
+"""How long the real `connect` tries to open a session."""
+RETRY_S = 0.25
+NOT_SIMULATED = "the simulation has no such system"
+
+
+class SimulatedServers:
+    """The servers as one process reaches them. The world's clients write, but have no sessions and run no Kafka."""
+
+    def __init__(self, process: Process) -> None:
+        self._process, self._world = process, process.world
+        self._surveyor = Surveyor(process)
+        self._keyrings: dict[SimulatedClient, Keyring] = {}
+        """Each client that was connected, with its keyring."""
+
+    def close(self) -> None:
+        """Sessions for reading own no znodes, so their end changes nothing."""
+
+    @property
+    def own_session_ids(self) -> frozenset[str]:
+        return frozenset()
+
+    def survey(self, questions: Questions, timeout_s: float) -> Survey:
+        self._process.check_alive()
+        for client in self._keyrings:
+            client.session.tend()
+        return self._surveyor.survey(
+            questions.targets,
+            questions.ensemble,
+            timeout_s,
+            want_sessions=questions.want_sessions,
+            words=questions.words,
+            discover=questions.discover,
+        )
+
+    def opens_session(self, at: HostPort, timeout_s: float) -> bool | None:
+        if self._tree_at(at, timeout_s).value is None:
+            return None
+        if self._surveyor.opens_session(at):
+            return True
+        self._process.spend(timeout_s)
+        return False
+
+    def read_znode(self, at: HostPort, path: str, timeout_s: float) -> Fact[bytes]:
+        source, tree = f"{path}@{at}", self._tree_at(at, timeout_s)
+        if tree.value is None:
+            return Fact(source, tree.outcome)
+        znode = tree.value.get(path)
+        return Fact(source, Outcome.OK, znode.data) if znode else Fact(source, Outcome.ABSENT, detail="no such znode")
+
+    def has_znode(self, at: HostPort, path: str, timeout_s: float) -> bool | None:
+        tree = self._tree_at(at, timeout_s).value
+        return None if tree is None else tree.get(path) is not None
+
+    @contextlib.contextmanager
+    def tree_reader(self, servers: Mapping[str, HostPort]) -> Iterator[_TreeReader]:
+        yield _TreeReader({name: self._tree_at(at, 0.0) for name, at in servers.items()})
+
+    def _tree_at(self, at: HostPort, timeout_s: float) -> Fact[Tree]:
+        """What a client reads there. A silent server takes the whole timeout."""
+        self._process.check_alive()
+        machine, server = self._world.machine_at(at.host), self._world.server_at(at)
+        if machine is None or not machine.answers or (server is not None and server.frozen):
+            self._process.spend(timeout_s)
+            return Fact(str(at), Outcome.TIMEOUT)
+        if server is None:
+            return Fact(str(at), Outcome.REFUSED)
+        return Fact(str(at), Outcome.OK, server.tree) if server.serves else Fact(str(at), Outcome.NOT_SERVING)
+
+    def connect(self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None) -> Any:
+        self._process.check_alive()
+        listed = _listed(endpoints, keyring)
+        unlisted = [at for at in endpoints if at not in listed]
+        if not listed:
+            raise no_session(listed, unlisted)
+        client = SimulatedClient(self._process, listed, keyring.credentials_for(listed[0]).auth)
+        deadline = self._world.now + CONNECT_S
+        while not client.connected:
+            if stop is not None and stop.is_set():
+                raise InterruptedRun("stopped by a signal; nothing was changed")
+            if self._world.now > deadline:
+                raise no_session(listed, unlisted)
+            self._process.spend(RETRY_S)
+        self._keyrings[client] = keyring
+        return client
+
+    def redirect(self, client: Any, endpoints: Sequence[HostPort]) -> None:
+        if listed := _listed(endpoints, self._keyrings[client]):
+            client.session.endpoints = listed
+
+    def reconnect(self, client: Any, endpoints: Sequence[HostPort]) -> None:
+        self._process.check_alive()
+        self.redirect(client, endpoints)
+        session = client.session
+        if session.server not in map(self._world.server_at, session.endpoints):
+            session.drop()
+        session.tend()
+
+    def disconnect(self, client: Any) -> None:
+        client.session.close()
+
+    def take_lock(
+        self,
+        client: Any,
+        path: str,
+        who: str,
+        wait_s: float,
+        stop: threading.Event,
+        meanwhile: Callable[[str, float], None],
+    ) -> Any:
+        return lock.take(self._process, client, path, who, wait_s, stop, meanwhile)
+
+    def canary(self, ensemble: Ensemble, connect: Callable[[], Any], acl: list[Any], folder: Path) -> _IdleCanary:
+        return _IdleCanary()
+
+    def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
+        tree = self._tree_at(at, timeout_s)
+        return Fact(f"dependents@{at}", tree.outcome, None if tree.value is None else Found())
+
+    def look_at_clients(self, ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+        self._process.check_alive()
+        serving = [facts for facts in topology.members if facts.serving]
+        leaders = (facts.name for facts in serving if facts.srvr.value and facts.srvr.value.mode is Mode.LEADER)
+        return ClientLook(
+            systems=tuple((dependent, DependentState(unread={"/": NOT_SIMULATED})) for dependent in dependents),
+            expired={facts.name: 0 for facts in serving},
+            leader=next(leaders, ""),
+            tick_s=max(map(tick_s, serving), default=2.0),
+        )
+
+    def ask_kafka(
+        self, ensemble: Ensemble, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
+    ) -> KafkaCluster:
+        brokers = tuple(Broker(name, why=NOT_SIMULATED) for name in access.brokers)
+        return KafkaCluster(str(dependent), dependent.chroot, brokers)
+
+
+def _listed(endpoints: Sequence[HostPort], keyring: Keyring) -> tuple[HostPort, ...]:
+    return tuple(at for at in endpoints if not keyring.withholds_from(at))
+
+
+class _IdleCanary:
+    """It writes nothing, so it reports nothing. The world's oracle knows whether a write was lost."""
+
+    total = 0.0
+
+    def start(self) -> None:
+        pass
+
+    def finish(self, patience_s: float) -> None:
+        return None
+
+    def take_pauses(self) -> tuple[Pause, ...]:
+        return ()
+
+    def take_longest(self) -> float:
+        return 0.0
+
+
+class _TreeReader:
+    """`compare_trees.Reader` on the trees that the servers had at one moment."""
+
+    def __init__(self, trees: Mapping[str, Fact[Tree]]) -> None:
+        self._trees = {name: tree.value for name, tree in trees.items() if tree.value is not None}
+        self.failed = {name: IN_WORDS[tree.outcome] for name, tree in trees.items() if tree.value is None}
+
+    def stats(self, paths: Sequence[str]) -> dict[str, list[Reading]]:
+        return {name: [_reading(tree, path) for path in paths] for name, tree in self._trees.items()}
+
+    def children(self, server: str, paths: Sequence[str]) -> list[Any]:
+        tree = self._trees[server]
+        return [iter(tree.children(path) if tree.get(path) else ()) for path in paths]
+
+
+def _reading(tree: Tree, path: str) -> Reading:
+    if tree.get(path) is None:
+        return None
+    stat = tree.stat(path)
+    return Znode(stat.czxid, stat.mzxid, stat.version, stat.dataLength, stat.numChildren)

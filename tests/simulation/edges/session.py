@@ -87,6 +87,7 @@ class Session:
         self._silent_since = inf
         self._expires_at = inf
         self._retries_at = 0.0
+        self._retry = self.tend  # one object, by which the world finds its timer
         self._is_closed = False
         process.at_exit.append(self._abandon)
 
@@ -130,6 +131,7 @@ class Session:
         if self._is_closed:
             return
         self._is_closed, self.server = True, None
+        self._world.cancel(self._retry)
         self._fail_calls(ConnectionClosedError)
         has_znodes = any(m.data and m.data.last.tree.has_znodes_of(self.id) for m in self._world.machines.values())
         may_get_znodes = any(server.waiting for server in self._world.servers)
@@ -221,8 +223,7 @@ class Session:
             self._world.expire(self.id, SESSION_S)
         if self._retries_at <= now:
             self._retries_at = now + RETRY_S
-            # a copy of the world shares a function, but would copy the whole process behind a method
-            self._world.after(RETRY_S, lambda: self.tend())  # noqa: PLW0108
+            self._world.after(RETRY_S, self._retry)
 
 
 def _answers(server: Server) -> bool:

@@ -126,7 +126,7 @@ def _leaderless(topology: Topology, taken: frozenset[str], led: Sequence[Leader]
         if facts.name in taken or facts.serving or not (disk is not None and disk.has_data):
             continue
         own = own_list(facts)
-        if any(_belongs_to_leader(facts, own, x) for x in led):
+        if any(_could_join(facts, x.members, x.epoch) for x in led):
             continue
         home = next((g for m, g in groups if (m is own or (m and own and m.same_list(own)))), None)
         if home is None:
@@ -136,12 +136,26 @@ def _leaderless(topology: Topology, taken: frozenset[str], led: Sequence[Leader]
     return [group for _, group in groups]
 
 
-def _belongs_to_leader(facts: ServerFacts, own: Members | None, leader: Leader) -> bool:
-    members, disk = leader.members, facts.disk.value
+def possible_sides(facts: ServerFacts, sides: Sequence[Side]) -> tuple[Side, ...]:
+    """The sides that a server may belong to although it does not serve, according to its configuration.
+
+    A static configuration may have been edited since the server last served. Then its data may also be
+    that of any other side that has it as a member.
+    """
+    own = own_list(facts)
+    joinable = [side for side in sides if _could_join(facts, side.members, side.epoch)]
+    if not joinable or own is None or own.version:
+        return tuple(joinable)
+    return tuple(side for side in sides if side in joinable or (side.members and member_at(side.members, facts)))
+
+
+def _could_join(facts: ServerFacts, members: Members | None, epoch: int | None) -> bool:
+    """Whether a server would follow a leader that has this configuration and epoch."""
+    own, disk = own_list(facts), facts.disk.value
     if members is None or disk is None or own is None:
         return False
     accepted = disk.history.accepted
-    if accepted is not None and leader.epoch is not None and accepted > leader.epoch:
+    if accepted is not None and epoch is not None and accepted > epoch:
         return False  # it accepts no leader of a lower epoch
     if own.same_list(members):
         return True

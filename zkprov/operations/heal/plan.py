@@ -15,9 +15,10 @@ from zkprov.checks.gates import serving_voters
 from zkprov.checks.health import Health
 from zkprov.checks.newcomers import newcomers_rule
 from zkprov.checks.server_reports import member_at, own_list
-from zkprov.checks.sides import Side
+from zkprov.checks.sides import Side, possible_sides
 from zkprov.checks.topology import Topology, topology_of
 from zkprov.model.durations import short_duration
+from zkprov.model.facts import Outcome, ServerFacts, Survey
 from zkprov.model.inventory import Inventory
 from zkprov.model.quorum import tolerated_failures
 from zkprov.model.split_brain import Split, Weighed
@@ -39,7 +40,7 @@ def plan_heal(
     health: Health, sides: Sequence[Side], proposal: Proposal, inventory: Inventory, request: HealRequest
 ) -> Plan | Refusal:
     """Plan the repair. `health` must be checked for looking, by the same survey as `sides`."""
-    kept = _side_to_keep(sides, proposal, request)
+    kept = _side_to_keep(health.topology.survey, sides, proposal, request)
     if isinstance(kept, Refusal):
         return kept
     members = kept.members
@@ -53,15 +54,35 @@ def plan_heal(
     return planner.refusal or planner.plan(proposal)
 
 
-def _side_to_keep(sides: Sequence[Side], proposal: Proposal, request: HealRequest) -> Side | Refusal:
+def _side_to_keep(survey: Survey, sides: Sequence[Side], proposal: Proposal, request: HealRequest) -> Side | Refusal:
     """The side that the request names, or else the proposed one. Without a side in the request, the plan is only shown."""
-    if request.keep:
-        if found := next((s for s in sides if request.keep.upper() == s.name or request.keep in s.servers), None):
-            return found
-        names = ", ".join(f"{s.name} ({', '.join(s.servers)})" for s in sides)
-        ways = tuple(map(_way_to_keep, sides))
-        return Refusal("", f"there is no side {request.keep}.", (f"the sides are {names}",), ways, exit_code=2)
-    return next((s for s in sides if s.name == proposal.side), None) or refuse_without_side(sides, proposal)
+    if not request.keep:
+        return next((s for s in sides if s.name == proposal.side), None) or refuse_without_side(sides, proposal)
+    if found := next((s for s in sides if request.keep.upper() == s.name or request.keep in s.servers), None):
+        return found
+
+    names = ", ".join(f"{s.name} ({', '.join(s.servers)})" for s in sides)
+    all_sides = f"the sides are {names}"
+    ways = tuple(map(_way_to_keep, sides))
+    facts = survey.by_name(request.keep)
+    if facts is None:
+        return Refusal("", f"there is no side {request.keep}.", (all_sides,), ways, exit_code=2)
+    possible = () if facts.serving else possible_sides(facts, sides)
+    if len(possible) == 1:
+        return possible[0]
+    return Refusal("", f"{facts.name} is on no side.", (_why_on_no_side(facts, possible), all_sides), ways, exit_code=2)
+
+
+def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
+    if facts.serving:
+        return "it serves, but neither its leader nor its data shows its side"
+    if possible:
+        return f"it does not serve, and its data may be that of side {' or '.join(s.name for s in possible)}"
+    if facts.disk.outcome is Outcome.ABSENT:
+        return "it does not serve, and its host has no configuration"
+    if facts.disk.value is None or own_list(facts) is None:
+        return "it does not serve, and its configuration cannot be read"
+    return "it does not serve, and its configuration and epoch fit no side"
 
 
 def _way_to_keep(side: Side) -> tuple[str, str]:
@@ -175,7 +196,11 @@ class _HealPlanner(Fencing):
             notes.append(
                 f"{', '.join(free)} stay stopped; to make them members afterwards: {adopted}zkprov add-node {' '.join(free)}"
             )
-        notes += [f"{x.host} is down and on no side; it stays as it is" for x in down]
+        for one in down:
+            if one.host == self.request.keep:
+                notes.append(f"{one.host} does not serve, but belongs to side {split.keep}; it stays as it is")
+            else:
+                notes.append(f"{one.host} is down and on no side; it stays as it is")
         absent = (x.name for s in self.sides for x in s.servers if not x.host)
         notes += [f"no backup of {name}: it is not in the inventory" for name in absent]
         if split.told_by == "leaders" and self.back and not self.members.version:

@@ -36,7 +36,6 @@ def test_heal_then_add_a_server_of_the_other_side(make_lab: MakeLab, tmp_path: P
     zkprov = Zkprov(lab, tmp_path / "runs")
     with busy_change(zkprov):
         others = outage.make_outage(lab)
-        wait_for(lambda: all(mode(host) for host in lab.founders), 60, "the first servers to serve again")
         zkprov("heal", "--keep", "zk1", *QUICK).expect(0, "has the members {1,2,3}")
         assert not any(mode(host) for host in others)
         zkprov("add-node", others[0].name, *QUICK).expect(0)

@@ -13,11 +13,12 @@ from typing import Any
 import pytest
 from kazoo.exceptions import NoNodeError
 
+from tests.pace import patient
 from tests.real.driver import COMMAND, QUICK, Done, Running, Zkprov, client, mode, wait_for
 from tests.real.test_remove_node import leader_of
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import freeze, kill, thaw
+from zkprov.lab.outage import await_settled, freeze, kill, thaw
 from zkprov.model.inventory import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("canary")]
@@ -124,7 +125,7 @@ def test_a_frozen_member_makes_it_unknown(three: Zkprov) -> None:
     finally:
         thaw(lab, frozen.id or 0)
     assert writes["verdict"] == "unknown" and any(r.startswith(f"{frozen.name}: ") for r in writes["reasons"])
-    wait_for(lambda: all(mode(h) for h in lab.founders))
+    await_settled(lab.founders, patient(60))
 
 
 def test_after_a_crash_and_a_truncated_file_the_next_canary_replays(three: Zkprov) -> None:
@@ -139,7 +140,7 @@ def test_after_a_crash_and_a_truncated_file_the_next_canary_replays(three: Zkpro
     finally:
         for host in lab.founders:
             thaw(lab, host.id or 0)
-    wait_for(lambda: [mode(h) for h in lab.founders].count("leader") == 1)
+    await_settled(lab.founders, patient(60))
     origin = file.read_bytes().splitlines(keepends=True)[0]
     file.write_bytes(origin + stored[0] + stored[0][:30])
     done = three("canary", "--for", "2s", "--timeout", "5").expect(4, "1 write of an earlier canary replayed")

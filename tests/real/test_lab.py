@@ -147,8 +147,7 @@ def test_the_outage_is_two_leaders_each_with_its_followers(make_lab) -> None:
     lab = make_lab(3)
     new = make_outage(lab)
     assert [h.id for h in new] == [4, 5, 6, 7]
-    # a leader that was frozen says for a moment that it leads still
-    wait_for(lambda: sorted(modes(lab, 1, 2, 3)) == ["follower", "follower", "leader"])
+    assert sorted(modes(lab, 1, 2, 3)) == ["follower", "follower", "leader"]
     wait_for(lambda: "" not in modes(lab, 4, 5, 6, 7))
     assert sorted(modes(lab, 4, 5, 6, 7)) == ["follower"] * 3 + ["leader"]
 

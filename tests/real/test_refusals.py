@@ -35,7 +35,7 @@ from zkprov.ensemble.servers import SESSION_S
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import freeze, kill, thaw
+from zkprov.lab.outage import await_settled, freeze, kill, thaw
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.ledger_entries import Retired
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, RetiredDocument
@@ -256,7 +256,7 @@ def test_a_paused_member(calm: Zkprov) -> None:
     finally:
         thaw(calm.lab, follower)
     touched.nothing()
-    wait_for(lambda: mode(calm.lab.host(follower)) == "follower")
+    await_settled(calm.lab.founders, patient(60))
     wait_for(lambda: calm("check").code == 0)
 
 

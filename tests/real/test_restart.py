@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.pace import patient
 from tests.real.driver import (
     Load,
     Sampler,
@@ -29,7 +30,7 @@ from tests.real.driver import (
 from tests.real.test_remove_node import leader_of
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import kill
+from zkprov.lab.outage import await_settled, kill
 from zkprov.model.inventory import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("restart")]
@@ -160,6 +161,7 @@ def test_what_is_refused(three: Zkprov, tmp_path: Path) -> None:
         three("restart", "--only", others[0].name, *QUICK, "--step-timeout", "3").expect(4, "members answer")
     finally:
         os.kill(process.pid, signal.SIGCONT)
+    await_settled(lab.founders, patient(60))
     wait_for(lambda: three("check").code == 0, what="a healthy ensemble")
     touched.nothing()
     assert pids(lab) == before

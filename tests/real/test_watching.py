@@ -10,12 +10,13 @@ from collections.abc import Iterator
 import pytest
 
 from tests.alerts import firing
+from tests.pace import patient
 from tests.real.driver import QUICK, Load, Zkprov, client, delete_moved_data, mode, wait_for
 from tests.real.watch import Watch, leader_of, up_again
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import freeze, kill, thaw
+from zkprov.lab.outage import await_settled, freeze, kill, thaw
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("watching")]
 
@@ -87,6 +88,7 @@ def paused(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
         wait_for(lambda: time.monotonic() - frozen > (20 if whole else 3), 30)
     finally:
         thaw(zkprov.lab, host.id or 0)
+    await_settled(zkprov.lab.founders, patient(60))
 
 
 def cut_off(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
@@ -100,6 +102,7 @@ def cut_off(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
     finally:
         for host in others:
             thaw(zkprov.lab, host.id or 0)
+    await_settled(zkprov.lab.founders, patient(60))
 
 
 ROUNDS = (rolling_restart, leader_killed, paused, add_and_remove, cut_off)

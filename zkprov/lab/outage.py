@@ -5,22 +5,26 @@ from __future__ import annotations
 import shutil
 import signal
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import await_end, send
-from zkprov.lab import founding
+from zkprov.lab import founding, sasl
+from zkprov.lab.certificates import context_for
 from zkprov.lab.lab import Lab, write_files
-from zkprov.lab.ready import await_modes
+from zkprov.lab.ready import await_modes, check_runs, mode
 from zkprov.model import disk_mark
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory import InventoryHost
 from zkprov.remote.server_processes import process_state
 
+_ANSWER_S = 10.0
+
 
 def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
-    """Elect a second leader with new servers. Returns these once one of them leads.
+    """Elect a second leader with new servers. Returns these once one of them leads, and the old ones serve too.
 
     Each new server has a static configuration with all new servers, and with fewer old ones than new ones. It has no
     `initialize` file, and `db.autocreate` has its default. The old servers keep their configuration.
@@ -48,6 +52,7 @@ def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
         return all(modes.values()) and list(modes.values()).count("leader") <= 1
 
     paused = [] if lab.static else [host.id for host in old if host.id is not None]
+    serving = [host for host in old if mode(host.client_port, context_for(host))]
     try:
         for server_id in paused:
             freeze(lab, server_id)
@@ -57,7 +62,44 @@ def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
     finally:
         for server_id in paused:
             thaw(lab, server_id)
+    if paused:
+        await_settled(serving, timeout_s)
     return new
+
+
+def await_settled(hosts: Sequence[InventoryHost], timeout_s: float = 60.0) -> None:
+    """Wait until each of these servers reaches its leader. Raises `NotHealthyError` after `timeout_s`.
+
+    After a pause, a server still reports its former mode, although it may be about to elect again.
+    """
+    deadline = time.monotonic() + timeout_s
+    while unsettled := next((host for host in hosts if not _reaches_leader(host)), None):
+        check_runs(unsettled)
+        if time.monotonic() > deadline:
+            what = f"it has no leader after {timeout_s:.0f} s"
+            raise NotHealthyError(what, place=unsettled.name, remedy=f"see {unsettled.log_dir}")
+        time.sleep(0.05)
+
+
+def _reaches_leader(host: InventoryHost) -> bool:
+    """Whether the server opens a session and answers a `sync`. Both pass through its leader."""
+    from kazoo.exceptions import KazooException
+    from kazoo.handlers.threading import KazooTimeoutError
+
+    from zkprov.connect.kazoo_client import close, connect
+
+    keyring = Keyring.for_addresses([host.client], Credentials(sasl=sasl.client_of(host)))
+    try:
+        client = connect([host.client], keyring, patience_s=_ANSWER_S, tls=context_for(host))
+    except NotHealthyError:
+        return False
+    try:
+        client.sync_async("/").get(timeout=_ANSWER_S)
+    except (KazooException, KazooTimeoutError):
+        return False
+    finally:
+        close(client)
+    return True
 
 
 def freeze(lab: Lab, server_id: int) -> None:
@@ -67,6 +109,7 @@ def freeze(lab: Lab, server_id: int) -> None:
 
 
 def thaw(lab: Lab, server_id: int) -> None:
+    """Let the server's process continue (SIGCONT). `await_settled` waits until the server has a leader again."""
     _signal(lab, server_id, signal.SIGCONT)
     _await_state(lab, server_id, frozen=False)
 

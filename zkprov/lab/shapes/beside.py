@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.lab import founding
 from zkprov.lab.lab import write_files
-from zkprov.lab.outage import make_outage
+from zkprov.lab.outage import await_settled, make_outage
 from zkprov.lab.shapes.scene import Scene, names
 
 
@@ -27,6 +27,7 @@ def blind_joiners(scene: Scene) -> None:
         f"started {names(new)} as voters of a dynamic configuration with all servers, without a network to {names(scene.old)}"
     )
     scene.note("repaired the network")
+    await_settled(scene.old, scene.timeout_s)
     scene.await_leader(*scene.old)
     scene.side("old", scene.old, "the original ensemble")
     scene.side("new", new, "a quorum of a dynamic configuration with all servers")
@@ -40,6 +41,7 @@ def paused_seed(scene: Scene) -> None:
         scene.found(new, (seed, *new))
     scene.note(f"paused {seed.name}, and started {names(new)}, which know only {seed.name}")
     scene.note(f"let {seed.name} continue")
+    await_settled(scene.old, scene.timeout_s)
     scene.await_leader(*scene.old)
     scene.side("old", scene.old, "the original ensemble")
     scene.side("new", new, f"their configuration has themselves and {seed.name}")

@@ -7,6 +7,7 @@ from functools import lru_cache
 
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import initialize_path
+from tests.simulation.world.unit import unit_path, unit_text
 from tests.simulation.world.world import World
 from zkprov.ensemble.server_files import as_static
 from zkprov.hosts.host import place_of
@@ -89,6 +90,7 @@ def install(machine: Machine, config: Members, *, static: bool = False) -> None:
     host = machine.host
     for name, text in _rendered(host.id or 0, machine.release, config, static):
         machine.files[place_of(host, name)] = text
+    machine.files[unit_path(host)] = unit_text(host)
     machine.releases = tuple(sorted({*machine.releases, machine.release}))
 
 

@@ -39,6 +39,15 @@ class Data:
         return self.snapshot is not None
 
 
+@dataclass
+class StoredBackup:
+    """`config`: file name → text. `data`: None if it was not saved. `manifest`: None until the backup is complete."""
+
+    config: dict[str, str]
+    data: Data | None
+    manifest: dict[str, Any] | None = None
+
+
 @dataclass(eq=False)
 class Machine:
     """`files`: path → text. `data`: None if there is no `version-2`.
@@ -47,6 +56,8 @@ class Machine:
     `fence`: the run and the attempt that may change it
     `release`: the one that the next start runs. `releases`: the installed ones.
     `written_at`: when a program other than ZooKeeper last wrote zoo.cfg
+    `data_aside`: folder → the data that was moved there
+    `backups`: by their names. `backup_given_up`: the name of the last one that was aborted.
     `sync_s`: how long its server needs to receive a snapshot
     `start_fails`: whether its server ends at once, as without its jars
     `last_failure`: why its last server ended by itself
@@ -65,6 +76,9 @@ class Machine:
     release: str = ""
     releases: tuple[str, ...] = ()
     written_at: float = 0.0
+    data_aside: dict[str, Data] = field(default_factory=dict)
+    backups: dict[str, StoredBackup] = field(default_factory=dict)
+    backup_given_up: str = ""
     sync_s: float = 0.1
     start_fails: bool = False
     last_failure: str = ""
@@ -159,6 +173,7 @@ class Server:
 
     `config`: the configuration in its memory. `proposed`: a newer one that is not committed yet.
     `until`: when its start ends, or when it next takes part in an election
+    `flags`: those of its Java. `written_zoo_cfg`: the text that it has last written to that file.
     `term`: rises whenever it stops serving, which ends the connections of its clients
     `link`: to its leader. `links`: to its learners, if it leads.
     `waiting`: requests that have not reached the leader. `pending`: proposals of a leader that are not committed.
@@ -176,6 +191,8 @@ class Server:
     address: ServerAddress | None
     client_port: int
     until: float
+    flags: tuple[str, ...] = ()
+    written_zoo_cfg: str | None = None
     phase: Phase = Phase.STARTING
     frozen: bool = False
     term: int = 0

@@ -113,6 +113,7 @@ def activate_config(server: Server, config: Members) -> None:
     files[path] = _text(config.lines)
     if zoo_cfg in files:
         files[zoo_cfg] = _pointing_at(files[zoo_cfg], path, has_client_part=own is not None and own.client is not None)
+        server.written_zoo_cfg = files[zoo_cfg]
 
 
 def _pointing_at(zoo_cfg: str, path: str, *, has_client_part: bool) -> str:

@@ -16,6 +16,7 @@ from tests.simulation.world.links import end_role, look_for_leader, tend_leader,
 from tests.simulation.world.machine import Change, Data, Machine, Phase, Reconfig, Reply, ReplyState, Request, Server
 from tests.simulation.world.server_files import DoesNotStart, initialize_path, read_startup
 from tests.simulation.world.tree import Stamp, Tree
+from tests.simulation.world.unit import flags_of_start
 from zkprov.model.server import HostPort
 
 BEGINNING = 1_790_000_000.0
@@ -181,6 +182,7 @@ class World:
             address=own.address if own else None,
             client_port=own.client.port if own and own.client else int(found.settings.get("clientPort", "0")),
             until=self.now + self.random.uniform(*START_S),
+            flags=flags_of_start(machine.host, machine.files),
             applied=data.last,
             digests_after=data.last.zxid,
         )

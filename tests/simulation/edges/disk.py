@@ -1,0 +1,137 @@
+"""What a survey reads on a simulated machine: zkprov's own reader over the files in memory, and the server's process."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Mapping
+from functools import lru_cache
+from pathlib import Path
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from tests.simulation.edges.host_backups import SNAPSHOT_BYTES
+from tests.simulation.edges.host_connection import NO_ANSWER, answering_machine
+from tests.simulation.edges.host_data import last_logged, log_begins_at
+from tests.simulation.world.machine import Data, Server
+from tests.simulation.world.world import World
+from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.disk_facts import READS_WITHIN_S, Disk, DiskSpace, History, Peer, ProcessFacts
+from zkprov.model.facts import Fact, Outcome
+from zkprov.model.inventory import InventoryHost
+from zkprov.observe.host.disk import read_host
+from zkprov.observe.host.files import DataDirFacts, StoreFile
+
+FREE_BYTES, DISK_BYTES = 80 << 30, 100 << 30
+
+
+class MemoryFiles:
+    """`observe.host.files.Files` over path → text. It has no key stores, and `read_disk` adds the history."""
+
+    def __init__(self, files: Mapping[str, str]) -> None:
+        self._files = files
+
+    def read(self, path: Path, named_by: Path | None = None) -> bytes:
+        if str(path) not in self._files:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), str(path))
+        return self._files[str(path)].encode()
+
+    def store(self, path: Path, *, keys: bool) -> StoreFile:
+        return StoreFile(errno=errno.ENOENT)
+
+    def history(self, data: Path, logs: Path) -> DataDirFacts:
+        return DataDirFacts()
+
+    def exists(self, path: Path) -> bool:
+        return str(path) in self._files or self.is_dir(path)
+
+    def is_dir(self, path: Path) -> bool:
+        return self.filled(path, "")
+
+    def filled(self, folder: Path, but: str) -> bool:
+        prefix = f"{folder}/"
+        return any(path.startswith(prefix) and path != prefix + but for path in self._files)
+
+
+class _Places(NamedTuple):
+    """All that `read_host` takes from the inventory."""
+
+    config_file: str
+    data_dir: str
+    data_log_dir: str
+
+
+def read_disk(world: World, host: InventoryHost) -> Fact[Disk]:
+    """Like `observe.host.remote.read_remote`. It takes no time: a survey waits for all silent hosts at once."""
+    machine = answering_machine(world, host.name)
+    if machine is None:
+        return Fact(f"disk@{host.name}", Outcome.TIMEOUT, detail=NO_ANSWER)
+    folders = f"{host.zoo_cfg_dir}/", f"{host.data_dir}/", f"{host.data_log_dir}/"
+    files = [entry for entry in machine.files.items() if entry[0].startswith(folders)]
+    if machine.data is not None:
+        files.append((f"{machine.host.data_dir}/version-2/currentEpoch", ""))
+    server = machine.server
+    places = _Places(host.zoo_cfg, host.data_dir, host.data_log_dir)
+    fact = _read_files(places, tuple(files), server.flags if server else None)
+    if fact.value is None:
+        return fact
+
+    disk = replace(fact.value, history=_history(machine.data, is_in_use=server is not None))
+    return replace(fact, value=disk if server is None else _with_process(disk, server, host))
+
+
+@lru_cache(maxsize=4096)
+def _read_files(places: _Places, files: tuple[tuple[str, str], ...], flags: tuple[str, ...] | None) -> Fact[Disk]:
+    """The result depends only on the arguments, so all worlds share the cache."""
+    host = InventoryHost("", "", **places._asdict())
+    fact = read_host(host, MemoryFiles(dict(files)), None if flags is None else flags_of(flags))
+    if fact.value is None:
+        return fact
+    rooms = tuple(DiskSpace(path, FREE_BYTES, DISK_BYTES) for path in dict.fromkeys((host.data_dir, host.data_log_dir)))
+    return replace(fact, value=replace(fact.value, active=False, rooms=rooms))
+
+
+def _history(data: Data | None, *, is_in_use: bool) -> History:
+    if data is None:
+        return History()
+    if data.snapshot is None:
+        return History(accepted=data.accepted_epoch or None, started_empty=True, was_read=True)
+    first_logged = log_begins_at(data)
+    return History(
+        data.accepted_epoch,
+        data.current_epoch,
+        snapshots=(data.snapshot,),
+        logs=() if first_logged is None else (first_logged,),
+        last=None if is_in_use else last_logged(data),
+        oldest_s=data.written_at,
+        newest_s=data.written_at,
+        snapshot_bytes=SNAPSHOT_BYTES,
+        was_read=True,
+    )
+
+
+def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
+    machine = server.machine
+    is_edited = machine.written_at > server.started_at + READS_WITHIN_S
+    has_written = server.written_zoo_cfg is not None
+    return replace(
+        disk,
+        active=True,
+        unit=f"{machine.host.unit}.service",
+        unit_differs=machine.host.unit != host.unit,
+        process=ProcessFacts(f"{server.pid}@{machine.boots}", 0),
+        written_since=is_edited or has_written,
+        written_by_server=has_written and machine.files.get(host.zoo_cfg) == server.written_zoo_cfg,
+        config_writable=True,
+        peers=_peers(server),
+    )
+
+
+def _peers(server: Server) -> tuple[Peer, ...]:
+    """The other ends of its links. A learner connects from a temporary port."""
+    peers = [Peer(link.learner.machine.host.address) for link in server.links if not link.is_closed]
+    link = server.link
+    if link is not None and not link.is_closed and link.leader.address is not None:
+        peers.append(Peer(link.leader.address.host, link.leader.address.quorum_port))
+    return tuple(peers)

@@ -1,0 +1,174 @@
+"""The backups on a simulated machine, as `remote/backup.py` treats them. Each function takes the arguments of its act.
+
+Snapshots and logs have no bytes here, so acts that fetch, send or load them do not exist.
+"""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from tests.simulation.edges.host_data import last_logged
+from tests.simulation.edges.znodes import identity_of
+from tests.simulation.world.machine import Data, Machine, StoredBackup
+from zkprov.model.facts import Identity
+from zkprov.remote.disk_files import REMEDY
+from zkprov.remote.problem import Problem
+
+SNAPSHOT_BYTES = 1000
+
+
+def copy(machine: Machine, name: str, run: str, data: bool) -> dict[str, Any]:
+    """A complete backup of that name stays as it is. Unfinished ones of the same run are removed."""
+    known = machine.backups.get(name)
+    if known is not None and known.manifest is not None:
+        return _contents(known)
+    if name == machine.backup_given_up:
+        raise Problem("busy", f"the backup {name} was aborted", "use another name")
+    for other in [other for other in machine.backups if run and other.endswith(f"-{run}")]:
+        _remove_unsealed(machine, other)
+    prefix = f"{machine.host.config_dir}/"
+    config = {path.removeprefix(prefix): text for path, text in machine.files.items() if path.startswith(prefix)}
+    machine.backups[name] = StoredBackup(config, replace(_complete_data(machine)) if data else None)
+    return _contents(machine.backups[name])
+
+
+def data_size(machine: Machine) -> int:
+    _complete_data(machine)
+    return SNAPSHOT_BYTES
+
+
+def seal(machine: Machine, name: str, about: dict[str, Any]) -> dict[str, Any]:
+    backup = machine.backups.get(name)
+    if backup is None:
+        raise Problem("unhealthy", f"{_folder(machine, name)} is missing or incomplete", "zkprov backup create")
+    numbers = {other: b.manifest["number"] for other, b in machine.backups.items() if b.manifest is not None}
+    if backup.manifest is None:
+        number = max(numbers.values(), default=0) + 1
+        backup.manifest = {**about, **_contents(backup), "name": name, "number": number, "count": len(backup.config)}
+    newest_first = sorted(numbers.keys() - {name}, key=numbers.__getitem__, reverse=True)
+    for other in newest_first[max(1, machine.host.backup_keep) - 1 :]:
+        del machine.backups[other]
+    return backup.manifest
+
+
+def drop(machine: Machine, name: str) -> None:
+    if machine.backups:
+        machine.backup_given_up = name
+    _remove_unsealed(machine, name)
+
+
+def restore(machine: Machine, name: str) -> None:
+    data = _whole(machine, name).data
+    if data is None:
+        raise Problem("unhealthy", f"{_folder(machine, name)} has no data", "zkprov backup list")
+    if machine.data is not None:
+        text = f"{machine.host.data_log_dir}/version-2 is not empty"
+        raise Problem("unhealthy", text, "move it away; zkprov overwrites nothing")
+    machine.data = replace(data)
+
+
+def list_backups(machine: Machine) -> list[dict[str, Any]]:
+    return [
+        backup.manifest or {"name": name, "size": _contents(backup)["size"], "state": "partial"}
+        for name, backup in sorted(machine.backups.items(), reverse=True)
+    ]
+
+
+def damaged(machine: Machine, name: str) -> list[str]:
+    _whole(machine, name)
+    return []
+
+
+def read(machine: Machine, name: str, path: str, offset: int, most: int) -> str:
+    """Only configuration files can be read."""
+    backup = machine.backups.get(name)
+    text = backup.config.get(path.removeprefix("config/")) if backup else None
+    if text is None:
+        raise Problem("unhealthy", f"cannot back up: {_folder(machine, name)}/{path}: No such file or directory")
+    return base64.b64encode(text.encode()[offset : offset + most]).decode()
+
+
+def reached(machine: Machine) -> dict[str, Any]:
+    data = machine.data
+    if data is None or data.snapshot is None:
+        return {"damaged": _no_snapshot(machine).text}
+    return {
+        "accepted": data.accepted_epoch,
+        "current": data.current_epoch,
+        "zxid": max(data.last.zxid, data.snapshot),
+        "snapshot": data.snapshot,
+        "last_ms": int(data.written_at * 1000) if last_logged(data) else 0,
+    }
+
+
+def history(machine: Machine) -> dict[str, Any]:
+    last = _complete_data(machine).last
+    identity = identity_of(last.tree)
+    if not isinstance(identity, Identity):
+        return {"path": "", "czxid": 0, "ctime_ms": 0, "zxid": last.zxid}
+    return {"path": identity.path, "czxid": identity.czxid, "ctime_ms": identity.ctime_ms, "zxid": last.zxid}
+
+
+def disk_files(machine: Machine, data: str, log: str) -> list[dict[str, Any]]:
+    """The snapshot in the folder `data`, which may be that of the server, one that was moved aside, or a backup."""
+    places = {_folder(machine, name): backup.data for name, backup in machine.backups.items()}
+    places |= {machine.host.data_dir: machine.data, **machine.data_aside}
+    found = places.get(data)
+    if found is None or found.snapshot is None:
+        raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
+    return [{"path": f"{data}/version-2/snapshot.{found.snapshot:x}", "size": SNAPSHOT_BYTES}]
+
+
+def drop_received(machine: Machine) -> None:
+    """A simulated machine never receives a backup, so there is nothing to remove."""
+
+
+CHANGING: dict[str, Callable[..., Any]] = {"copy": copy, "seal": seal, "drop": drop, "restore": restore}
+READING: dict[str, Callable[..., Any]] = {
+    "data_size": data_size,
+    "list": list_backups,
+    "damaged": damaged,
+    "read": read,
+    "reached": reached,
+    "history": history,
+    "disk_files": disk_files,
+    "drop_received": drop_received,
+}
+
+
+def _contents(backup: StoredBackup) -> dict[str, Any]:
+    size = sum(map(len, backup.config.values()))
+    data = backup.data
+    if data is None:
+        return {"data": False, "size": size, "zxid": 0, "snapshot": 0}
+    return {"data": True, "size": size + SNAPSHOT_BYTES, "zxid": data.last.zxid, "snapshot": data.snapshot}
+
+
+def _remove_unsealed(machine: Machine, name: str) -> None:
+    if name in machine.backups and machine.backups[name].manifest is None:
+        del machine.backups[name]
+
+
+def _whole(machine: Machine, name: str) -> StoredBackup:
+    backup = machine.backups.get(name)
+    if backup is None or backup.manifest is None:
+        raise Problem("unhealthy", f"{_folder(machine, name)} is not a complete backup", "zkprov backup list")
+    return backup
+
+
+def _complete_data(machine: Machine) -> Data:
+    if machine.data is None or machine.data.snapshot is None:
+        raise _no_snapshot(machine)
+    return machine.data
+
+
+def _no_snapshot(machine: Machine) -> Problem:
+    remedy = "check the server, or back up the data of another one: zkprov backup create --data-of SERVER"
+    return Problem("unhealthy", f"no complete snapshot in {machine.host.data_dir}/version-2", remedy)
+
+
+def _folder(machine: Machine, name: str) -> str:
+    return f"{machine.host.backups}/{name}"

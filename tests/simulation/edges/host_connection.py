@@ -1,0 +1,60 @@
+"""The SSH connection of one zkprov process to one simulated machine."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from tests.simulation.process import Process
+from tests.simulation.world.machine import Machine
+from tests.simulation.world.world import World
+from zkprov.hosts.backup_programs import problem_of
+from zkprov.model.errors import UnreachableError
+from zkprov.model.facts import Outcome
+from zkprov.remote.problem import Problem
+
+T = TypeVar("T")
+
+PROGRAM_S = 0.05
+"""How long a small program on a host takes."""
+PLAYBOOK_S = 3.0
+CONNECT_S = 5.0
+"""After this time, zkprov gives up a host that does not answer."""
+NO_ANSWER = "no answer to SSH"
+
+
+def answering_machine(world: World, name: str) -> Machine | None:
+    """The machine of the inventory host `name`; None if zkprov gets no answer from it."""
+    machine = world.machines.get(name)
+    return machine if machine is not None and machine.answers else None
+
+
+class HostConnection:
+    """Runs programs on a machine. A program is a function of the machine that raises `Problem`, as the real ones do.
+
+    Both methods raise that problem as zkprov's error, and `UnreachableError` if the machine does not answer.
+    """
+
+    def __init__(self, process: Process, name: str) -> None:
+        self._process, self._name = process, name
+
+    def read(self, program: Callable[..., T], *arguments: object) -> T:
+        """Runs a program that changes nothing."""
+        self._process.check_alive()
+        machine = answering_machine(self._process.world, self._name)
+        if machine is None:
+            self._process.spend(CONNECT_S)
+            raise UnreachableError(NO_ANSWER, outcome=Outcome.TIMEOUT.value, place=self._name)
+        try:
+            return program(machine, *arguments)
+        except Problem as problem:
+            raise problem_of(problem.kind, problem.text, problem.remedy, self._name) from None
+
+    def act(self, what: str, program: Callable[..., T], *arguments: object, takes_s: float = PROGRAM_S) -> T:
+        """Runs a program that changes the machine, between the points `before WHAT HOST` and `after WHAT HOST`."""
+        self._process.point(f"before {what} {self._name}")
+        self._process.spend(takes_s)
+        result = self.read(program, *arguments)
+        self._process.world.react()
+        self._process.point(f"after {what} {self._name}")
+        return result

@@ -1,0 +1,142 @@
+"""Changes the configuration files of a simulated machine, as `remote/server_files.py` and `remote/new_server.py` do."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+from collections.abc import Iterable, Mapping
+
+from tests.simulation.edges.host_data import check_no_data, has_files_in, mark_disk
+from tests.simulation.edges.host_releases import forget_layout
+from tests.simulation.edges.host_state import Holder, check_fence, check_stopped
+from tests.simulation.world.machine import Machine
+from tests.simulation.world.unit import control_dir
+from tests.simulation.world.world import World
+from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
+from zkprov.model.members import Members
+from zkprov.remote.host_state import disk_problem
+from zkprov.remote.problem import Problem
+from zkprov.remote.repair_files import DYNAMIC_FILE
+from zkprov.remote.server_files import POINTER
+
+
+def configure(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:
+    check_fence(machine, holder)
+    check_stopped(machine, "if it is not needed, stop it first")
+    check_no_data(machine)
+    forget_layout(machine)
+    _write(machine, world, places)
+    mark_disk(machine, world)
+
+
+def write_list(machine: Machine, holder: Holder, path: str, text: str) -> None:
+    check_fence(machine, holder)
+    check_stopped(machine)
+    if _folder_of(path) not in machine.host.dynamic_file_dirs:
+        raise Problem("unhealthy", f"{path} is not in the folder of zoo.cfg", "correct dynamicConfigFile in zoo.cfg")
+    _read(machine, path)
+    machine.files[path] = text
+
+
+def check_files(machine: Machine, holder: Holder, places: Iterable[str]) -> None:
+    check_fence(machine, holder)
+    for folder in map(_folder_of, places):
+        if not has_files_in(machine, folder):
+            raise Problem("unhealthy", f"{folder} is not a folder", "check it on the host")
+
+
+def replace_files(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:
+    check_fence(machine, holder)
+    check_stopped(machine)
+    _keep_and_write(machine, world, holder, places)
+
+
+def read_zoo_cfg(machine: Machine) -> str:
+    return _read(machine, machine.host.zoo_cfg)
+
+
+def edit_zoo_cfg(machine: Machine, world: World, holder: Holder, settings: Mapping[str, str]) -> bool:
+    path, before = machine.host.zoo_cfg, read_zoo_cfg(machine)
+    after = with_settings(before.encode(CHARSET), settings, path).decode(CHARSET)
+    if after != before:
+        _keep_and_write(machine, world, holder, {path: after})
+    return after != before
+
+
+def put_back(machine: Machine, world: World, holder: Holder, running: bool) -> bool:
+    check_fence(machine, holder)
+    if not running:
+        check_stopped(machine)
+    replaced = replaced_files(machine, holder.run)
+    for path, former in replaced.items():
+        now = machine.files.get(path, "")
+        if former is None:
+            machine.files.pop(path, None)
+        elif (restored := _with_members_of(now, former)) != machine.files.get(path):
+            _write(machine, world, {path: restored})
+    drop_replaced_files(machine, holder)
+    return bool(replaced)
+
+
+def _with_members_of(now: str, former: str) -> str:
+    """The former file with the dynamic file that is named now (R10). If the former file names none, the present one stays."""
+    pointers = POINTER.findall(now.encode())
+    if not pointers:
+        return former
+    restored, count = POINTER.subn(lambda _: pointers[-1], former.encode())
+    return restored.decode() if count else now
+
+
+def replaced_files(machine: Machine, run: str) -> dict[str, str | None]:
+    """Path → its text before the run; None if the file did not exist."""
+    return json.loads(machine.files.get(_kept_path(machine, run), "{}"))
+
+
+def drop_replaced_files(machine: Machine, holder: Holder) -> None:
+    check_fence(machine, holder)
+    machine.files.pop(_kept_path(machine, holder.run), None)
+
+
+def newest_dynamic_file(machine: Machine) -> tuple[str, str] | None:
+    matches = filter(None, map(DYNAMIC_FILE.fullmatch, machine.files))
+    versions = {int(match[2], 16): match[0] for match in matches if match[1] == machine.host.zoo_cfg}
+    if not versions:
+        return None
+    path = versions[max(versions)]
+    return path, machine.files[path]
+
+
+def write_dynamic_file(machine: Machine, holder: Holder, config: Members) -> str:
+    path = f"{machine.host.zoo_cfg}.dynamic.{config.version:x}"
+    check_files(machine, holder, [path])
+    read_zoo_cfg(machine)
+    machine.files[path] = dynamic_file_text(config)
+    return path
+
+
+def _keep_and_write(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:
+    check_files(machine, holder, places)
+    former = {path: machine.files.get(path) for path in places} | replaced_files(machine, holder.run)
+    machine.files[_kept_path(machine, holder.run)] = json.dumps(former)
+    _write(machine, world, places)
+
+
+def _write(machine: Machine, world: World, places: Mapping[str, str]) -> None:
+    machine.files.update(places)
+    if machine.host.zoo_cfg in places:
+        machine.written_at = world.now
+
+
+def _read(machine: Machine, path: str) -> str:
+    if path not in machine.files:
+        raise disk_problem(FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), path))
+    return machine.files[path]
+
+
+def _kept_path(machine: Machine, run: str) -> str:
+    return f"{control_dir(machine.host)}/before-{run}"
+
+
+def _folder_of(path: str) -> str:
+    return path.rpartition("/")[0]

@@ -1,0 +1,80 @@
+"""What zkprov reads about the software of a simulated machine: its files, its Java, its heap and its next start."""
+
+from __future__ import annotations
+
+from tests.simulation.edges.disk import FREE_BYTES
+from tests.simulation.edges.host_releases import has_drop_in, has_foreign_unit, linked_release
+from tests.simulation.edges.host_state import open_ports
+from tests.simulation.world.machine import Machine
+from tests.simulation.world.unit import JAVA, JAVA_MAJOR, MEMORY_KB, SYSTEMD_VERSION, flags_of_start, unit_path
+from zkprov.hosts.host import place_of
+from zkprov.model.capacity import HostCapacity
+from zkprov.model.config.secrets import Seal
+from zkprov.model.installed import Installed, InstalledUnit
+from zkprov.model.jvm import Jvm
+from zkprov.model.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
+from zkprov.observe.host.installed import NAMES
+from zkprov.remote.java import heap_of
+from zkprov.remote.start_paths import drop_in_path
+
+DEFAULT_HEAP = heap_of(MEMORY_KB)
+
+
+def installed(machine: Machine, seal: Seal) -> Installed:
+    texts = {name: machine.files.get(place_of(machine.host, name)) for name in NAMES}
+    return Installed(
+        {name: seal.text(name, text) for name, text in texts.items() if text is not None},
+        unit=_installed_unit(machine, seal),
+        current=linked_release(machine),
+        releases=machine.releases,
+        java=JAVA,
+        memory_kb=MEMORY_KB,
+        systemd_version=SYSTEMD_VERSION,
+    )
+
+
+def _installed_unit(machine: Machine, seal: Seal) -> InstalledUnit:
+    path = unit_path(machine.host)
+    text = machine.files.get(path)
+    if text is None:
+        return InstalledUnit()
+    drop_ins = (drop_in_path(machine.host.unit),) if has_drop_in(machine) else ()
+    named_files = tuple(name for name in NAMES if name in text)
+    return InstalledUnit(path, seal.text("unit", text), drop_ins, named_files=named_files)
+
+
+def jvm(machine: Machine) -> Jvm:
+    server = machine.server
+    flags = tuple(flag for flag in server.flags if flag != f"-Xmx{DEFAULT_HEAP}") if server else None
+    return Jvm(flags, MEMORY_KB, has_foreign_unit(machine))
+
+
+def capacity(machine: Machine) -> HostCapacity:
+    host, is_foreign = machine.host, has_foreign_unit(machine)
+    unit, in_file = machine.files.get(unit_path(host)), machine.files.get(place_of(host, "jvm_flags"))
+    return HostCapacity(
+        running=machine.server.flags if machine.server else None,
+        reads_file=machine.server is not None and "jvm_flags" in (unit or ""),
+        in_file=None if in_file is None else tuple(in_file.split()),
+        in_unit=None if unit is None or is_foreign else flags_of_start(host, machine.files),
+        own_unit=is_foreign,
+        default_heap=DEFAULT_HEAP,
+        memory_kb=MEMORY_KB,
+        free=FREE_BYTES,
+    )
+
+
+def next_start(machine: Machine, change: StartChange) -> StartFacts:
+    """`machine.start_fails` is a cause that zkprov cannot see before the start."""
+    host, server = machine.host, machine.server
+    if unit_path(host) not in machine.files and not change.new_unit:
+        return StartFacts((Obstacle(StartPart.STARTER, f"there is no unit {host.unit}.service"),))
+    release = change.release or machine.release
+    jar = ServerJar(f"{host.install_dir}/apache-zookeeper-{release}-bin/lib/zookeeper-{release}.jar", release)
+    return StartFacts(
+        java=JAVA,
+        java_major=JAVA_MAJOR,
+        jars=(jar,),
+        same_jar=server is not None and server.release == release,
+        listeners=tuple(Listener("::", port, own=True) for port in open_ports(machine)),
+    )

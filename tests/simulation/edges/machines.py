@@ -1,0 +1,178 @@
+"""The protocol `Machines` in a simulated world.
+
+All hosts are reached over SSH. The operator has no hooks, no files of their own, and no archives on their machine.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable, Sequence, Set
+from ipaddress import ip_address
+from pathlib import Path
+from typing import NoReturn, TypeVar
+
+from tests.simulation.edges import host_software
+from tests.simulation.edges.disk import MemoryFiles, read_disk
+from tests.simulation.edges.host import SimulatedHost
+from tests.simulation.edges.host_connection import CONNECT_S, NO_ANSWER, PROGRAM_S, answering_machine
+from tests.simulation.edges.host_state import open_ports
+from tests.simulation.edges.standalone import SimulatedStandalone
+from tests.simulation.process import Process
+from tests.simulation.world.machine import Machine
+from zkprov.ensemble.machines import DiskReader, PlaySettings, PortsToTry
+from zkprov.hosts.host import Host
+from zkprov.hosts.own_files import own_files_digest
+from zkprov.hosts.standalone import Standalone
+from zkprov.model.boot import Boot
+from zkprov.model.capacity import HostCapacity
+from zkprov.model.certificates import Stores
+from zkprov.model.config.secrets import Seal
+from zkprov.model.disk_facts import Disk
+from zkprov.model.facts import Fact, Outcome, Reach
+from zkprov.model.installed import Installed
+from zkprov.model.inventory import InventoryHost
+from zkprov.model.jvm import Jvm
+from zkprov.model.server import HostPort
+from zkprov.model.server_failure import ServerFailure
+from zkprov.model.start_facts import StartChange, StartFacts
+from zkprov.observe.host.key_stores import unread_stores, wished_stores
+from zkprov.observe.host.next_start import SOURCE
+
+T = TypeVar("T")
+
+
+class SimulatedMachines:
+    last_opened = (0.0, 0.0)
+
+    def __init__(self, process: Process) -> None:
+        self._process, self._world = process, process.world
+
+    @property
+    def connections(self) -> NoReturn:
+        raise NotImplementedError("tunnels and discover are not simulated")
+
+    def close(self) -> None:
+        """There are no connections."""
+
+    def _read_all(self, hosts: Sequence[InventoryHost], read: Callable[[Machine], T]) -> dict[str, T | None]:
+        """Reads these hosts at once. A host that does not answer gives None, and delays the result."""
+        self._process.check_alive()
+        machines = {host.name: answering_machine(self._world, host.name) for host in hosts}
+        found = {name: read(machine) if machine else None for name, machine in machines.items()}
+        self._process.spend(PROGRAM_S if all(machines.values()) else CONNECT_S)
+        return found
+
+    def _read(self, host: InventoryHost, read: Callable[[Machine], T]) -> T | None:
+        return self._read_all([host], read)[host.name]
+
+    # -- changes
+
+    def host(self, host: InventoryHost, settings: PlaySettings) -> Host:
+        return SimulatedHost(self._process, host)
+
+    def standalone(self, host: Host) -> Standalone:
+        return SimulatedStandalone(self._process, host.host)
+
+    def has_hook(self, playbooks: Path | None, name: str) -> bool:
+        return False
+
+    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
+        return False
+
+    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
+        """Each machine has a Python that is new enough."""
+        self._process.check_alive()
+
+    # -- files and processes of hosts
+
+    def disk_reader(self) -> DiskReader:
+        return self._read_disk
+
+    def _read_disk(self, host: InventoryHost) -> Fact[Disk]:
+        self._process.check_alive()
+        return read_disk(self._world, host)
+
+    def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
+        """It takes no time, because it may be part of a survey."""
+        self._process.check_alive()
+        machine = answering_machine(self._world, host.name)
+        if machine is None:
+            return Fact(SOURCE, Outcome.JUNK, detail=NO_ANSWER)
+        return Fact(SOURCE, Outcome.OK, host_software.next_start(machine, change))
+
+    def stores(self, host: InventoryHost) -> Stores:
+        found = self._read(host, lambda machine: wished_stores(host, MemoryFiles(machine.files)))
+        return unread_stores(host, NO_ANSWER) if found is None else found
+
+    def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
+        found = self._read_all(hosts, lambda machine: host_software.installed(machine, seal))
+        return {name: _fact(f"installed@{name}", value) for name, value in found.items()}
+
+    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
+        return {name: jvm or Jvm() for name, jvm in self._read_all(hosts, host_software.jvm).items()}
+
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
+        return self._read_all(hosts, host_software.capacity)
+
+    def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
+        said = self._read(host, lambda machine: machine.last_failure)
+        return ServerFailure(said, is_recent=True) if said else None
+
+    def reachability(self, asked: Sequence[PortsToTry], names: Sequence[str]) -> tuple[Reach, ...]:
+        ports = {host.name: wanted for host, wanted in asked}
+        hosts = [host for host, _ in asked]
+        found = self._read_all(hosts, lambda machine: self._reach(machine, ports[machine.name], names))
+        return tuple(reach or Reach(name, problem=f"{name}: {NO_ANSWER}") for name, reach in found.items())
+
+    def _reach(self, machine: Machine, ports: Sequence[tuple[str, int]], names: Sequence[str]) -> Reach:
+        addresses = self.addresses(names)
+        return Reach(
+            machine.name,
+            names={name: tuple(found) for name, found in addresses.items() if found},
+            unresolved={name: "Name or service not known" for name, found in addresses.items() if not found},
+            ports={(address, port): self._try_port(machine, address, port) for address, port in ports},
+            ahead_s=self._world.clocks_ahead_s.get(machine.name, 0.0),
+        )
+
+    def _try_port(self, machine: Machine, address: str, port: int) -> str:
+        other = self._world.machine_at(address)
+        if other is None or not self._world.are_connected(machine, other):
+            return "no answer"
+        return "open" if port in open_ports(other) else "refused"
+
+    # -- the machine on which zkprov runs
+
+    def listening_here(self, places: Set[HostPort]) -> set[HostPort]:
+        machines = {place: self._world.machine_at(place.host) for place in places}
+        return {place for place, at in machines.items() if at and at.answers and place.port in open_ports(at)}
+
+    def resolve(self, name: str) -> frozenset[str]:
+        found = self.addresses([name])[name]
+        if not found:
+            raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+        return found
+
+    def addresses(self, names: Sequence[str]) -> dict[str, frozenset[str]]:
+        """The world has no DNS, so only addresses resolve."""
+        return {name: frozenset([name] if _is_address(name) else []) for name in names}
+
+    def boot_here(self) -> Boot:
+        return Boot("the operator's machine")
+
+    def archive_sha512(self, path: str) -> str | None:
+        return None
+
+    def own_files_digest(self, templates: Path | None, playbooks: Path | None) -> str:
+        return own_files_digest(None, None)
+
+
+def _fact(source: str, value: T | None) -> Fact[T]:
+    return Fact(source, Outcome.TIMEOUT, detail=NO_ANSWER) if value is None else Fact(source, Outcome.OK, value)
+
+
+def _is_address(name: str) -> bool:
+    try:
+        ip_address(name)
+    except ValueError:
+        return False
+    return True

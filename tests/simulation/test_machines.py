@@ -1,0 +1,196 @@
+"""Simulated hosts with running servers, which the contract with `LocalHost` leaves out."""
+
+from __future__ import annotations
+
+import copy
+import inspect
+
+import pytest
+
+from tests.simulation.edges import host_software
+from tests.simulation.edges.disk import read_disk
+from tests.simulation.edges.host import SimulatedHost
+from tests.simulation.edges.machines import SimulatedMachines
+from tests.simulation.edges.standalone import SimulatedStandalone
+from tests.simulation.process import Killed, Process
+from tests.simulation.world import faults
+from tests.simulation.world.build import add_spare, healthy
+from tests.simulation.world.unit import unit_path
+from tests.simulation.world.world import REBOOT_S, World
+from zkprov.ensemble.machines import Machines
+from zkprov.hosts import backups, data_copy
+from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.standalone import Standalone
+from zkprov.model.backup import BackupInfo
+from zkprov.model.config.secrets import Seal
+from zkprov.model.disk_facts import Disk
+from zkprov.model.errors import InterruptedRun, NotHealthyError, NotSwitchable, UnreachableError
+from zkprov.model.facts import Outcome
+from zkprov.model.start_facts import StartChange
+
+RUN = "aaaaaa"
+
+
+@pytest.fixture
+def world() -> World:
+    return healthy(3)
+
+
+def fenced(world: World, name: str = "zk1", attempt: int = 0) -> SimulatedHost:
+    host = SimulatedHost(Process(world), world.machines[name].host)
+    host.fence(RUN, attempt)
+    return host
+
+
+def disk_of(world: World, name: str = "zk1") -> Disk:
+    disk = read_disk(world, world.machines[name].host).value
+    assert disk is not None
+    return disk
+
+
+@pytest.mark.parametrize(
+    ("protocol", "simulated"), [(Host, SimulatedHost), (Machines, SimulatedMachines), (Standalone, SimulatedStandalone)]
+)
+def test_each_method_has_the_parameters_of_its_protocol(protocol: type, simulated: type) -> None:
+    for name, method in inspect.getmembers(protocol, inspect.isfunction):
+        if not name.startswith("_"):
+            assert inspect.signature(getattr(simulated, name)).parameters == inspect.signature(method).parameters
+
+
+@pytest.mark.parametrize(("point", "runs"), [("before stop zk1", True), ("after stop zk1", False)])
+def test_a_killed_process_does_nothing_more(world: World, point: str, runs: bool) -> None:
+    process = Process(world)
+    process.watchers.append(lambda name: name == point and process.kill())
+    host = SimulatedHost(process, world.machines["zk1"].host)
+    for call in (lambda: host.stop(STOP_S), host.start, host.is_active):
+        with pytest.raises(Killed):
+            call()
+    assert disk_of(world).active is runs
+
+
+def test_an_unreachable_host_costs_time_and_is_not_changed(world: World) -> None:
+    host, began = fenced(world), world.now
+    faults.cut_off(world, world.machines["zk1"])
+    with pytest.raises(UnreachableError):
+        host.stop(STOP_S)
+    assert world.now > began + 1
+    assert world.machines["zk1"].server is not None
+    assert read_disk(world, host.host).outcome is Outcome.TIMEOUT
+
+
+def test_an_attempt_that_lost_the_fence_neither_stops_nor_starts(world: World) -> None:
+    earlier = fenced(world)
+    fenced(world, attempt=1)
+    for call in (lambda: earlier.stop(STOP_S), earlier.start, lambda: earlier.restart(STOP_S)):
+        with pytest.raises(InterruptedRun):
+            call()
+
+
+def test_the_files_of_a_running_server_are_not_replaced(world: World) -> None:
+    host = fenced(world)
+    calls = (lambda: host.replace_files({}, RUN), lambda: host.set_aside("x"), lambda: host.switch("3.9.5", RUN))
+    for call in calls:
+        with pytest.raises(NotHealthyError, match="a server is running here"):
+            call()
+
+
+def test_the_disk_follows_edits_stops_and_wipes(world: World) -> None:
+    host, disk = fenced(world), disk_of(world)
+    assert (disk.my_id, disk.active, disk.written_by_server, disk.problems) == (1, True, True, ())
+    assert [peer.address for peer in disk.peers] == ["192.0.2.3"]
+    assert disk.history.last is None
+
+    mark = host.mark_disk()
+    host.edit_zoo_cfg({"syncLimit": "7"}, RUN)
+    disk = disk_of(world)
+    assert (disk.settings["syncLimit"], disk.written_since, disk.written_by_server) == ("7", True, False)
+    assert (disk.disk_id, disk.data_marked) == (mark, True)
+
+    host.stop(STOP_S)
+    last = host.logged_transaction()
+    assert (disk_of(world).active, disk_of(world).history.last) == (False, last[0])
+    assert fenced(world, "zk2").logged_transaction(last[0]) == last
+    assert fenced(healthy(3, seed=1)).logged_transaction(last[0] - 1000)[1] != last[1]
+
+    faults.wipe(world, world.machines["zk1"])
+    assert (disk_of(world).has_data, disk_of(world).disk_id) == (False, "")
+
+
+def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -> None:
+    entry = add_spare(world, 4).host
+    assert read_disk(world, entry).outcome is Outcome.ABSENT
+    host, machines = fenced(world, "zk4"), SimulatedMachines(Process(world))
+    with pytest.raises(NotHealthyError, match="no unit"):
+        host.start()
+    host.install()
+    there = machines.installed([entry], Seal(b"0" * 32))["zk4"].value
+    assert (there.current, there.unit.path) == (entry.release, unit_path(entry))
+    host.configure_and_start({"zoo.cfg": "dynamicConfigFile=/missing\n"}, RUN)
+    assert not host.is_active()
+    assert "/missing" in machines.first_failure(entry, 10).said
+
+
+def test_a_switched_release_runs_after_the_next_start(world: World) -> None:
+    host, machine = fenced(world), world.machines["zk1"]
+    host.install_release("3.8.6", RUN)
+    assert (host.releases(), host.current()) == (("3.8.6", "3.9.5"), "3.9.5")
+    assert not host_software.next_start(machine, StartChange("3.8.6")).same_jar
+    host.stop(STOP_S)
+    host.switch("3.8.6", RUN)
+    host.start()
+    assert machine.server.release == "3.8.6"
+
+
+def test_a_foreign_unit_switches_releases_only_with_the_drop_in(world: World) -> None:
+    host, machine = fenced(world), world.machines["zk1"]
+    machine.files[unit_path(machine.host)] = "[Service]\nExecStart=/usr/share/zookeeper/bin/zkServer.sh\n"
+    with pytest.raises(NotSwitchable):
+        host.current()
+    host.install_release("3.8.6", RUN, any_unit=True)
+    host.note_layout("3.9.5", RUN)
+    host.stop(STOP_S)
+    host.take_layout("3.8.6", RUN)
+    host.start()
+    host.confirm_layout(RUN)
+    assert host.layout().suits
+
+    live = machine.server.config
+    host.stop(STOP_S)
+    host.leave_layout(live, RUN)
+    assert (host.layout().switches, machine.release) == (False, "3.9.5")
+
+
+def test_a_reboot_happens_once_and_only_in_its_own_world(world: World) -> None:
+    host = fenced(world)
+    before = host.boot().boot
+    assert host.note_reboot(RUN, 0, 1)
+    host.reboot(before, 60)
+    copy.deepcopy(world).advance(REBOOT_S + 5)
+    assert host.boot().boot == before
+
+    world.advance(REBOOT_S + 5)
+    assert host.boot().was_rebooted(RUN, 1)
+    assert host.is_active()
+    assert not host.note_reboot(RUN, 0, 1)
+
+
+def test_a_backup_restores_the_data_of_its_time(world: World) -> None:
+    host, name = fenced(world), "20260101T000000Z-aaaaaa"
+    saved = backups.copy(host, name, RUN, data=True)
+    backups.seal(host, name, BackupInfo("main", "zk1", 1, "3.9.5", world.now, "the test", RUN, "1.0"))
+    world.advance(10)
+    assert backups.history(host).zxid > saved.zxid
+
+    host.stop(STOP_S)
+    assert data_copy.files_on(host, host.set_aside("old"))
+    backups.restore(host, name)
+    assert backups.read_data_extent(host).zxid == saved.zxid
+
+
+def test_a_partition_shows_in_the_reachability(world: World) -> None:
+    faults.partition(world, [world.machines["zk2"]])
+    ports = [("192.0.2.2", 3888), ("192.0.2.3", 3888), ("192.0.2.3", 1)]
+    asked = [(world.machines["zk1"].host, ports)]
+    (reach,) = SimulatedMachines(Process(world)).reachability(asked, ["192.0.2.3", "nowhere"])
+    assert list(reach.ports.values()) == ["no answer", "open", "refused"]
+    assert (list(reach.names), list(reach.unresolved)) == (["192.0.2.3"], ["nowhere"])

@@ -1,0 +1,1 @@
+"""Scenarios as text. `script.py` describes the lines; `play.py` runs them on a `Stage`."""

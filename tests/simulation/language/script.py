@@ -1,0 +1,252 @@
+"""Reads the lines of a scenario.
+
+Set-up, before all other lines:
+    healthy 3 | healthy 3 observers 1 | static 3 | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
+Commands, each of which gives one summary line:
+    add zk4 | remove zk3 | replace … | restart | resume | abort | status | zkprov ANY WORDS
+    follow              the first zkprov command that the last command suggested
+    elsewhere COMMAND   on a second machine, which has a journal of its own
+Faults (see `FAULTS`), in which `leader` names the server that leads at that moment; and `wait 16m`.
+Triggers, which belong to the command above them:
+    before step 3: … | after step 3: … | after 20s: … | at POINT: … | at POINT #2: …
+The actions of a trigger are joined by `;`. Each is a fault, a wait, `kill` or `interrupt` (of zkprov), or a command.
+Such a command is a second operator's, and runs elsewhere unless it begins with `here`.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from enum import Enum, StrEnum
+
+from zkprov.cli.duration_types import Duration
+
+LEADER = "leader"
+
+COMMANDS = {
+    "add": "add-node",
+    "remove": "remove-node",
+    "replace": "replace-node",
+    "restart": "restart",
+    "resume": "resume",
+    "abort": "abort",
+    "status": "status",
+}
+"""Short form → command of zkprov."""
+
+FAULTS = {
+    "crash": "SERVERS",
+    "start": "SERVERS",
+    "freeze": "SERVERS",
+    "thaw": "SERVERS",
+    "wipe": "SERVERS",
+    "back up": "SERVERS",
+    "restore": "SERVERS",
+    "cut off": "SERVERS",
+    "diverge": "SERVERS",
+    "bounce": "SERVERS",
+    "reboot": "SERVERS",
+    "power off": "SERVERS",
+    "break start": "SERVERS",
+    "partition": "SERVERS",
+    "slow sync": "SERVERS DURATION",
+    "mend": "",
+    "lose answer": "",
+    "lose request": "",
+    "outage": "SERVERS",
+}
+"""Verb → its arguments. `world/faults.py` says what each does."""
+
+
+class ScriptError(Exception):
+    """A scenario cannot be read or played as it is written."""
+
+
+@dataclass
+class Setup:
+    """`spares`: hosts of the inventory that are no members. `release`, `leader`: empty leaves them to the stage."""
+
+    voters: int = 0
+    observers: int = 0
+    static: bool = False
+    spares: tuple[str, ...] = ()
+    leader: str = ""
+    release: str = ""
+    seed: int = 0
+
+
+@dataclass(frozen=True)
+class Fault:
+    verb: str
+    servers: tuple[str, ...] = ()
+    seconds: float = 0.0
+
+
+@dataclass(frozen=True)
+class Wait:
+    seconds: float
+
+
+class Signal(Enum):
+    KILL = "kill"
+    INTERRUPT = "interrupt"
+
+
+class Operator(StrEnum):
+    """The machine on which a command is typed."""
+
+    HERE = "here"
+    ELSEWHERE = "elsewhere"
+
+
+class When(StrEnum):
+    BEFORE_STEP = "before step"
+    AFTER_STEP = "after step"
+    POINT = "at"
+    TIME = "after"
+
+
+@dataclass(frozen=True)
+class Trigger:
+    """`at`: the step, the point or the seconds. `count`: which time that is reached. `written`: the text before `:`."""
+
+    when: When
+    at: int | str | float
+    count: int
+    actions: tuple[Action, ...]
+    written: str
+
+
+@dataclass(frozen=True)
+class Command:
+    """`words`: the arguments after `zkprov`; None for `follow`."""
+
+    words: tuple[str, ...] | None
+    operator: Operator = Operator.HERE
+    triggers: tuple[Trigger, ...] = ()
+
+
+Action = Command | Fault | Wait | Signal
+
+
+@dataclass
+class Script:
+    setup: Setup = field(default_factory=Setup)
+    actions: list[Command | Fault | Wait] = field(default_factory=list)
+
+
+def parse(lines: Sequence[str]) -> Script:
+    """Raises `ScriptError`, which quotes the line."""
+    script = Script()
+    for line in lines:
+        try:
+            _add_line(script, line.strip())
+        except ScriptError as wrong:
+            raise ScriptError(f"{line.strip()!r}: {wrong}") from None
+    if not script.setup.voters:
+        raise ScriptError("a scenario begins with `healthy N` or `static N`")
+    return script
+
+
+def _add_line(script: Script, line: str) -> None:
+    if changes := _setup_changes(line):
+        if script.actions:
+            raise ScriptError("the set-up must come before all commands and faults")
+        script.setup = replace(script.setup, **changes)
+    elif trigger := _trigger(line):
+        command = script.actions[-1] if script.actions else None
+        if not isinstance(command, Command):
+            raise ScriptError("a trigger must follow a command")
+        script.actions[-1] = replace(command, triggers=(*command.triggers, trigger))
+    else:
+        action = _action(line, Operator.HERE)
+        if isinstance(action, Signal):
+            raise ScriptError("zkprov is not running; use a trigger")
+        script.actions.append(action)
+
+
+def _setup_changes(line: str) -> dict[str, object]:
+    """The fields of `Setup` that the line sets; none if it is another kind of line."""
+    if found := re.fullmatch(r"(healthy|static) (\d+)(?: observers (\d+))?", line):
+        return {"static": found[1] == "static", "voters": int(found[2]), "observers": int(found[3] or 0)}
+    if found := re.fullmatch(r"spare (.+)", line):
+        return {"spares": _servers(found[1])}
+    if found := re.fullmatch(r"leader (zk\d+)", line):
+        return {"leader": found[1]}
+    if found := re.fullmatch(r"release (\S+)", line):
+        return {"release": found[1]}
+    if found := re.fullmatch(r"seed (\d+)", line):
+        return {"seed": int(found[1])}
+    return {}
+
+
+def _trigger(line: str) -> Trigger | None:
+    written, colon, rest = line.partition(": ")
+    if not colon or not written.startswith(("before ", "after ", "at ")):
+        return None
+    actions = tuple(_action(text.strip(), Operator.ELSEWHERE) for text in rest.split(";"))
+    if found := re.fullmatch(r"(before step|after step) (\d+)", written):
+        return Trigger(When(found[1]), int(found[2]), 1, actions, written)
+    if found := re.fullmatch(r"at (.+?)(?: #([1-9]\d*))?", written):
+        return Trigger(When.POINT, found[1], int(found[2] or 1), actions, written)
+    if found := re.fullmatch(r"after (\S+)", written):
+        return Trigger(When.TIME, _seconds(found[1]), 1, actions, written)
+    raise ScriptError("write `before step N`, `after step N`, `after 20s` or `at POINT`")
+
+
+def _action(text: str, operator: Operator) -> Action:
+    """`operator`: of a command that names none."""
+    first, _, rest = text.partition(" ")
+    if text in ("kill", "interrupt"):
+        return Signal(text)
+    if first == "wait":
+        return Wait(_seconds(rest))
+    if first in tuple(Operator):
+        return _command(rest, Operator(first))
+    for verb in FAULTS:
+        if f"{text} ".startswith(f"{verb} "):
+            return _fault(verb, text.removeprefix(verb).strip())
+    return _command(text, operator)
+
+
+def _command(text: str, operator: Operator) -> Command:
+    first, _, rest = text.partition(" ")
+    if text == "follow":
+        return Command(None, operator)
+    if first == "zkprov" and rest:
+        return Command(tuple(shlex.split(rest)), operator)
+    if first in COMMANDS:
+        words = (word.removesuffix(",") for word in shlex.split(rest))
+        return Command((COMMANDS[first], *words), operator)
+    raise ScriptError(f"unknown word {first!r}")
+
+
+def _fault(verb: str, arguments: str) -> Fault:
+    if not FAULTS[verb]:
+        if arguments:
+            raise ScriptError(f"`{verb}` has no arguments")
+        return Fault(verb)
+    if FAULTS[verb].endswith("DURATION"):
+        servers, _, duration = arguments.rpartition(" ")
+        return Fault(verb, _servers(servers), _seconds(duration))
+    return Fault(verb, _servers(arguments))
+
+
+def _servers(text: str) -> tuple[str, ...]:
+    names = tuple(text.replace(",", " ").split())
+    if not names or not all(re.fullmatch(rf"zk\d+|{LEADER}", name) for name in names):
+        raise ScriptError(f"name servers as in `zk2, zk3`, not {text!r}")
+    return names
+
+
+def _seconds(text: str) -> float:
+    if not re.fullmatch(r"\d+(\.\d+)?[smhd]", text):
+        raise ScriptError(f"write a duration as in `20s` or `16m`, not {text!r}")
+    return Duration().convert(text, None, None)
+
+
+def number_of(name: str) -> int:
+    """The id of the server `zkN`."""
+    return int(name.removeprefix("zk"))

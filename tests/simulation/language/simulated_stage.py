@@ -1,0 +1,98 @@
+"""The stage of the simulation."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from tests.simulation.command import SimulatedCommand
+from tests.simulation.journal import JournalFile
+from tests.simulation.language.script import Fault, Operator, ScriptError, Setup, number_of
+from tests.simulation.language.stage import Listener
+from tests.simulation.outcome import Outcome
+from tests.simulation.process import Process
+from tests.simulation.world import build, faults
+from tests.simulation.world.machine import Machine
+from tests.simulation.world.oracle import live_config
+from tests.simulation.world.world import World
+
+ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
+    "crash": faults.crash,
+    "start": faults.start,
+    "freeze": faults.freeze,
+    "thaw": faults.thaw,
+    "wipe": faults.wipe,
+    "cut off": faults.cut_off,
+    "diverge": faults.diverge,
+    "bounce": faults.bounce,
+    "reboot": World.reboot,
+    "power off": faults.power_off,
+    "break start": faults.break_start,
+}
+ON_ALL_MACHINES = {"partition": faults.partition, "outage": faults.outage}
+ON_WORLD = {"mend": faults.mend, "lose answer": faults.lose_answer, "lose request": faults.lose_request}
+
+
+class SimulatedStage:
+    """Between two commands, `copy.deepcopy` copies it. `points`: those of the command that ended last."""
+
+    def __init__(self, setup: Setup) -> None:
+        release = setup.release or build.RELEASE
+        leader = number_of(setup.leader) if setup.leader else 0
+        self.world = build.healthy(
+            setup.voters, setup.observers, seed=setup.seed, release=release, static=setup.static, leader=leader
+        )
+        for name in setup.spares:
+            build.add_spare(self.world, number_of(name), release)
+        self.journals = {operator: JournalFile() for operator in Operator}
+        self.points: list[str] = []
+        self._backups: dict[str, faults.DiskImage] = {}
+
+    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+        process = Process(self.world)
+        command = SimulatedCommand(process, self.journals[operator], words)
+        command.readers.append(lambda event: listener.on_event(event, command))
+        process.watchers.append(lambda point: listener.on_point(point, command))
+        for seconds in listener.times:
+            command.after(seconds, partial(listener.on_time, seconds, command))
+        outcome = command.run()
+        self.points = process.points
+        return outcome
+
+    def cause(self, fault: Fault) -> None:
+        machines = [self._machine(name) for name in fault.servers]
+        if fault.verb in ON_WORLD:
+            ON_WORLD[fault.verb](self.world)
+        elif fault.verb in ON_ALL_MACHINES:
+            ON_ALL_MACHINES[fault.verb](self.world, machines)
+        else:
+            for machine in machines:
+                self._cause_on(machine, fault)
+
+    def _cause_on(self, machine: Machine, fault: Fault) -> None:
+        match fault.verb:
+            case "slow sync":
+                faults.slow_sync(self.world, machine, fault.seconds)
+            case "back up":
+                self._backups[machine.name] = faults.back_up(machine)
+            case "restore" if machine.name not in self._backups:
+                raise ScriptError(f"write `back up {machine.name}` before `restore`")
+            case "restore":
+                faults.restore(self.world, machine, self._backups[machine.name])
+            case verb:
+                ON_EACH_MACHINE[verb](self.world, machine)
+
+    def _machine(self, name: str) -> Machine:
+        if name not in self.world.machines:
+            raise ScriptError(f"{name} is neither a member nor a spare")
+        return self.world.machines[name]
+
+    def wait(self, seconds: float) -> None:
+        self.world.advance(seconds)
+
+    def leader(self) -> str | None:
+        newest = max(self.world.leaders, key=lambda server: server.data.current_epoch, default=None)
+        return newest.name if newest else None
+
+    def members(self) -> str:
+        return str(live_config(self.world) or "none")

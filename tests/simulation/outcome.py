@@ -1,0 +1,107 @@
+"""What came of one command, as values."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import TypeVar
+
+from zkprov.engine.events import Event
+from zkprov.engine.result import Result
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.reports.documents import ChangeDocument, StatusDocument
+
+T = TypeVar("T")
+
+_COMMAND = re.compile(r"(?:^|: )zkprov (.+)$")
+"""As in `cli/suggested.py`: a command is a whole suggestion, or its end after a colon."""
+
+
+@dataclass
+class Outcome:
+    """`words`: the arguments after `zkprov`. `exit_code`: None if the process was killed.
+
+    `shown`: the values that the command printed, in order. `render`: returns what it printed.
+    """
+
+    words: tuple[str, ...]
+    exit_code: int | None = None
+    shown: list[object] = field(default_factory=list)
+    events: list[Event] = field(default_factory=list)
+    render: Callable[[], str] = str
+
+    @property
+    def killed(self) -> bool:
+        return self.exit_code is None
+
+    @cached_property
+    def text(self) -> str:
+        """Stdout and stderr in one. It is rendered only now."""
+        return self.render()
+
+    @property
+    def plan(self) -> Plan | None:
+        return self._last(Plan)
+
+    @property
+    def refusal(self) -> Refusal | None:
+        return self._last(Refusal)
+
+    @property
+    def result(self) -> Result | None:
+        return self._last(Result)
+
+    @property
+    def status(self) -> StatusDocument | None:
+        return self._last(StatusDocument)
+
+    @property
+    def error(self) -> BaseException | None:
+        """The `ZkprovError`, usage error or interruption that ended the command."""
+        return self._last(BaseException)
+
+    @property
+    def verdict(self) -> str | None:
+        return str(self.status.ensemble.verdict) if self.status else None
+
+    @property
+    def step(self) -> int:
+        """The number of the last step that an event names; 0 if there is none."""
+        return next((event.step for event in reversed(self.events) if event.step), 0)
+
+    @property
+    def failed_step(self) -> Event | None:
+        """The event `step.failed`, with the `gate` if one has failed."""
+        return next((event for event in reversed(self.events) if event.kind == "step.failed"), None)
+
+    @property
+    def suggestions(self) -> tuple[str, ...]:
+        """The lines under `next`, manual steps included. Two blanks separate a command from its purpose."""
+        if self.error is not None:
+            return tuple(getattr(self.error, "remedy", "").splitlines())
+        if self.refusal is not None:
+            return tuple("  ".join(filter(None, way)) for way in self.refusal.next)
+        if self.result is not None:
+            return self.result.next
+        return tuple(self.status.next) if self.status else ()
+
+    @property
+    def commands(self) -> tuple[str, ...]:
+        """The zkprov commands among the suggestions, in their order, without `zkprov` and without their purpose."""
+        parts = (part for line in self.suggestions for part in re.split(r" {2,}", line))
+        return tuple(found[1] for part in parts if (found := _COMMAND.search(part)))
+
+    def _last(self, kind: type[T]) -> T | None:
+        for value in reversed(self.shown):
+            parts = (value.plan, value.refusal, value.result) if isinstance(value, ChangeDocument) else (value,)
+            for part in parts:
+                if isinstance(part, kind):
+                    return part
+        return None
+
+    def __repr__(self) -> str:
+        end = "killed" if self.killed else f"exit {self.exit_code}"
+        return f"zkprov {shlex.join(self.words)}: {end}\n{self.text}"

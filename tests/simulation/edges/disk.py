@@ -104,7 +104,7 @@ def _history(data: Data | None, *, is_in_use: bool) -> History:
         snapshots=(data.snapshot,),
         logs=() if first_logged is None else (first_logged,),
         last=None if is_in_use else last_logged(data),
-        oldest_s=data.written_at,
+        oldest_s=data.created_at,
         newest_s=data.written_at,
         snapshot_bytes=SNAPSHOT_BYTES,
         was_read=True,

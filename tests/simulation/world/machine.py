@@ -31,6 +31,7 @@ class Data:
     last: Transaction = NOTHING
     snapshot: int | None = None
     divergence: int = 0
+    created_at: float = 0.0
     written_at: float = 0.0
 
     @property

@@ -164,7 +164,7 @@ class World:
             return
         machine.files.pop(initialize_path(machine), None)
         machine.last_failure = ""
-        data = machine.data = machine.data or Data(written_at=self.now)
+        data = machine.data = machine.data or Data(created_at=self.now, written_at=self.now)
         if found.may_start_empty and not data.may_vote:
             data.snapshot = 0
 

@@ -118,6 +118,9 @@ class Machines(Protocol):
     def boot_here(self) -> Boot:
         """The boot of this machine. Raises `NotHealthyError` if it is unknown."""
 
+    def has_folder_here(self, path: str) -> bool:
+        """Whether this machine has that folder."""
+
     def archive_sha512(self, path: str) -> str | None:
         """The checksum of an archive on this machine; None if it cannot be read."""
 

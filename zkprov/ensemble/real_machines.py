@@ -201,6 +201,9 @@ class RealMachines:
 
         return boot_here()
 
+    def has_folder_here(self, path: str) -> bool:
+        return Path(path).is_dir()
+
     def archive_sha512(self, path: str) -> str | None:
         digest = hashlib.sha512()
         try:

@@ -159,6 +159,9 @@ class SimulatedMachines:
     def boot_here(self) -> Boot:
         return Boot("the operator's machine")
 
+    def has_folder_here(self, path: str) -> bool:
+        return False
+
     def archive_sha512(self, path: str) -> str | None:
         return None
 

@@ -112,7 +112,8 @@ def fenced_disks(plan: Plan, ensemble: Ensemble, journal: Journal, head: int | N
         if host is None:
             # it was no member, and may have left the inventory since
             if data := recorded.get(name, ""):
-                found.append(SetAsideDisk(side.name, name, data, "", Path(data).is_dir(), server.id))
+                is_here = ensemble.machines.has_folder_here(data)
+                found.append(SetAsideDisk(side.name, name, data, "", is_here, server.id))
             continue
         usual = place_aside(host, split.label)
         data = recorded.get(name, usual)

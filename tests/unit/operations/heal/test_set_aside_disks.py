@@ -17,6 +17,7 @@ from zkprov.engine.events import Event
 from zkprov.engine.journal import Journal
 from zkprov.engine.result import Result
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.inventory import Inventory
 from zkprov.model.split_brain import Split
@@ -54,6 +55,7 @@ class There:
 
     def __init__(self, lies: set[tuple[str, str]], silent: frozenset[str] = frozenset(), count: int = 9) -> None:
         self.inventory: Inventory = inventory(count)
+        self.machines = RealMachines(self.inventory)
         self._lies, self._silent = lies, silent
 
     def host(self, name: str) -> Any:

@@ -14,7 +14,7 @@ from tests.simulation.edges.machines import SimulatedMachines
 from tests.simulation.edges.servers import SimulatedServers
 from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.journal import JournalFile, SimulatedJournal
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import Outcome, from_command_on
 from tests.simulation.process import Killed, Process
 from tests.simulation.transcript import Transcript
 from tests.simulation.world.build import inventory_of
@@ -57,7 +57,7 @@ class SimulatedCommand(Surroundings):
     ) -> None:
         words = tuple(shlex.split(line) if isinstance(line, str) else line)
         options = {word.partition("=")[0] for word in words}
-        if outside := OUTSIDE_COMMANDS.intersection(words[:1]) | OUTSIDE_OPTIONS & options:
+        if outside := OUTSIDE_COMMANDS.intersection(from_command_on(words)[:1]) | OUTSIDE_OPTIONS & options:
             raise ValueError(f"the simulation has no {', '.join(sorted(outside))}")
         self.process = process
         self.readers: list[Callable[[Event], object]] = []

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TypeVar
 
+from zkprov.cli import COMMANDS
 from zkprov.engine.events import Event
 from zkprov.engine.result import Result
 from zkprov.plan.plan import Plan, Refusal
@@ -18,6 +19,12 @@ T = TypeVar("T")
 
 _COMMAND = re.compile(r"(?:^|: )zkprov (.+)$")
 """As in `cli/suggested.py`: a command is a whole suggestion, or its end after a colon."""
+
+
+def from_command_on(words: Sequence[str]) -> tuple[str, ...]:
+    """The words without the options that precede the command, such as `-i hosts.yml`."""
+    first = next((number for number, word in enumerate(words) if word in COMMANDS), len(words))
+    return tuple(words[first:])
 
 
 @dataclass
@@ -36,6 +43,11 @@ class Outcome:
     @property
     def killed(self) -> bool:
         return self.exit_code is None
+
+    @property
+    def name(self) -> str:
+        """The command, such as `add-node`; empty if the words have none."""
+        return next(iter(from_command_on(self.words)), "")
 
     @cached_property
     def text(self) -> str:
@@ -91,7 +103,7 @@ class Outcome:
     @property
     def commands(self) -> tuple[str, ...]:
         """The zkprov commands among the suggestions, in their order, without `zkprov` and without their purpose."""
-        parts = (part for line in self.suggestions for part in re.split(r" {2,}", line))
+        parts = (part for line in self.suggestions for part in re.split(r" {2,}|; ", line))
         return tuple(found[1] for part in parts if (found := _COMMAND.search(part)))
 
     def _last(self, kind: type[T]) -> T | None:

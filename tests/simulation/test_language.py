@@ -67,7 +67,7 @@ def test_a_wrong_line_is_quoted(line):
         ("add-node zk4", "--yes --settle 1s"),
         ("add-node zk4 -y --settle=5s", ""),
         ("plan add-node zk4", "--settle 1s"),
-        ("resume", "--yes"),
+        ("-i hosts.yml resume", "--yes"),
         ("status", ""),
         ("no-such-command", ""),
     ],

@@ -7,6 +7,7 @@ from functools import cache
 
 import click
 
+from tests.simulation.outcome import from_command_on
 from zkprov.cli import zkprov
 
 USUAL = {"--yes": (), "--settle": ("1s",)}
@@ -17,7 +18,7 @@ def with_usual_options(words: Sequence[str]) -> tuple[str, ...]:
     """The words, with each of `USUAL` that the command has and that is not typed."""
     typed = {word.partition("=")[0] for word in words}
     completed = list(words)
-    for names in _options_of(tuple(words[:2])):
+    for names in _options_of(from_command_on(words)[:2]):
         usual = next((name for name in names if name in USUAL), None)
         if usual and typed.isdisjoint(names):
             completed += [usual, *USUAL[usual]]

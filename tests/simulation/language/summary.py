@@ -36,7 +36,7 @@ def _parts(outcome: Outcome) -> list[str]:
         return [str(outcome.result.state)]
     if outcome.plan is not None:
         return ["planned: " + ", ".join(step.name for step in outcome.plan.steps)]
-    return ["nothing to do" if outcome.words[0] in WITH_RUN and not outcome.events else "done"]
+    return ["nothing to do" if outcome.name in WITH_RUN and not outcome.events else "done"]
 
 
 def _of_status(status: StatusDocument) -> list[str]:

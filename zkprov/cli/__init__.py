@@ -220,13 +220,13 @@ def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, jour
 add_verbose_option(zkprov)
 
 
-def main() -> None:
+def main(around: Surroundings | None = None) -> None:
     """Run the command line and exit. Errors are printed as messages, never as tracebacks."""
     raise_on_signal()
     # a collection of all imported objects takes 20 ms, and could come in the middle of a step or a survey
     gc.set_threshold(YOUNG)
     with guarded():
-        code = run_command_line(sys.argv[1:], Surroundings())
+        code = run_command_line(sys.argv[1:], around or Surroundings())
     # the command has ended; during its exit, Python restores the default handlers, and a signal would kill it
     on_signal(signal.SIG_IGN)
     if code == INTERRUPTED:

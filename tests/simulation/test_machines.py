@@ -194,3 +194,17 @@ def test_a_partition_shows_in_the_reachability(world: World) -> None:
     (reach,) = SimulatedMachines(Process(world)).reachability(asked, ["192.0.2.3", "nowhere"])
     assert list(reach.ports.values()) == ["no answer", "open", "refused"]
     assert (list(reach.names), list(reach.unresolved)) == (["192.0.2.3"], ["nowhere"])
+
+
+def test_the_data_of_running_members_is_older_than_the_last_write_of_a_crashed_one(world: World) -> None:
+    """Otherwise zkprov reports that the others have started again without its data."""
+    faults.crash(world, world.machines["zk1"])
+    world.advance(30)
+    crashed, leader = disk_of(world).history, disk_of(world, "zk3").history
+    assert leader.oldest_s < crashed.newest_s < leader.newest_s
+
+
+def test_each_epoch_has_a_log(world: World) -> None:
+    faults.bounce(world, world.machines["zk3"])
+    world.advance(30)
+    assert disk_of(world).history.logs == (0x100000001, 0x200000001)

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from tests.simulation.edges.host_backups import SNAPSHOT_BYTES
 from tests.simulation.edges.host_connection import NO_ANSWER, answering_machine
-from tests.simulation.edges.host_data import last_logged, log_begins_at
+from tests.simulation.edges.host_data import last_logged, log_names
 from tests.simulation.world.machine import Data, Server
 from tests.simulation.world.world import World
 from zkprov.model.config.jvm_flags import flags_of
@@ -97,12 +97,11 @@ def _history(data: Data | None, *, is_in_use: bool) -> History:
         return History()
     if data.snapshot is None:
         return History(accepted=data.accepted_epoch or None, started_empty=True, was_read=True)
-    first_logged = log_begins_at(data)
     return History(
         data.accepted_epoch,
         data.current_epoch,
         snapshots=(data.snapshot,),
-        logs=() if first_logged is None else (first_logged,),
+        logs=log_names(data),
         last=None if is_in_use else last_logged(data),
         oldest_s=data.created_at,
         newest_s=data.written_at,

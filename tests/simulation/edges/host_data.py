@@ -8,6 +8,7 @@ from __future__ import annotations
 import shlex
 
 from tests.simulation.edges.host_state import check_stopped
+from tests.simulation.world.history import Transaction
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.host import paths_to_move_aside, place_aside
@@ -75,12 +76,18 @@ def last_logged(data: Data) -> int | None:
     return data.last.zxid if data.last.zxid > (data.snapshot or 0) else None
 
 
-def log_begins_at(data: Data) -> int | None:
-    """The zxid in the name of the newest log. It begins after the snapshot, and again with each epoch."""
-    last = last_logged(data)
-    if last is None:
-        return None
-    return min(last, max(data.snapshot or 0, data.last.epoch << 32) + 1)
+def log_names(data: Data) -> tuple[int, ...]:
+    """The zxids in the names of the logs, rising. A log begins after the snapshot, and another with each later epoch."""
+    snapshot, begins = data.snapshot or 0, []
+    step: Transaction | None = data.last
+    while step is not None and step.zxid > snapshot:
+        epoch_begins = step.epoch << 32
+        begins.append(min(step.zxid, max(snapshot, epoch_begins) + 1))
+        if epoch_begins <= snapshot:
+            break
+        while step is not None and step.zxid >= epoch_begins:
+            step = step.before
+    return tuple(reversed(begins))
 
 
 def logged_transaction(machine: Machine, zxid: int | None) -> tuple[int, int] | None:

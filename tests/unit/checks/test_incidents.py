@@ -17,6 +17,7 @@ from zkprov.checks.health import Condition
 from zkprov.checks.incidents import Shape
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble import watch
+from zkprov.ensemble.clock import SYSTEM_CLOCK
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.watch import Watcher
 from zkprov.model.disk_facts import History
@@ -116,6 +117,7 @@ class FakeWorld:
     """Shows one survey after the other; the last for ever."""
 
     has_credentials = True
+    clock = SYSTEM_CLOCK
 
     def __init__(self, *made: FakeSurvey, opens: bool | None = True) -> None:
         self._surveys = [m.survey for m in made]

@@ -12,14 +12,14 @@ import pytest
 from tests.unit.facts_made import FakeSurvey, healthy, outage
 from tests.unit.runs_made import Told
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.ensemble.canary import pauses as canary_module
-from zkprov.ensemble.canary.pauses import MOST, Canary, Pause
 from zkprov.engine.closing_events import emit_run_ended, emit_write_pauses
 from zkprov.engine.events import Event, Events
 from zkprov.engine.gates import GateFailed, GateWaiter, leader_fields
 from zkprov.engine.journal import NotRecorded
 from zkprov.engine.result import Result
+from zkprov.ensemble.canary import pauses as canary_module
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.ensemble.canary.pauses import MOST, Canary, Pause
 from zkprov.ensemble.clock import SystemClock
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import State

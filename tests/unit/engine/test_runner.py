@@ -21,6 +21,7 @@ from zkprov.engine.staleness import check_same_place, check_same_sources
 from zkprov.ensemble.clock import SystemClock
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.ensemble.ledger_members import ensure_ledger
+from zkprov.ensemble.tasks import THREADS
 from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.model.facts import Outcome
 from zkprov.model.ledger_entries import LedgerMember
@@ -53,7 +54,12 @@ class Noting:
 
 def runner_of(made: FakeSurvey, folder: Path, **more: Any) -> Runner:
     world: Any = SimpleNamespace(
-        inventory=inventory(), last=made.survey, survey=lambda: made.survey, templates_digest=lambda: "", **more
+        tasks=THREADS,
+        inventory=inventory(),
+        last=made.survey,
+        survey=lambda: made.survey,
+        templates_digest=lambda: "",
+        **more,
     )
     journal = Journal(folder / "journal.db")
     return Runner(world, journal, HANDLERS, who="you", clock=SystemClock(), stop=threading.Event(), readers=[])

@@ -12,6 +12,7 @@ from tests.unit.facts_made import OTHERS, FakeSurvey, healthy, inventory
 from tests.unit.plan.test_already_done import added, adding, known, removed, removing
 from zkprov.engine.result import Result
 from zkprov.engine.staleness import REST_S, already_applied, check_same_sources, check_unchanged
+from zkprov.ensemble.clock import SYSTEM_CLOCK
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, ROLLING, UPGRADE, Options, Plan, Restarted
@@ -20,7 +21,10 @@ from zkprov.plan.run_state import State
 
 def world(made: FakeSurvey) -> Any:
     return SimpleNamespace(
-        inventory=inventory(lab=True), templates_digest=lambda: "", survey=lambda clients=True: made.survey
+        clock=SYSTEM_CLOCK,
+        inventory=inventory(lab=True),
+        templates_digest=lambda: "",
+        survey=lambda clients=True: made.survey,
     )
 
 

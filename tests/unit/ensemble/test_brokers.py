@@ -15,9 +15,11 @@ from tests.unit.plan.test_brokers import removing
 from zkprov.checks.health import Condition
 from zkprov.checks.stop_or_remove import ok_to_remove
 from zkprov.checks.verdict import Verdict
+from zkprov.connect.tunnels import Tunnels
 from zkprov.engine.dependents import _ask_brokers
 from zkprov.engine.events import Events
 from zkprov.ensemble.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
+from zkprov.ensemble.network_servers import NetworkServers
 from zkprov.inventory.dependents import dependents_of
 from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.observe.sessions import Sessions
@@ -33,7 +35,8 @@ def ensemble():
             system = {"preset": "kafka", "chroot": "/kafka", **kafka}
             known = dependents_of("hosts.yml", {"zk1": {"zkprov_dependents": [system]}})
             named = msgspec.structs.replace(inventory(9), dependents=known)
-            return SimpleNamespace(inventory=named, last=None, sessions=sessions, timeout_s=paced(1.0))
+            servers = NetworkServers(sessions, None, Tunnels((), lambda: None))
+            return SimpleNamespace(inventory=named, last=None, servers=servers, sessions=sessions, timeout_s=paced(1.0))
 
         yield make
 

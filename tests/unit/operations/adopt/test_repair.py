@@ -18,6 +18,7 @@ from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.topology import topology_of
 from zkprov.engine.events import Event
 from zkprov.engine.gates import GateFailed
+from zkprov.ensemble.tasks import THREADS
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.inventory import STOPPED
 from zkprov.model.members import Members
@@ -54,7 +55,7 @@ class FakeHosts:
         self.acts: list[str] = []
         self.events: list[Event] = []
         self.after_act: Callable[[str], None] = lambda _: None
-        ensemble = Mock(size=None, host=self._host)
+        ensemble = Mock(size=None, tasks=THREADS, host=self._host)
         ensemble.survey = lambda clients: self.made.survey
         ensemble.quick_looks = lambda names: []
         ensemble.next_start_of = lambda name: starting(release)

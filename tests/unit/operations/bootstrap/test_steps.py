@@ -30,7 +30,10 @@ def test_files_of_an_interrupted_attempt_are_moved_aside(
         host=lambda _: AnsibleHost(host, remote._connections, remote._plays), inventory_host=lambda _: host
     )
     runner: Any = SimpleNamespace(
-        ensemble=ensemble, clock=SimpleNamespace(now=lambda: 7.0), stop=threading.Event(), readers=[]
+        ensemble=ensemble,
+        clock=SimpleNamespace(now=lambda: 7.0, monotonic=lambda: 7.0),
+        stop=threading.Event(),
+        readers=[],
     )
     plan: Any = SimpleNamespace(run="bootstrap-zk1", host="zk1", others=(), founder=None, stage=Stage.BEGUN)
     run = BootstrapRun(runner, plan, lambda line: None)

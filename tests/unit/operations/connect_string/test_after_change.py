@@ -12,6 +12,7 @@ import pytest
 from tests.pace import patient
 from tests.unit.facts_made import healthy, members
 from tests.unit.plans_made import plan
+from zkprov.ensemble.tasks import THREADS
 from zkprov.model.clients import UNEVEN, Clients, ServerSessions, client_lines, is_uneven
 from zkprov.model.facts import ClientSession, Fact, Outcome, Survey
 from zkprov.model.server import ClientAddress, HostPort, Role
@@ -55,16 +56,21 @@ def test_unchanged_members_get_no_string() -> None:
     assert client_lines(clients) == [("clients", "no sessions")]
 
 
-def after(monkeypatch: pytest.MonkeyPatch, take_survey: Any, limit_s: float = patient(30)) -> list[str]:
-    monkeypatch.setattr(after_change, "take_survey", take_survey)
+def after(take_survey: Any, limit_s: float = patient(30)) -> list[str]:
+    reached = SimpleNamespace(survey=take_survey)
     inventory = SimpleNamespace(hosts=(), ensemble="kafka")
     ensemble: Any = SimpleNamespace(
-        last=SURVEY, inventory=inventory, tls=False, sessions=None, timeout_s=limit_s / after_change.ALL_PART
+        last=SURVEY,
+        inventory=inventory,
+        tls=False,
+        servers=reached,
+        tasks=THREADS,
+        timeout_s=limit_s / after_change.ALL_PART,
     )
     return [text for _, text in client_lines(after_change.clients_after(ensemble, plan()))]
 
 
-def test_counts_sessions_and_says_which_are_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_counts_sessions_and_says_which_are_unknown() -> None:
     session = ClientSession(HostPort("10.0.0.9", 5000), "0x1")
     answers: list[Fact[tuple[ClientSession, ...]]] = [
         *(Fact("cons", Outcome.OK, value=(session,) * count) for count in (143, 1, 160)),
@@ -75,24 +81,24 @@ def test_counts_sessions_and_says_which_are_unknown(monkeypatch: pytest.MonkeyPa
         asked = zip(SURVEY.servers, answers, strict=True)
         return msgspec.structs.replace(SURVEY, servers=tuple(msgspec.structs.replace(f, cons=c) for f, c in asked))
 
-    counts, unknown, uneven, string, _ = after(monkeypatch, take_survey)
+    counts, unknown, uneven, string, _ = after(take_survey)
     assert counts == "sessions: zk1 143, zk2 1, zk3 160"
     assert unknown == "sessions unknown on zk4: cons is not in 4lw.commands.whitelist"
     assert uneven == UNEVEN and len(string.split(",")) == 4
 
 
-def test_failure_does_not_raise_and_keeps_the_string(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_does_not_raise_and_keeps_the_string() -> None:
     def take_survey(*_: object, **__: object) -> Survey:
         raise OSError("too many open files")
 
-    unknown, string, _ = after(monkeypatch, take_survey)
+    unknown, string, _ = after(take_survey)
     assert unknown == "sessions unknown: too many open files" and len(string.split(",")) == 4
 
 
-def test_does_not_wait_for_servers_that_hang(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_does_not_wait_for_servers_that_hang() -> None:
     released = threading.Event()
     try:
-        lines = after(monkeypatch, lambda *_, **__: released.wait(), limit_s=0.1)
+        lines = after(lambda *_, **__: released.wait(), limit_s=0.1)
     finally:
         released.set()
     assert lines[0] == "sessions unknown: no answer within 0.1 s (--timeout)"

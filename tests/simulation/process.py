@@ -10,8 +10,8 @@ from tests.simulation.world.world import World
 
 IDLE_WAITS = 3
 """After so many waits in a row in which nothing has changed, zkprov wakes up late. That saves most surveys of a timeout."""
-LATE_FACTOR = 2.0
-LATEST_S = 20.0
+LATE_FACTOR = 3.0
+LATEST_S = 300.0
 
 
 class Killed(BaseException):
@@ -68,7 +68,7 @@ class SimulatedClock:
     def __init__(self, process: Process) -> None:
         self._process, self._world = process, process.world
         self._idle_waits = 0
-        self._seen = (0, 0)
+        self._seen = 0
 
     def now(self) -> float:
         return self._world.now
@@ -87,9 +87,9 @@ class SimulatedClock:
         return stop.is_set()
 
     def _lengthened(self, seconds: float) -> float:
-        seen, self._seen = self._seen, (self._world.changes, len(self._process.points))
+        seen, self._seen = self._seen, self._world.changes
         self._idle_waits = self._idle_waits + 1 if seen == self._seen else 0
         if self._idle_waits <= IDLE_WAITS:
             return seconds
-        late_s = min(LATEST_S, 0.05 * LATE_FACTOR ** min(self._idle_waits - IDLE_WAITS, 20))
+        late_s = min(LATEST_S, max(0.05, seconds) * LATE_FACTOR ** min(self._idle_waits - IDLE_WAITS, 20))
         return max(seconds, min(late_s, self._world.next_event_at - self._world.now))

@@ -49,6 +49,7 @@ class Surveyor:
             asked += self._named_members(asked)
         in_session = {t.client for t in asked if want_sessions and t.client and self.opens_session(t.client, keep=True)}
         disks = {target.name: target.disk() for target in asked if target.disk}
+        self._world.surveys += bool(disks)
         servers = tuple(
             self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
             for target in asked

@@ -2,11 +2,13 @@
 
 Set-up, before all other lines:
     healthy 3 | healthy 3 observers 1 | static 3 | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
+    idle (no client writes) | empty 3 (hosts without ZooKeeper) | without rule R2
 Commands, each of which gives one summary line:
     add zk4 | remove zk3 | replace … | restart | resume | abort | status | zkprov ANY WORDS
     follow              the first zkprov command that the last command suggested
+    follow all          all suggestions, as `explore/operator.py` describes
     elsewhere COMMAND   on a second machine, which has a journal of its own
-Faults (see `FAULTS`), in which `leader` names the server that leads at that moment; and `wait 16m`.
+Faults (see `FAULTS`), and `wait 16m`. `leader` names the server that leads at that moment, and `newcomers` all newcomers.
 Triggers, which belong to the command above them:
     before step 3: … | after step 3: … | after 20s: … | at POINT: … | at POINT #2: …
 The actions of a trigger are joined by `;`. Each is a fault, a wait, `kill` or `interrupt` (of zkprov), or a command.
@@ -24,6 +26,7 @@ from enum import Enum, StrEnum
 from zkprov.cli.duration_types import Duration
 
 LEADER = "leader"
+NEWCOMERS = "newcomers"
 
 COMMANDS = {
     "add": "add-node",
@@ -56,6 +59,12 @@ FAULTS = {
     "lose answer": "",
     "lose request": "",
     "outage": "SERVERS",
+    "clone": "SERVERS",
+    "manually add": "SERVERS",
+    "manually remove": "SERVERS",
+    "new port": "SERVERS",
+    "new setting": "",
+    "repair": "",
 }
 """Verb → its arguments. `world/faults.py` says what each does."""
 
@@ -75,6 +84,9 @@ class Setup:
     leader: str = ""
     release: str = ""
     seed: int = 0
+    idle: bool = False
+    empty: bool = False
+    without_rule: str = ""
 
 
 @dataclass(frozen=True)
@@ -87,6 +99,11 @@ class Fault:
 @dataclass(frozen=True)
 class Wait:
     seconds: float
+
+
+@dataclass(frozen=True)
+class FollowAll:
+    """An operator does what zkprov suggests, until nothing is left to do."""
 
 
 class Signal(Enum):
@@ -128,13 +145,13 @@ class Command:
     triggers: tuple[Trigger, ...] = ()
 
 
-Action = Command | Fault | Wait | Signal
+Action = Command | Fault | Wait | Signal | FollowAll
 
 
 @dataclass
 class Script:
     setup: Setup = field(default_factory=Setup)
-    actions: list[Command | Fault | Wait] = field(default_factory=list)
+    actions: list[Command | Fault | Wait | FollowAll] = field(default_factory=list)
 
 
 def parse(lines: Sequence[str]) -> Script:
@@ -169,8 +186,13 @@ def _add_line(script: Script, line: str) -> None:
 
 def _setup_changes(line: str) -> dict[str, object]:
     """The fields of `Setup` that the line sets; none if it is another kind of line."""
-    if found := re.fullmatch(r"(healthy|static) (\d+)(?: observers (\d+))?", line):
-        return {"static": found[1] == "static", "voters": int(found[2]), "observers": int(found[3] or 0)}
+    if found := re.fullmatch(r"(healthy|static|empty) (\d+)(?: observers (\d+))?", line):
+        kind = {"static": found[1] == "static", "empty": found[1] == "empty"}
+        return {**kind, "voters": int(found[2]), "observers": int(found[3] or 0)}
+    if found := re.fullmatch(r"without rule (R\d+)", line):
+        return {"without_rule": found[1]}
+    if line == "idle":
+        return {"idle": True}
     if found := re.fullmatch(r"spare (.+)", line):
         return {"spares": _servers(found[1])}
     if found := re.fullmatch(r"leader (zk\d+)", line):
@@ -201,6 +223,8 @@ def _action(text: str, operator: Operator) -> Action:
     first, _, rest = text.partition(" ")
     if text in ("kill", "interrupt"):
         return Signal(text)
+    if text == "follow all":
+        return FollowAll()
     if first == "wait":
         return Wait(_seconds(rest))
     if first in tuple(Operator):
@@ -236,7 +260,7 @@ def _fault(verb: str, arguments: str) -> Fault:
 
 def _servers(text: str) -> tuple[str, ...]:
     names = tuple(text.replace(",", " ").split())
-    if not names or not all(re.fullmatch(rf"zk\d+|{LEADER}", name) for name in names):
+    if not names or not all(re.fullmatch(rf"zk\d+|{LEADER}|{NEWCOMERS}", name) for name in names):
         raise ScriptError(f"name servers as in `zk2, zk3`, not {text!r}")
     return names
 

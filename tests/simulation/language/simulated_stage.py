@@ -28,9 +28,18 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "reboot": World.reboot,
     "power off": faults.power_off,
     "break start": faults.break_start,
+    "manually add": faults.manually_add,
+    "manually remove": faults.manually_remove,
+    "new port": faults.new_port,
 }
-ON_ALL_MACHINES = {"partition": faults.partition, "outage": faults.outage}
-ON_WORLD = {"mend": faults.mend, "lose answer": faults.lose_answer, "lose request": faults.lose_request}
+ON_ALL_MACHINES = {"partition": faults.partition, "outage": faults.outage, "clone": faults.clone}
+ON_WORLD = {
+    "mend": faults.mend,
+    "lose answer": faults.lose_answer,
+    "lose request": faults.lose_request,
+    "new setting": faults.new_setting,
+    "repair": faults.repair,
+}
 
 
 class SimulatedStage:
@@ -39,9 +48,14 @@ class SimulatedStage:
     def __init__(self, setup: Setup) -> None:
         release = setup.release or build.RELEASE
         leader = number_of(setup.leader) if setup.leader else 0
-        self.world = build.healthy(
-            setup.voters, setup.observers, seed=setup.seed, release=release, static=setup.static, leader=leader
-        )
+        if setup.empty:
+            self.world = build.empty(setup.voters, seed=setup.seed, release=release)
+        else:
+            self.world = build.healthy(
+                setup.voters, setup.observers, seed=setup.seed, release=release, static=setup.static, leader=leader
+            )
+        if setup.idle:
+            self.world.writes_per_s = 0
         for name in setup.spares:
             build.add_spare(self.world, number_of(name), release)
         self.journals = {operator: JournalFile() for operator in Operator}

@@ -48,7 +48,7 @@ def inventory_host(number: int, release: str = RELEASE, role: Role = Role.PARTIC
 def inventory_of(world: World) -> Inventory:
     """The inventory with all machines. Its digest changes with them."""
     hosts = tuple(machine.host for machine in world.machines.values())
-    digest = "-".join(f"{h.name}.{h.id}.{h.address}.{h.client_port}.{h.release}.{len(h.settings)}" for h in hosts)
+    digest = "-".join(f"{h.name}.{h.id}.{h.address}.{h.quorum_port}.{h.release}.{len(h.settings)}" for h in hosts)
     return Inventory(ENSEMBLE, "hosts.yml", hosts, digest)
 
 
@@ -57,6 +57,15 @@ def add_spare(world: World, number: int, release: str = RELEASE) -> Machine:
     machine = Machine(inventory_host(number, release), release=release)
     world.machines[machine.name] = machine
     return machine
+
+
+def empty(hosts: int, *, seed: int = 0, release: str = RELEASE) -> World:
+    """Machines without ZooKeeper, and no clients."""
+    world = World(seed)
+    world.writes_per_s = 0
+    for number in range(1, hosts + 1):
+        add_spare(world, number, release)
+    return world
 
 
 def healthy(

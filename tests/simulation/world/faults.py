@@ -7,10 +7,15 @@ from copy import copy
 from dataclasses import dataclass
 from math import inf
 
+from msgspec.structs import replace
+
 from tests.simulation.world.build import config_of, install
-from tests.simulation.world.machine import Data, Machine
+from tests.simulation.world.machine import SYNC_S, Data, Machine
+from tests.simulation.world.oracle import live_config
+from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.world import Mishap, World
 from zkprov.model import disk_mark
+from zkprov.model.server import Role
 
 
 def crash(world: World, machine: Machine) -> None:
@@ -142,3 +147,52 @@ def outage(world: World, spares: Sequence[Machine]) -> None:
         install(machine, config, static=True)
         world.start(machine)
     world.advance(5)
+
+
+def clone(world: World, machines: Sequence[Machine]) -> None:
+    """The second machine gets a copy of the first one's disk, as from a snapshot of a virtual machine. It is not started."""
+    original, other = machines
+    world.stop(other)
+    other.files, other.data = dict(original.files), copy(original.data)
+    world.react()
+
+
+def manually_add(world: World, machine: Machine) -> None:
+    """Another client makes the machine a voter, whether a server runs there or not."""
+    (line,) = config_of([machine]).servers
+    _reconfig(world, line.with_role(Role.PARTICIPANT).line, None)
+
+
+def manually_remove(world: World, machine: Machine) -> None:
+    """Another client removes the server from the configuration, and leaves it running."""
+    _reconfig(world, None, str(machine.host.id))
+
+
+def _reconfig(world: World, joining: str | None, leaving: str | None) -> None:
+    for leader in world.leaders[:1]:
+        world.reconfig(leader, joining, leaving, None, ANY_CONFIG)
+
+
+def new_port(world: World, machine: Machine) -> None:
+    """No fault: the operator gives the host another quorum port in the inventory."""
+    machine.host = replace(machine.host, quorum_port=machine.host.quorum_port + 1)
+
+
+def new_setting(world: World) -> None:
+    """No fault: the operator adds a setting for all hosts to the inventory."""
+    for machine in world.machines.values():
+        machine.host = replace(machine.host, settings={**machine.host.settings, "maxClientCnxns": "500"})
+
+
+def repair(world: World) -> None:
+    """An operator repairs machines and the network, and starts the members that are down."""
+    world.mishap = None
+    mend(world)
+    for machine in world.machines.values():
+        machine.start_fails, machine.sync_s = False, SYNC_S
+        world.power_on(machine)
+        thaw(world, machine)
+    config = live_config(world)
+    for machine in world.machines.values():
+        if config is not None and machine.host.id in config.ids:
+            start(world, machine)

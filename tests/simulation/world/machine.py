@@ -13,6 +13,9 @@ from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.server import HostPort, ServerAddress
 
+SYNC_S = 0.1
+"""How long a server usually needs to receive a snapshot."""
+
 Change = Callable[[Tree, Stamp], tuple[Tree, Any]]
 """A write: returns the tree after it and the result for the client, or raises kazoo's error."""
 
@@ -80,7 +83,7 @@ class Machine:
     data_aside: dict[str, Data] = field(default_factory=dict)
     backups: dict[str, StoredBackup] = field(default_factory=dict)
     backup_given_up: str = ""
-    sync_s: float = 0.1
+    sync_s: float = SYNC_S
     start_fails: bool = False
     last_failure: str = ""
     addresses: tuple[str, ...] = ()

@@ -41,6 +41,7 @@ class World:
     `cut`: pairs of machines that cannot reach each other
     `acknowledged`: the last committed transaction of each history. More than one means that writes were lost.
     `changes`: counts everything that a survey could see, except for writes
+    `surveys`: counts the surveys in which zkprov has read disks
     """
 
     def __init__(self, seed: int = 0) -> None:
@@ -53,6 +54,7 @@ class World:
         self.acknowledged: list[Transaction] = []
         self.clocks_ahead_s: dict[str, float] = {}
         self.changes = 0
+        self.surveys = 0
         self._timers: list[tuple[float, Callable[[], object]]] = []
         self._expiring: dict[int, float] = {}
         self._wake_at = inf

@@ -1,0 +1,1 @@
+"""Searches for scenarios in which zkprov breaks one of its promises."""

@@ -1,0 +1,55 @@
+"""Each kind of change, on the smallest ensembles on which it takes different paths."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Change(NamedTuple):
+    """`before`: the lines of a scenario up to `command`. `servers`: those that faults hit; the others behave like them."""
+
+    name: str
+    before: tuple[str, ...]
+    command: str
+    servers: tuple[str, ...]
+
+
+def _change(name: str, before: str, command: str, servers: str) -> Change:
+    return Change(name, tuple(before.split("; ")), command, tuple(servers.split()))
+
+
+CHANGES = (
+    _change("add", "healthy 3; spare zk4", "add zk4", "zk1 zk3 zk4"),
+    _change("add-second", "healthy 1; spare zk2", "add zk2", "zk1 zk2"),
+    _change("add-two", "healthy 3; spare zk4, zk5", "add zk4 zk5", "zk1 zk3 zk4 zk5"),
+    _change("add-observer", "healthy 3; spare zk4", "add zk4 --role observer", "zk1 zk3 zk4"),
+    _change("remove", "healthy 4", "remove zk1", "zk1 zk2 zk4"),
+    _change("remove-leader", "healthy 4", "remove zk4", "zk1 zk2 zk4"),
+    _change("remove-stopped", "healthy 5; crash zk1; wait 5s", "remove zk1", "zk1 zk2 zk5"),
+    _change("remove-dead", "healthy 5; power off zk1; wait 15s", "remove zk1", "zk2 zk5"),
+    _change("replace", "healthy 3; spare zk4", "replace zk1 zk4", "zk1 zk2 zk3 zk4"),
+    _change("replace-disk", "healthy 3", "replace zk1 --same-host", "zk1 zk2 zk3"),
+    _change("promote", "healthy 3 observers 1", "zkprov set-role zk4 participant", "zk1 zk3 zk4"),
+    _change("demote", "healthy 4", "zkprov set-role zk4 observer", "zk1 zk2 zk4"),
+    _change("set-address", "healthy 3; new port zk1", "zkprov set-address zk1", "zk1 zk2 zk3"),
+    _change("restart", "healthy 3", "restart", "zk1 zk2 zk3"),
+    _change("restart-config", "healthy 3; new setting", "restart --config", "zk1 zk2 zk3"),
+    _change("reboot", "healthy 3", "restart --reboot", "zk1 zk2 zk3"),
+    _change("start", "healthy 3; crash zk1, zk2; wait 5s", "restart zk1 zk2", "zk1 zk2 zk3"),
+    _change("upgrade", "healthy 3; release 3.8.6", "zkprov upgrade --to 3.9.5 --soak 1s", "zk1 zk2 zk3"),
+    _change("downgrade", "healthy 3", "zkprov downgrade --to 3.8.6 --soak 1s", "zk1 zk2 zk3"),
+    _change("adopt", "static 3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
+    _change(
+        "heal",
+        "healthy 3; spare zk4, zk5, zk6, zk7; outage zk4, zk5, zk6, zk7",
+        "zkprov heal --keep zk1",
+        "zk1 zk3 zk4 zk7",
+    ),
+    _change("bootstrap", "empty 3", "zkprov bootstrap", "zk1 zk2 zk3"),
+    _change(
+        "recover",
+        "healthy 3; wipe zk1, zk2; wait 5s",
+        "zkprov recover --wiped zk1=disk --wiped zk2=disk",
+        "zk1 zk2 zk3",
+    ),
+)

@@ -1,0 +1,53 @@
+"""Plays a scenario in the simulation, and checks all promises meanwhile."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from tests.simulation.explore.operator import Words, follow_all
+from tests.simulation.explore.properties import CheckedStage, Violation
+from tests.simulation.explore.rules import without_rule
+from tests.simulation.language.play import Player
+from tests.simulation.language.script import Action, Command, FollowAll, parse
+from tests.simulation.language.stage import Running
+from tests.simulation.outcome import Outcome
+
+VIOLATED = "VIOLATED: "
+
+
+class CheckedPlayer(Player):
+    stage: CheckedStage
+
+    def do(self, action: Action, running: Running | None = None) -> None:
+        """Raises `Violation`."""
+        if not isinstance(action, FollowAll):
+            super().do(action, running)
+            return
+        story = follow_all(self.stage, self.outcomes[-1] if self.outcomes else Outcome(()), self._run_silently)
+        self.lines.append(f"followed: {story}; members {self.stage.members()}")
+
+    def _run_silently(self, words: Words) -> Outcome:
+        self.do(Command(words))
+        self.lines.pop()
+        return self.outcomes[-1]
+
+
+class Played(NamedTuple):
+    """`text`: one line for each command, and one for a violation."""
+
+    text: str
+    violation: Violation | None
+    player: CheckedPlayer
+
+
+def play_checked(lines: Sequence[str]) -> Played:
+    script = parse(lines)
+    with without_rule(script.setup.without_rule):
+        player = CheckedPlayer(CheckedStage(script.setup))
+        try:
+            for action in script.actions:
+                player.do(action)
+        except Violation as violation:
+            return Played("\n".join([*player.lines, f"{VIOLATED}{violation}"]), violation, player)
+    return Played("\n".join(player.lines), None, player)

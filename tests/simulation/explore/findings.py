@@ -1,0 +1,71 @@
+"""Plays generated scenarios, and keeps the shortest one for each way in which a promise is broken."""
+
+from __future__ import annotations
+
+import re
+import traceback
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from tests.simulation.explore.checked_play import VIOLATED, play_checked
+from tests.simulation.explore.every_point import Scenario
+from tests.simulation.explore.operator import ONLY_LOOK
+from tests.simulation.explore.properties import Promise
+
+
+@dataclass
+class Findings:
+    """`changes`: runs of commands that change something, `resume` and `abort` included.
+
+    `examples`: a violation without its numbers → a scenario and what it printed. `counts`: how often each was found.
+    """
+
+    scenarios: int = 0
+    changes: int = 0
+    examples: dict[str, tuple[Scenario, str]] = field(default_factory=dict)
+    counts: Counter[str] = field(default_factory=Counter)
+
+    def play(self, scenario: Scenario) -> None:
+        self.scenarios += 1
+        try:
+            played = play_checked(scenario)
+        except Exception as crash:
+            place = traceback.extract_tb(crash.__traceback__)[-1]
+            self.note(scenario, f"{VIOLATED}{Promise.NO_CRASH}: {type(crash).__name__} in {place.name}")
+            return
+        self.changes += sum(outcome.name not in ONLY_LOOK for outcome in played.player.stage.outcomes)
+        if played.violation is not None:
+            self.note(scenario, played.text)
+
+    def note(self, scenario: Scenario, text: str) -> None:
+        kind = re.sub(r"zk\d+|\{[\d,]+\}( \+\d+o)*", "…", text.splitlines()[-1])
+        self.counts[kind] += 1
+        self._keep(kind, scenario, text)
+
+    def _keep(self, kind: str, scenario: Scenario, text: str) -> None:
+        known = self.examples.get(kind)
+        if known is None or len("".join(scenario)) < len("".join(known[0])):
+            self.examples[kind] = scenario, text
+
+    def add(self, other: Findings) -> None:
+        self.scenarios += other.scenarios
+        self.changes += other.changes
+        self.counts += other.counts
+        for kind, example in other.examples.items():
+            self._keep(kind, *example)
+
+    def as_scenarios(self) -> str:
+        """In the format of `scenarios/*.txt`, the most frequent first."""
+        blocks = []
+        for kind, count in self.counts.most_common():
+            scenario, text = self.examples[kind]
+            blocks.append("\n".join((f"# found {count} times", *scenario, "----", text)))
+        return "\n\n".join(blocks)
+
+
+def play_all(scenarios: Iterable[Scenario]) -> Findings:
+    findings = Findings()
+    for scenario in scenarios:
+        findings.play(scenario)
+    return findings

@@ -1,0 +1,103 @@
+"""An operator who does exactly what zkprov suggests.
+
+The operator pastes the first suggestion that has not been tried in the present state, and runs `zkprov status` if there
+is none. A suggestion that cannot be pasted is a manual step. At the first one, the operator repairs all machines and
+the network, and continues. The operator stops at the next one.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable, Sequence
+
+from tests.simulation.explore import truth
+from tests.simulation.explore.properties import CheckedStage, Promise, Violation
+from tests.simulation.language.script import Fault
+from tests.simulation.outcome import Outcome
+from tests.simulation.world.oracle import is_healthy, live_config
+from zkprov.cli import LOOKING, SECTIONS
+
+READING_S = 15.0
+"""How long the operator reads before each command. The lock of a killed run has ended by then."""
+MOST_COMMANDS = 14
+STATUS = ("status",)
+ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
+_TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
+
+Words = tuple[str, ...]
+
+
+def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcome]) -> str:
+    """Returns what the operator did, and how that ended. Raises `Violation` at a dead end."""
+    done: list[str] = []
+    tried: set[tuple[Words, object]] = set()
+    advice, is_repaired = _advice(last), False
+    while len(done) < MOST_COMMANDS:
+        stage.wait(READING_S)
+        if _is_all_well(stage) and (done or not advice):
+            return _story(done, "healthy")
+        state = _state(stage)
+        untried = [words for words in (*advice, STATUS) if words is None or (words, state) not in tried]
+        if not untried:
+            raise Violation(Promise.NO_DEAD_END, _story(done, "nothing new is suggested"))
+
+        words = untried[0]
+        if words is None:
+            if is_repaired:
+                return _story(done, "manual step")
+            stage.cause(Fault("repair"))
+            done.append("(repair)")
+            advice, is_repaired = untried[1:], True
+            advice = [words for words in advice[:1] if words in (("resume",), ("abort",))]
+            continue
+
+        is_first = bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
+        tried.add((words, state))
+        last = run(words)
+        done.append(shlex.join(words))
+        if last.exit_code in (1, 2) or (is_first and _is_refused(last)):
+            raise Violation(
+                Promise.NO_DEAD_END, _story(done, f"the suggestion is not accepted (exit {last.exit_code})")
+            )
+        advice = [*_advice(last), *(untried[1:] if last.name in ONLY_LOOK or last.exit_code else ())]
+    raise Violation(Promise.NO_DEAD_END, _story(done, "the suggestions do not end"))
+
+
+def _advice(outcome: Outcome) -> list[Words | None]:
+    """The suggestions in their order; None for a manual step."""
+    return [] if outcome.killed else [_pasted(line) for line in outcome.suggestions]
+
+
+def _pasted(suggestion: str) -> Words | None:
+    """The arguments of the command with which the suggestion begins. None if there is none, or a part must be filled in."""
+    command = re.split(r" {2,}", suggestion.strip())[0]
+    if not command.startswith("zkprov ") or _TO_FILL_IN.search(command):
+        return None
+    return tuple(shlex.split(command))[1:]
+
+
+def _is_refused(outcome: Outcome) -> bool:
+    """Whether a command that should change something has not even begun."""
+    return bool(outcome.exit_code) and outcome.result is None and outcome.name not in ONLY_LOOK
+
+
+def _is_all_well(stage: CheckedStage) -> bool:
+    world = stage.world
+    return is_healthy(world) and not truth.open_run(world) and not truth.fenced_members(world)
+
+
+def _state(stage: CheckedStage) -> object:
+    """What a command must change to count as progress. Versions and times are not part of it."""
+    world, entries = stage.world, truth.ledger(stage.world)
+    machines = tuple(
+        (bool(m.server), bool(m.server and m.server.serves), bool(m.data), bool(m.fence), m.disabled, m.release)
+        for m in world.machines.values()
+    )
+    step = entries.open_run.step if entries and entries.open_run else 0
+    journals = tuple(map(truth.is_open_in, stage.journals.values()))
+    return str(live_config(world)), machines, step, journals, len(stage.faults)
+
+
+def _story(done: Sequence[str], end: str) -> str:
+    return " → ".join((*done, end))

@@ -1,0 +1,250 @@
+"""The promises that are checked in every simulated scenario, after each act of zkprov and after each command."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from enum import StrEnum
+from typing import NamedTuple
+
+from tests.simulation.explore import truth
+from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
+from tests.simulation.language.simulated_stage import SimulatedStage
+from tests.simulation.language.stage import Listener, Running
+from tests.simulation.outcome import Outcome
+from tests.simulation.world.oracle import has_lost_writes, is_healthy, live_config, two_leaders_are_possible
+from zkprov.checks.overall import Condition
+from zkprov.engine.events import Event
+from zkprov.model.members import Members
+from zkprov.plan.run_state import OPEN_STATES, State
+
+FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge"})
+"""Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
+REPAIRS = frozenset({"heal", "recover", "bootstrap", "backup"})
+"""Commands that stop a quorum, discard a history or found an ensemble on purpose."""
+REMOVALS = frozenset({"remove-node", "replace-node", "set-role"})
+RISKS = frozenset({"--accept", "--override", "--season"})
+RECORDS = ("journal", "write", "lock", "create", "delete", "transaction", "backup", "mark-disk", "unfence")
+"""The acts that change neither a server nor the configuration."""
+
+
+class Promise(StrEnum):
+    ONE_QUORUM = "two leaders are possible"
+    NO_LOST_WRITE = "an acknowledged write is lost"
+    NEWCOMERS = "newcomers are a quorum"
+    QUORUM_KEPT = "the quorum is lost"
+    SPARE_KEPT = "no failure is tolerated any more"
+    NO_FALSE_ALARM = "false alarm"
+    TRUE_RESULT = "wrong result"
+    NO_DEAD_END = "dead end"
+    NO_CRASH = "zkprov has crashed"
+
+
+class Violation(Exception):
+    def __init__(self, promise: Promise, detail: str = "") -> None:
+        super().__init__(f"{promise}: {detail}" if detail else str(promise))
+        self.promise, self.detail = promise, detail
+
+
+class Moment(NamedTuple):
+    config: Members | None
+    working: frozenset[int]
+    is_safe: bool
+
+    @property
+    def spare(self) -> int:
+        return truth.spare_voters(self.config, self.working)
+
+
+class CheckedStage(SimulatedStage):
+    """Raises `Violation`.
+
+    zkprov is not blamed for what a fault does, nor for an act that follows a fault before any survey could show it.
+    """
+
+    def __init__(self, setup: Setup) -> None:
+        super().__init__(setup)
+        self.newcomers = truth.Newcomers(self.world)
+        self.faults: list[Fault] = []
+        self.commands = 0
+        self.outcomes: list[Outcome] = []
+        self._may_lose_writes = False
+        self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
+        self._surveys_at_fault = -1
+        self._before = self._now()
+        self._violation: Violation | None = None
+        self._purpose: Sequence[str] = ()
+        """The words of the last command that is neither `resume` nor `abort`, and that has acted."""
+
+    def _now(self) -> Moment:
+        world = self.world
+        return Moment(live_config(world), truth.working_servers(world), not two_leaders_are_possible(world))
+
+    def cause(self, fault: Fault) -> None:
+        of_newcomers = fault.servers == (NEWCOMERS,)
+        if of_newcomers:
+            fault = replace(fault, servers=tuple(machine.name for machine in self.newcomers.machines))
+        is_first_wipe = fault.verb == "wipe" and all(earlier.verb != "wipe" for earlier in self.faults)
+        super().cause(fault)
+        self.faults.append(fault)
+        self._may_lose_writes |= fault.verb in FOREIGN_CHANGES or (fault.verb == "wipe" and self._empty_servers_vote)
+        self._surveys_at_fault = self.world.surveys
+        self._before = self._now()
+        if is_first_wipe and of_newcomers:
+            self._check_writes_are_stored()
+
+    def wait(self, seconds: float) -> None:
+        super().wait(seconds)
+        self._check_writes()
+
+    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+        world = self.world
+        was_well = is_healthy(world) and truth.is_undisturbed(world) and not self._may_lose_writes
+        was_well = was_well and not truth.open_run(world) and not truth.fenced_members(world)
+        faults_before, commands_before, config_before = len(self.faults), self.commands, live_config(world)
+        self.commands += 1
+        watcher = _Watcher(self, words, listener)
+        outcome = super().run(words, operator, watcher)
+        self.outcomes.append(outcome)
+        if self._violation is not None:
+            raise self._violation
+        self._check_writes()
+        was_alone = len(self.faults) == faults_before and self.commands == commands_before + 1
+        if was_alone and not outcome.killed:
+            self._check_result(outcome, operator, config_before, watcher.acts)
+            if was_well and not watcher.was_interrupted:
+                _check_no_false_alarm(outcome)
+        return outcome
+
+    def before_act(self, words: Sequence[str]) -> None:
+        if words[0] not in ("resume", "abort"):
+            self._purpose = words
+        self._may_lose_writes |= words[0] in REPAIRS
+        self.newcomers.note(founders=truth.ledger(self.world) is None)
+        self._before = self._now()
+
+    def after_act(self, act: str) -> bool:
+        """Returns whether all promises hold."""
+        before, after = self._before, self._now()
+        purpose = self._purpose[0] if self._purpose else ""
+        self.newcomers.note(founders=purpose in REPAIRS)
+        if self._violation is None and (promise := self._broken_by(act, purpose, before, after)):
+            self._violation = Violation(promise, f"after {act}")
+        return self._violation is None
+
+    def _broken_by(self, act: str, purpose: str, before: Moment, after: Moment) -> Promise | None:
+        unseen = self.faults[-1].verb if self.faults and self._surveys_at_fault == self.world.surveys else ""
+        if before.is_safe and not after.is_safe and unseen not in FOREIGN_CHANGES:
+            return Promise.ONE_QUORUM
+        if before.config is None or after.config is None or purpose in REPAIRS or RISKS.intersection(self._purpose):
+            return None
+        if unseen not in ("", "manually add", "manually remove"):
+            return None
+        # with fewer than three voters, each restart ends the quorum, and the plan says so
+        if before.spare >= 0 > after.spare and len(after.config.voters) > 2:
+            return Promise.QUORUM_KEPT
+        if act != "reconfig":
+            return None
+        if purpose in REMOVALS and before.spare >= 1 > after.spare and not self._hands_over(before, after):
+            return Promise.SPARE_KEPT
+        newcomers = {machine.host.id or 0 for machine in self.newcomers.machines}
+        promoted = after.config.voters - before.config.voters
+        if promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
+            return Promise.NEWCOMERS
+        return None
+
+    def _hands_over(self, before: Moment, after: Moment) -> bool:
+        """Whether a voter has become an observer for a moment, which a replacement does before it stops a leader."""
+        assert before.config is not None and after.config is not None
+        return self._purpose[0] != "set-role" and before.config.ids == after.config.ids
+
+    def _check_writes(self) -> None:
+        if has_lost_writes(self.world) and not self._may_lose_writes:
+            raise Violation(Promise.NO_LOST_WRITE)
+
+    def _check_writes_are_stored(self) -> None:
+        stored = [machine.data.last for machine in self.world.machines.values() if machine.data is not None]
+        is_stored = all(any(last.contains(write) for last in stored) for write in self.world.acknowledged)
+        if not is_stored and not self._may_lose_writes:
+            raise Violation(Promise.NO_LOST_WRITE, "it is on no disk")
+
+    def _check_result(self, outcome: Outcome, operator: Operator, before: Members | None, acts: list[str]) -> None:
+        """The exit code and the result must say what is really the case."""
+        world, result = self.world, outcome.result
+        config = live_config(world)
+        if result is None:
+            if outcome.exit_code in (2, 3, 5, 6) and acts and outcome.name not in ("resume", "abort", *REPAIRS):
+                raise Violation(Promise.TRUE_RESULT, f"exit {outcome.exit_code} after {acts[0]}")
+            return
+        is_open = truth.open_run(world) == result.run
+        if result.state in OPEN_STATES:
+            is_resumable = is_open or truth.is_open_in(self.journals[operator]) or outcome.name in REPAIRS
+            _require(outcome.exit_code in (3, 4, 5, 7), f"exit {outcome.exit_code} of an unfinished run")
+            _require(is_resumable, "the run is called unfinished, but has ended")
+            return
+        _require(not is_open, f"the run is called {result.state}, but is unfinished")
+        _require((outcome.exit_code == 0) is (result.state is not State.UNDONE), f"exit {outcome.exit_code}")
+        if result.state is State.DONE and outcome.plan is not None and outcome.plan.id == result.run:
+            _require(config is not None and config.same_servers(outcome.plan.final), f"done, with members {config}")
+        if result.state is State.UNDONE and outcome.plan is not None and len(outcome.plan.servers) == 1:
+            _require(None in (config, before) or config.same_servers(before), f"undone, with members {config}")
+        if result.stands.startswith("members "):
+            _require(result.stands.removesuffix(", as before") == f"members {config}", f"{result.stands}, not {config}")
+        held = [m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and m.answers]
+        _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
+
+
+def _require(holds: bool, otherwise: str) -> None:
+    if not holds:
+        raise Violation(Promise.TRUE_RESULT, otherwise)
+
+
+def _check_no_false_alarm(outcome: Outcome) -> None:
+    """For a command on a healthy ensemble, without any fault."""
+    if outcome.status is not None and outcome.verdict != Condition.SAFE:
+        raise Violation(Promise.NO_FALSE_ALARM, f"a healthy ensemble is called {outcome.verdict}")
+    if outcome.result is not None and outcome.exit_code:
+        raise Violation(Promise.NO_FALSE_ALARM, f"a change without a fault ends with {outcome.exit_code}")
+    if outcome.exit_code in (3, 4) and not (outcome.refusal and outcome.refusal.rule):
+        raise Violation(Promise.NO_FALSE_ALARM, "a change of a healthy ensemble is refused without a rule")
+
+
+class _Watcher:
+    """Lets the stage judge each act before the scenario's triggers get their turn. `acts`: those that are no records."""
+
+    def __init__(self, stage: CheckedStage, words: Sequence[str], listener: Listener) -> None:
+        self._stage, self._words, self._listener = stage, words, listener
+        self.times = listener.times
+        self.acts: list[str] = []
+        self.was_interrupted = False
+        self._running: Running | None = None
+
+    def kill(self) -> None:
+        assert self._running is not None
+        self._running.kill()
+
+    def interrupt(self) -> None:
+        assert self._running is not None
+        self.was_interrupted = True
+        self._running.interrupt()
+
+    def on_event(self, event: Event, running: Running) -> None:
+        self._running = running
+        self._listener.on_event(event, self)
+
+    def on_time(self, seconds: float, running: Running) -> None:
+        self._running = running
+        self._listener.on_time(seconds, self)
+
+    def on_point(self, point: str, running: Running) -> None:
+        self._running = running
+        when, _, act = point.partition(" ")
+        is_judged = not act.startswith(RECORDS) or act.startswith(("write-list", "write-dynamic-file", "write-myid"))
+        if is_judged and when == "after":
+            self.acts.append(act)
+            if not self._stage.after_act(act):
+                running.kill()
+                return
+        self._listener.on_point(point, self)
+        if is_judged and when == "before":
+            self._stage.before_act(self._words)

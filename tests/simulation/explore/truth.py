@@ -1,0 +1,79 @@
+"""What is really the case in a world, whatever zkprov says."""
+
+from __future__ import annotations
+
+from tests.simulation.edges.znodes import ledger_of
+from tests.simulation.journal import JournalFile
+from tests.simulation.world.machine import Data, Machine
+from tests.simulation.world.oracle import live_config
+from tests.simulation.world.world import World
+from zkprov.model.ledger_entries import LedgerEntries
+from zkprov.model.members import Members
+from zkprov.model.quorum import tolerated_failures
+
+NEWCOMER_S = 900.0
+
+
+def ledger(world: World) -> LedgerEntries | None:
+    """The ledger in the newest data of any disk."""
+    histories = (machine.data.last for machine in world.machines.values() if machine.data is not None)
+    newest = world.leaders[0].applied if len(world.leaders) == 1 else max(histories, key=lambda t: t.zxid, default=None)
+    found = ledger_of(newest.tree) if newest else None
+    return found if isinstance(found, LedgerEntries) else None
+
+
+def open_run(world: World) -> str:
+    """The id of the unfinished run in the ledger; empty if there is none."""
+    entries = ledger(world)
+    return entries.open_run.run if entries and entries.open_run else ""
+
+
+def is_open_in(journal: JournalFile) -> bool:
+    return bool(journal.database.execute("SELECT 1 FROM runs WHERE state IN ('running', 'stopped')").fetchone())
+
+
+def fenced_members(world: World) -> list[str]:
+    config = live_config(world)
+    members = config.ids if config else frozenset()
+    return [machine.name for machine in world.machines.values() if machine.fence and machine.host.id in members]
+
+
+def working_servers(world: World) -> frozenset[int]:
+    """The ids of the servers that run with data, and would therefore vote."""
+    return frozenset(server.id for server in world.servers if not server.frozen and server.data.may_vote)
+
+
+def spare_voters(config: Members | None, working: frozenset[int]) -> int:
+    """How many working voters may fail; -1 if they are no quorum."""
+    return tolerated_failures(config.quorums, working) if config and config.servers else -1
+
+
+def is_undisturbed(world: World) -> bool:
+    """Whether no fault of a machine or of the network lasts."""
+    machines = world.machines.values()
+    works = all(m.answers and not m.start_fails and m.sync_s < 1 for m in machines)
+    return works and not world.cut and world.mishap is None and not any(server.frozen for server in world.servers)
+
+
+class Newcomers:
+    """Since when each machine has been a voter with its present data."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._since: dict[str, tuple[Data, float]] = {}
+        self.note(founders=True)
+
+    def note(self, *, founders: bool = False) -> None:
+        """`founders`: voters that are new now do not count as newcomers."""
+        config = live_config(self._world)
+        for machine in self._world.machines.values():
+            known = self._since.get(machine.name)
+            votes = config is not None and machine.host.id in config.voters
+            if votes and machine.data is not None and (known is None or known[0] is not machine.data):
+                self._since[machine.name] = machine.data, float("-inf") if founders else self._world.now
+
+    @property
+    def machines(self) -> list[Machine]:
+        config, now = live_config(self._world), self._world.now
+        young = (self._world.machines[name] for name, (_, since) in self._since.items() if now - since < NEWCOMER_S)
+        return [machine for machine in young if config is not None and machine.host.id in config.voters]

@@ -10,16 +10,17 @@ from pathlib import Path
 import pytest
 
 from tests.cases.cases import check
-from tests.simulation.language.play import play
+from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.language.script import parse
-from tests.simulation.language.simulated_stage import SimulatedStage
 
 FILES = sorted(Path(__file__).with_name("scenarios").glob("*.txt"))
 
 
 def simulate(lines: tuple[str, ...]) -> str:
-    script = parse(lines)
-    return play(script, SimulatedStage(script.setup))
+    """Only a scenario without one of the rules may break a promise, whatever is written below it."""
+    played = play_checked(lines)
+    assert played.violation is None or parse(lines).setup.without_rule, "\n".join((*lines, "----", played.text))
+    return played.text
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)

@@ -28,7 +28,7 @@ CHANGES = (
     _change("remove-stopped", "healthy 5; crash zk1; wait 5s", "remove zk1", "zk1 zk2 zk5"),
     _change("remove-dead", "healthy 5; power off zk1; wait 15s", "remove zk1", "zk2 zk5"),
     _change("replace", "healthy 3; spare zk4", "replace zk1 zk4", "zk1 zk2 zk3 zk4"),
-    _change("replace-disk", "healthy 3", "replace zk1 --same-host", "zk1 zk2 zk3"),
+    _change("replace-disk", "healthy 3; crash zk1; wipe zk1; wait 5s", "replace zk1 --same-host", "zk1 zk2 zk3"),
     _change("promote", "healthy 3 observers 1", "zkprov set-role zk4 participant", "zk1 zk3 zk4"),
     _change("demote", "healthy 4", "zkprov set-role zk4 observer", "zk1 zk2 zk4"),
     _change("set-address", "healthy 3; new port zk1", "zkprov set-address zk1", "zk1 zk2 zk3"),
@@ -37,7 +37,7 @@ CHANGES = (
     _change("reboot", "healthy 3", "restart --reboot", "zk1 zk2 zk3"),
     _change("start", "healthy 3; crash zk1, zk2; wait 5s", "restart zk1 zk2", "zk1 zk2 zk3"),
     _change("upgrade", "healthy 3; release 3.8.6", "zkprov upgrade --to 3.9.5 --soak 1s", "zk1 zk2 zk3"),
-    _change("downgrade", "healthy 3", "zkprov downgrade --to 3.8.6 --soak 1s", "zk1 zk2 zk3"),
+    _change("downgrade", "healthy 3", "zkprov downgrade --to 3.8.6 --soak 1s --reason bug", "zk1 zk2 zk3"),
     _change("adopt", "static 3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
     _change(
         "heal",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import StrEnum
@@ -24,8 +25,9 @@ REPAIRS = frozenset({"heal", "recover", "bootstrap", "backup"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
 REMOVALS = frozenset({"remove-node", "replace-node", "set-role"})
 RISKS = frozenset({"--accept", "--override", "--season"})
-RECORDS = ("journal", "write", "lock", "create", "delete", "transaction", "backup", "mark-disk", "unfence")
+RECORDS = ("journal", "write", "lock", "create", "delete", "transaction", "backup", "mark-disk", "unfence", "test")
 """The acts that change neither a server nor the configuration."""
+_MEMBERS = re.compile(r"members (\{[\d,]+\}(?: \+\d+o)*)")
 
 
 class Promise(StrEnum):
@@ -183,13 +185,16 @@ class CheckedStage(SimulatedStage):
             _require(is_resumable, "the run is called unfinished, but has ended")
             return
         _require(not is_open, f"the run is called {result.state}, but is unfinished")
-        _require((outcome.exit_code == 0) is (result.state is not State.UNDONE), f"exit {outcome.exit_code}")
+        if result.state is not State.ABORTED:
+            _require(
+                (outcome.exit_code == 0) is (result.state is State.DONE), f"{result.state}, exit {outcome.exit_code}"
+            )
         if result.state is State.DONE and outcome.plan is not None and outcome.plan.id == result.run:
             _require(config is not None and config.same_servers(outcome.plan.final), f"done, with members {config}")
         if result.state is State.UNDONE and outcome.plan is not None and len(outcome.plan.servers) == 1:
             _require(None in (config, before) or config.same_servers(before), f"undone, with members {config}")
-        if result.stands.startswith("members "):
-            _require(result.stands.removesuffix(", as before") == f"members {config}", f"{result.stands}, not {config}")
+        if said := _MEMBERS.match(result.stands):
+            _require(said[1] == str(config), f"it prints the members {said[1]}, but they are {config}")
         held = [m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and m.answers]
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
 

@@ -29,7 +29,7 @@ def open_run(world: World) -> str:
 
 
 def is_open_in(journal: JournalFile) -> bool:
-    return bool(journal.database.execute("SELECT 1 FROM runs WHERE state IN ('running', 'stopped')").fetchone())
+    return bool(journal.database.execute("SELECT 1 FROM run WHERE state IN ('running', 'stopped')").fetchone())
 
 
 def fenced_members(world: World) -> list[str]:

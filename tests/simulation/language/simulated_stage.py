@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
+from unittest.mock import patch
 
 from tests.simulation.command import SimulatedCommand
 from tests.simulation.journal import JournalFile
@@ -15,6 +18,7 @@ from tests.simulation.world import build, faults
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
+from zkprov.model.inventory import SUPER_PASSWORD
 
 ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "crash": faults.crash,
@@ -58,6 +62,8 @@ class SimulatedStage:
             self.world.writes_per_s = 0
         for name in setup.spares:
             build.add_spare(self.world, number_of(name), release)
+        # `bootstrap` demands a super user
+        self._variables = {SUPER_PASSWORD: "simulated"} if setup.empty else {}
         self.journals = {operator: JournalFile() for operator in Operator}
         self.points: list[str] = []
         self._backups: dict[str, faults.DiskImage] = {}
@@ -69,7 +75,8 @@ class SimulatedStage:
         process.watchers.append(lambda point: listener.on_point(point, command))
         for seconds in listener.times:
             command.after(seconds, partial(listener.on_time, seconds, command))
-        outcome = command.run()
+        with patch.dict(os.environ, self._variables) if self._variables else nullcontext():
+            outcome = command.run()
         self.points = process.points
         return outcome
 

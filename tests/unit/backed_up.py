@@ -13,7 +13,10 @@ import pytest
 
 from tests.unit.backups_made import Server
 from tests.unit.facts_made import FakeSurvey, inventory
+from zkprov.ensemble.clock import SYSTEM_CLOCK
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.ids import SYSTEM_IDS
+from zkprov.ensemble.tasks import THREADS
 from zkprov.hosts.local.host import LocalHost
 from zkprov.operations.backup.steps import make_backup
 from zkprov.remote import backup as program
@@ -23,6 +26,8 @@ NOW = 1_800_000_000.0
 
 class Here:
     """A world whose hosts are folders of this machine, and whose servers are made by hand."""
+
+    clock, ids, tasks = SYSTEM_CLOCK, SYSTEM_IDS, THREADS
 
     def __init__(self, folder: Path, made: FakeSurvey, count: int) -> None:
         self.made = made

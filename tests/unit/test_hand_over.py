@@ -17,6 +17,8 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import Purpose, first_stop
 from zkprov.engine.gates import GateFailed
 from zkprov.ensemble import reconfig
+from zkprov.ensemble.clock import SYSTEM_CLOCK
+from zkprov.ensemble.tasks import THREADS
 from zkprov.operations.restart import handover
 
 
@@ -67,13 +69,14 @@ def hand_over(
     run: Any = SimpleNamespace(
         gates=gates,
         ensemble=SimpleNamespace(
+            tasks=THREADS,
             inventory=SimpleNamespace(host=lambda name: name),
             quick_looks=lambda names: [SimpleNamespace(name=n, up=n in running) for n in names],
         ),
         events=SimpleNamespace(emit=lambda *_, **__: None),
         client=None,
         stop=threading.Event(),
-        clock=SimpleNamespace(monotonic=lambda: float(next(now))),
+        clock=SimpleNamespace(monotonic=lambda: float(next(now)), wait=SYSTEM_CLOCK.wait),
         plan=SimpleNamespace(options=SimpleNamespace(overrides=())),
     )
     server = live.get(3)

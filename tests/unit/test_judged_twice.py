@@ -9,6 +9,7 @@ import msgspec
 
 from tests.unit.facts_made import ZXID, healthy
 from zkprov.checks.verdict import Verdict
+from zkprov.ensemble.clock import SYSTEM_CLOCK
 from zkprov.ensemble.watch import Watcher
 from zkprov.model.facts import Survey
 
@@ -24,7 +25,9 @@ def under_load() -> Survey:
 
 
 def test_a_follower_that_was_asked_before_the_leader_answered_is_in_sync() -> None:
-    world: Any = SimpleNamespace(has_credentials=True, survey=lambda **_: under_load(), opens_session=lambda _: None)
+    world: Any = SimpleNamespace(
+        clock=SYSTEM_CLOCK, has_credentials=True, survey=lambda **_: under_load(), opens_session=lambda _: None
+    )
     watcher = Watcher(world)
     first = watcher.once()
     again = watcher.judge(first.topology.survey)

@@ -13,6 +13,7 @@ from tests.unit.facts_made import FakeSurvey, disk_of, healthy, inventory, membe
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents import Incident, IncidentFindings, Shape, incidents_gate
 from zkprov.checks.verdict import Evidence, Purpose
+from zkprov.ensemble.clock import SYSTEM_CLOCK
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import NotHealthyError
 from zkprov.operations.heal import request as heal_request
@@ -42,6 +43,8 @@ def test_what_is_suspected_is_looked_at_again() -> None:
 
 class Looks:
     """A world that shows one of these at each look, the last one for ever; `read`: whose disks were asked for their history."""
+
+    clock = SYSTEM_CLOCK
 
     def __init__(self, *shown: FakeSurvey) -> None:
         self.shown, self.inventory, self.stop, self.looks = list(shown), inventory(9), threading.Event(), 0

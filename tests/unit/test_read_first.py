@@ -14,6 +14,7 @@ from tests.unit.backed_up import room
 from tests.unit.backups_made import Server
 from tests.unit.facts_made import inventory, members, outage
 from tests.unit.operations.heal.test_steps import planned
+from zkprov.ensemble.tasks import THREADS
 from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
@@ -56,7 +57,12 @@ def heal(hosts: Hosts, monkeypatch: pytest.MonkeyPatch) -> heal_steps.HealSteps:
     plan = msgspec.structs.replace(plan, steps=steps, base=members((1, 2)))
     monkeypatch.setattr(heal_steps, "prove_new_lists", lambda *_: SimpleNamespace(safe=True))
     world = SimpleNamespace(
-        host=hosts, survey=lambda **_: outage().survey, inventory=inventory(9), has_hook=lambda _: False, dependents=()
+        tasks=THREADS,
+        host=hosts,
+        survey=lambda **_: outage().survey,
+        inventory=inventory(9),
+        has_hook=lambda _: False,
+        dependents=(),
     )
     world.next_start_of = lambda _: Fact("next start", Outcome.OK, StartFacts())
     silent = SimpleNamespace(advance=lambda *_: None, now=lambda: 0.0, monotonic=lambda: 0.0)
@@ -128,6 +134,7 @@ def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
     monkeypatch.setattr(recover_steps, "replace_host", lambda *_: None)
     host = SimpleNamespace(release="3.9.5")
     world = SimpleNamespace(
+        tasks=THREADS,
         host=hosts,
         inventory_host=lambda _: host,
         survey=lambda: Survey("kafka", 1.8e9, 0.0, ()),

@@ -7,6 +7,7 @@ import copy
 import pytest
 from kazoo.exceptions import ConnectionLoss, NodeExistsError, RolledBackError, SessionExpiredError
 
+from tests.simulation.edges.machines import SimulatedMachines
 from tests.simulation.edges.servers import SimulatedServers
 from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.process import Killed, Process
@@ -33,6 +34,7 @@ class Operator:
         self.world, self.process = world, Process(world)
         self.ensemble = Ensemble(
             inventory_of(world),
+            machines=SimulatedMachines(self.process),
             servers=SimulatedServers(self.process),
             clock=self.process.clock,
             ids=Ids(self.process.random),

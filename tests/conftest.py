@@ -12,12 +12,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.drawing import SEED, Matrix, left_out
+from tests.drawing import SEED, Matrix, left_out, left_out_with_file
 from tests.pace import VARIABLE, patient, set_pace
 
 CI = bool(os.environ.get("CI"))
 LIMIT_S, LONGEST_S = 120.0, 450.0
 """Of one test, on two idle cores: by default, and at most in a sample. `tests/suites.py` calls a suite hung after more than that."""
+MARKERS = (
+    "matrix(keep, of, among): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
+    "always: in a suite whose files are drawn, this test runs even if its file is not drawn",
+    "changes(*kinds): this test runs plans of these kinds to their end",
+    "slow: `make check` leaves this test out",
+)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -29,10 +35,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line(
-        "markers",
-        "matrix(keep, of, among): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
-    )
+    for marker in MARKERS:
+        config.addinivalue_line("markers", marker)
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         # a shell's job in the background hears no Ctrl-C, nor does what it starts
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -62,23 +66,39 @@ def _set_up_hypothesis(config: pytest.Config) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Keeps a sample of each `matrix` (`of="…"` makes one of several tests), and gives each test a limit for this machine."""
-    named = {item.nodeid: item for item in items}
+    """Keeps the sample of the seed, and gives each test a limit for this machine."""
     if not config.option.whole:
-        cases = {}
-        for node, item in named.items():
-            if mark := item.get_closest_marker("matrix"):
-                name = mark.kwargs.get("of") or node.partition("[")[0]
-                cases[node] = Matrix(name, mark.kwargs["keep"], mark.kwargs.get("among", ""))
-        if dropped := left_out(cases, config.option.seed):
-            config.hook.pytest_deselected(items=[named.pop(node) for node in sorted(dropped)])
-    items[:] = named.values()
+        _deselect(config, items, _not_drawn_from_matrices(items, config.option.seed))
+        _deselect(config, items, _in_files_not_drawn(items, config))
     for item in items:
         mark = item.get_closest_marker("timeout")
         limit_s = mark.args[0] if mark else LIMIT_S
         if not config.option.whole:
             limit_s = min(limit_s, LONGEST_S)
         item.add_marker(pytest.mark.timeout(patient(limit_s)), append=False)
+
+
+def _not_drawn_from_matrices(items: list[pytest.Item], seed: int) -> set[str]:
+    """`of="…"` makes one matrix of several tests."""
+    cases = {}
+    for item in items:
+        if mark := item.get_closest_marker("matrix"):
+            name = mark.kwargs.get("of") or item.nodeid.partition("[")[0]
+            cases[item.nodeid] = Matrix(name, mark.kwargs["keep"], mark.kwargs.get("among", ""))
+    return left_out(cases, seed)
+
+
+def _in_files_not_drawn(items: list[pytest.Item], config: pytest.Config) -> set[str]:
+    """A file that the command line names is never left out."""
+    named = {(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args}
+    optional = [item for item in items if item.path.resolve() not in named and not item.get_closest_marker("always")]
+    return left_out_with_file([item.nodeid for item in optional], config.option.seed)
+
+
+def _deselect(config: pytest.Config, items: list[pytest.Item], dropped: set[str]) -> None:
+    if dropped:
+        config.hook.pytest_deselected(items=[item for item in items if item.nodeid in dropped])
+        items[:] = [item for item in items if item.nodeid not in dropped]
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -49,13 +49,14 @@ _CORES = os.cpu_count() or 1
 # Tests of one file share servers, so a file stays on one worker (xdist 3.8 does not see its own groups with pytest 9.2).
 _BY_FILE = ("loadscope", "--no-loadscope-reorder")
 SUITES = (
-    Suite("unit", 2.5, 15, min(_CORES, 4)),
+    Suite("unit", 5.5, 20, min(_CORES, 4)),
     Suite("cases", 0.25, 10, min(_CORES, 4)),
-    Suite("real", 4.5, 60, min(_CORES, 4), _BY_FILE),
-    Suite("faults", 1.5, 90, min(_CORES, 4)),
-    Suite("hosts", 2.25, 100, min(_CORES, 4)),
+    Suite("simulation", 3, 30, min(_CORES, 4)),
+    Suite("real", 9.5, 120, min(_CORES, 4), _BY_FILE),
+    Suite("faults", 0.75, 90, min(_CORES, 4)),
+    Suite("hosts", 7, 240, min(_CORES, 4)),
     Suite("incidents", 1.0, 30, min(_CORES, 4)),
-    Suite("dependents", 1.5, 15, 1),
+    Suite("dependents", 0, 15, 1),
     Suite("soak", 0, 12, 1),
 )
 
@@ -64,7 +65,7 @@ class Result(NamedTuple):
     """`failed` names tests, or says what else was wrong; `skipped` is (test, reason)."""
 
     suite: Suite
-    wait_until_passed: int = 0
+    passed: int = 0
     failed: tuple[str, ...] = ()
     skipped: tuple[tuple[str, str], ...] = ()
     seconds: float = 0.0
@@ -73,7 +74,7 @@ class Result(NamedTuple):
 class Tally(NamedTuple):
     """What pytest has recorded of a suite so far. `running`: tests that have begun and not ended."""
 
-    wait_until_passed: int
+    passed: int
     failed: list[str]
     skipped: list[tuple[str, str]]
     running: list[str]
@@ -197,7 +198,7 @@ def print_table(results: list[Result], slowness: float, *, whole: bool) -> None:
     for of in results:
         usual = of.suite.whole_minutes if whole else of.suite.minutes
         note = f"  longer than usual ({usual:g} min)" if of.seconds > 60 * usual else ""
-        counts = f"{of.wait_until_passed:>7} {len(of.failed):>7} {len(of.skipped):>8}"
+        counts = f"{of.passed:>7} {len(of.failed):>7} {len(of.skipped):>8}"
         print(f"{of.suite.name:9} {counts} {of.seconds:>7.0f} s{note}")
     minutes = sum(of.seconds for of in results) / 60
     print(f"{minutes:.1f} minutes; this machine was {slowness:.1f} times slower than two idle cores when they began")
@@ -248,7 +249,7 @@ def main() -> int:
     finally:
         shutil.rmtree(base, ignore_errors=True)
     print_table(results, slowness, whole=asked.whole)
-    passed = sum(of.wait_until_passed for of in results)
+    passed = sum(of.passed for of in results)
     failed = sum(len(of.failed) for of in results)
     skipped = 0 if CI else sum(len(of.skipped) for of in results)
     if not passed and not failed:

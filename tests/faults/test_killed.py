@@ -11,8 +11,9 @@ from tests.faults.scene import EVERY, NEW, Instant, Scene
 from tests.real.driver import live_config
 
 
+@pytest.mark.always
 @pytest.mark.real
-@pytest.mark.matrix(keep=2, of="adds that are killed")
+@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("late", [False, True], ids=["now", "late"])
 @pytest.mark.parametrize("instant", EVERY, ids=str)
 def test_killed_and_resumed(scene: Scene, instant: Instant, late: bool) -> None:

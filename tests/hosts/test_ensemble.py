@@ -75,6 +75,7 @@ def served(status: dict[str, Any]) -> tuple[str, list[int], int]:
     return ensemble["verdict"], ensemble["leaders"], len(ensemble["members"])
 
 
+@pytest.mark.always
 @pytest.mark.timeout(600)
 def test_bare_hosts_become_an_ensemble_that_grows_under_load(
     operator: Callable[[int], Operator], request: pytest.FixtureRequest

@@ -36,7 +36,7 @@ from tests.real.driver import (
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("add_node")]
+pytestmark = [pytest.mark.real, pytest.mark.xdist_group("add_node"), pytest.mark.always]
 
 
 class Grown:

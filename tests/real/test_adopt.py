@@ -75,7 +75,8 @@ def listening_everywhere(lab: Lab) -> None:
         wait_for(lambda host=host: mode(host), what="it serves again")
 
 
-@pytest.mark.matrix(keep=1, of="adopted under load", among="long changes")
+@pytest.mark.always
+@pytest.mark.changes("adopt")
 def test_a_static_ensemble_is_adopted_under_load_and_grows(make_lab: Any, tmp_path: Path) -> None:
     """Each server's own line says 0.0.0.0 before; the servers must find each other by the lines after."""
     lab = make_lab(3, static=True)

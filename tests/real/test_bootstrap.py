@@ -39,6 +39,8 @@ def started(running: Running, words: str) -> None:
     wait_for(lambda: words in running._err.read_text() + running._out.read_text(), what=words)
 
 
+@pytest.mark.always
+@pytest.mark.changes("bootstrap")
 def test_three_bare_hosts_become_an_ensemble_and_then_its_founding_is_over(bare: Zkprov) -> None:
     first = bare("bootstrap", *QUICK).expect(
         0, "start zk1 as the first server", "then add zk2", "then add zk3", "has the members {1,2,3}"

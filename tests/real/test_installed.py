@@ -21,7 +21,7 @@ TOOLS = Path(sys.executable).parent
 PYTHON = getattr(sys, "_base_executable", sys.executable)
 
 # It only ends a hang: on a slow machine and a slow network an installation takes minutes.
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.always]
 
 
 class Home:

@@ -25,7 +25,7 @@ from tests.unit.authorities import Authority, key, key_pem, lay
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.always]
 QUICK = (
     "--timeout",
     "3",

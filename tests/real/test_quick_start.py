@@ -12,7 +12,7 @@ from manual.screens import LEFT_OUT, masked, run_on_terminal
 from tests.pace import patient
 from tests.quick_start import PAGE, Place, Typed, commands_for
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.always]
 
 NONZERO_EXITS = [("zkprov add-node zk7 --yes", 3), ("zkprov status", 3)]
 """The commands that the page expects to fail, in its order: the refusal, and the outage."""

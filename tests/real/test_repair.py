@@ -97,7 +97,8 @@ def test_a_static_ensemble_with_all_members_becomes_dynamic_again(make_lab: Any,
     is_repaired(zkprov, hosts)
 
 
-@repairs
+@pytest.mark.always
+@pytest.mark.changes("repair")
 def test_single_lines_are_restored(make_lab: Any, tmp_path: Path) -> None:
     """The program has left `dynamicConfigFile`, but removed `reconfigEnabled` and changed the digest."""
     _, hosts, zkprov = adopted(make_lab, tmp_path, 3)

@@ -54,7 +54,8 @@ def who_may_read(folder: Path, secrets: tuple[str, ...]) -> dict[Path, int]:
     return found
 
 
-@pytest.mark.matrix(keep=1, of="secured and grown")
+@pytest.mark.always
+@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize(
     ("secured", "posture"),
     [

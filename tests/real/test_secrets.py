@@ -21,7 +21,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.tls_mode import TlsMode
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("secrets"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.real, pytest.mark.xdist_group("secrets"), pytest.mark.timeout(900), pytest.mark.always]
 RUN = " ".join(QUICK) + " --timeout 10"
 PLAN = RUN.removeprefix("--yes ")
 RECORDED = "--events events.jsonl --junit junit.xml"

@@ -50,6 +50,8 @@ class Standalone:
         return {path.name: path.read_bytes() for path in paths if path.suffix != ".bak"}
 
 
+@pytest.mark.always
+@pytest.mark.changes("convert")
 def test_it_grows_into_an_ensemble_with_all_its_data(make_lab: Any, tmp_path: Path) -> None:
     old = Standalone(make_lab, tmp_path)
     zkprov, before = old.zkprov, old.files()

@@ -74,6 +74,7 @@ def tree(kazoo: KazooClient) -> dict[str, tuple[Any, ...]]:
     return found
 
 
+@pytest.mark.always
 def test_every_fact_of_three_servers_and_all_of_one_mind(make_lab, client) -> None:
     lab = make_lab(3)
     app = client(lab.host(1).client)

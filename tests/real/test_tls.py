@@ -65,7 +65,8 @@ def by_endpoint(lab: Lab, count: int, files: ClientFiles) -> tuple[str, ...]:
     return "--connect", endpoints, "--ca-file", files.ca, "--cert-file", files.cert, "--key-file", files.key
 
 
-@pytest.mark.matrix(keep=1, of="secured and grown", among="changes of some members")
+@pytest.mark.always
+@pytest.mark.matrix(keep=1)
 def test_it_is_grown_as_any_other(zkprov: Zkprov) -> None:
     lab, posture = zkprov.lab, zkprov.lab.host(1).posture
     zkprov("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")

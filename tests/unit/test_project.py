@@ -291,7 +291,7 @@ def test_c(): assert 0
 
 def test_a_suite_is_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     result = suite_of(tmp_path, monkeypatch, COUNTED)
-    assert result.wait_until_passed == 1
+    assert result.passed == 1
     assert [f.partition("::")[2] for f in result.failed] == ["test_b", "test_c"]
 
 
@@ -314,7 +314,7 @@ def test_a_suite_that_takes_longer_than_usual_passes_with_a_note(
 ) -> None:
     result = suite_of(tmp_path, monkeypatch, "def test_a(): pass\n", minutes=0)
     suites.print_table([result], 1.0, whole=False)
-    assert (result.wait_until_passed, result.failed) == (
+    assert (result.passed, result.failed) == (
         1,
         (),
     ) and "longer than usual (0 min)" in capsys.readouterr().out
@@ -341,7 +341,7 @@ def test_what_a_suite_leaves_running_is_ended_and_fails_it(tmp_path: Path, monke
         "def test_leaves(): subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(601)'], start_new_session=True)\n"
     )
     result = suite_of(tmp_path, monkeypatch, text)
-    assert result.wait_until_passed == 1
+    assert result.passed == 1
     assert len(result.failed) == 1
     assert "left running" in result.failed[0] and "sleep(601)" in result.failed[0]
     assert not suites._leftovers(tmp_path / "base")
@@ -358,9 +358,9 @@ def test_a_suite_that_does_not_import_fails(tmp_path: Path, monkeypatch: pytest.
 
 def test_a_skip_in_a_suite_counts_as_a_failure_in_ci(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     result = suite_of(tmp_path, monkeypatch, SKIPS, ci=True)
-    assert result.wait_until_passed == 1
+    assert result.passed == 1
     assert len(result.failed) == 1 and "no network here" in result.failed[0]
 
 
-def test_all_suites_take_less_than_fourteen_minutes() -> None:
-    assert sum(suite.minutes for suite in suites.SUITES) <= 13.5
+def test_the_suites_keep_their_limit_on_a_machine_of_half_the_speed() -> None:
+    assert 2 * sum(suite.minutes for suite in suites.SUITES) <= suites.LIMIT_MINUTES

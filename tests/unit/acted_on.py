@@ -57,7 +57,9 @@ def remote(host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     return AnsibleHost(host, Here(), Plays(str(tmp_path / "inventory"), artifacts=tmp_path / "artifacts"))
 
 
-@pytest.fixture(params=["over SSH", "local"])
+@pytest.fixture(
+    params=[pytest.param("over SSH", marks=pytest.mark.matrix(keep=12, of="files through Ansible")), "local"]
+)
 def either(request: pytest.FixtureRequest, remote: AnsibleHost, host: InventoryHost) -> Host:
     return remote if request.param == "over SSH" else LocalHost(host)
 

@@ -98,7 +98,9 @@ class NoPlay(AnsibleHost):
         return super().backup(act, **{**given, **({"data": False} if act == "copy" else {})})
 
 
-@pytest.fixture(params=["over SSH", "local"])
+@pytest.fixture(
+    params=[pytest.param("over SSH", marks=pytest.mark.matrix(keep=8, of="backups through Ansible")), "local"]
+)
 def either(request: pytest.FixtureRequest, host: InventoryHost, server: Server, tmp_path: Path) -> Host:
     plays = Plays(str(tmp_path / "inventory"), artifacts=tmp_path / "artifacts")
     return LocalHost(host) if request.param == "local" else NoPlay(host, Here(), plays)

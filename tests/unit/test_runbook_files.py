@@ -278,14 +278,15 @@ def test_examples_are_what_the_schema_allows(path: Path) -> None:
     document = json.loads(schemas()["runbook"])
     value = parse(path.read_text(), path.name).value
     jsonschema.Draft202012Validator.check_schema(document)
-    jsonschema.validate(value, document)
+    validator = jsonschema.Draft202012Validator(document)
+    validator.validate(value)
     for broken in (
         {**value, "windows": {}},
         {**value, "steps": [{"check": {}, "wait": {"for": "1s"}}]},
         {**value, "steps": [{"restart": {"setle": 1}}]},
     ):
         with pytest.raises(jsonschema.ValidationError):
-            jsonschema.validate(broken, document)
+            validator.validate(broken)
 
 
 @pytest.mark.parametrize(

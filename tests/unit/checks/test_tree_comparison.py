@@ -98,6 +98,7 @@ def test_reads_a_wide_parent_in_batches_and_lists_it_once() -> None:
     assert servers.listed == [("zk1", "/"), ("zk1", "/wide")]
 
 
+@pytest.mark.slow
 def test_a_very_deep_tree_needs_no_recursion() -> None:
     deep = {"/a" * depth: 0 for depth in range(1, 1100)}
     assert Servers(deep, deep).compare().znodes == 1100

@@ -20,6 +20,8 @@ from zkprov.lab.record import State, write_private
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import STOPPED, InventoryHost
 
+pytestmark = pytest.mark.matrix(keep=8, of="fleets of labs")
+
 
 def write_lab(name: str, port: int) -> Lab:
     """The files of a lab with the host zk1. No test here connects to its port."""

@@ -100,6 +100,7 @@ def test_a_server_gets_only_what_java_needs() -> None:
     assert for_servers({"PATH": "/bin", "AWS_SECRET_ACCESS_KEY": "x", SUPER_PASSWORD: "x"}) == {"PATH": "/bin"}
 
 
+@pytest.mark.slow
 def test_every_start_of_a_process_names_its_environment() -> None:
     """Programs under `remote` run on hosts, where no password of zkprov is in the environment."""
     package, without = Path(zkprov.__file__).parent, []
@@ -107,8 +108,9 @@ def test_every_start_of_a_process_names_its_environment() -> None:
         if "remote" in path.parts:
             continue
         for node in ast.walk(ast.parse(path.read_text())):
-            started = isinstance(node, ast.Call) and ast.unparse(node.func) in ("subprocess.run", "subprocess.Popen")
-            given = {k.arg: ast.unparse(k.value) for k in node.keywords} if isinstance(node, ast.Call) else {}
+            may_start = isinstance(node, ast.Call) and getattr(node.func, "attr", "") in ("run", "Popen")
+            started = may_start and ast.unparse(node.func) in ("subprocess.run", "subprocess.Popen")
+            given = {k.arg: ast.unparse(k.value) for k in node.keywords} if started else {}
             copied = isinstance(node, ast.Dict) and "**os.environ" in ast.unparse(node)
             if copied or (started and given.get("env", "os.environ") == "os.environ"):
                 without.append(f"{path.relative_to(package)}:{node.lineno}")

@@ -17,7 +17,8 @@ from typing import Any
 import pytest
 from kazoo.protocol import serialization as wire
 
-from tests.unit.peers import TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
+from tests.pace import paced
+from tests.unit.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
 from zkprov.connect.dial import Dialer
 from zkprov.model.facts import Outcome
 from zkprov.model.kafka import RegisteredBroker
@@ -52,7 +53,8 @@ def test_a_session_whose_replies_are_odd(stubs: Stubs, reply: str) -> None:
                 xid, _, _ = await request(reader)
                 writer.write(make(xid))
 
-    server = one(client=stubs.listen(handler))
+    timeout_s = paced(1.0) if expected is Outcome.TIMEOUT else AMPLE_S
+    server = one(client=stubs.listen(handler), timeout_s=timeout_s)
     assert server.config.outcome is expected, server.config
     assert server.ledger.outcome is expected, server.ledger
 

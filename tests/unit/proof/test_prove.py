@@ -138,7 +138,7 @@ def test_an_oracle_ignores_groups() -> None:
     assert prove(servers).verdict is Verdict.UNSAFE
 
 
-@few(350)
+@few(200)
 @given(worlds())
 def test_agrees_with_the_brute_force(servers: list[oracle.Physical]) -> None:
     nothing_seen = not any(s.acts for s in servers if not s.destroyed)

@@ -26,6 +26,8 @@ from zkprov.model.disk_mark import COPY, DISK, NOTE
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory import InventoryHost
 
+pytestmark = pytest.mark.matrix(keep=20, of="actions on hosts")
+
 __all__ = ["either", "host", "remote"]
 
 

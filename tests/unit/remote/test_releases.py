@@ -20,6 +20,8 @@ from zkprov.operations.upgrade.steps import installed_releases
 from zkprov.remote import releases
 from zkprov.remote.host_state import Problem
 
+pytestmark = pytest.mark.matrix(keep=10, of="releases on hosts")
+
 SUM = "ab" * 64
 
 

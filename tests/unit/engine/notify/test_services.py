@@ -20,6 +20,8 @@ from zkprov.reports.documents import status_document
 from zkprov.reports.monitoring import SHAKY_S, Changes
 from zkprov.reports.notifications import watch_message
 
+pytestmark = pytest.mark.slow
+
 SLACK = "slack://TSECRET/BSECRET/secret"
 PAGERDUTY = "pagerduty://routing-secret@api-secret"
 TEAMS = "workflows://teams.example/secret-workflow/secret-signature"

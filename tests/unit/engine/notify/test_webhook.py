@@ -209,6 +209,7 @@ def test_a_receiver_is_shown_without_its_secrets(text, shown):
     assert str(to) == repr(to) == shown
 
 
+@pytest.mark.slow
 def test_no_other_module_contacts_a_receiver():
     """New code must use `Sender`, so that it has its retries and its care for secrets."""
     allowed = {

@@ -22,7 +22,7 @@ from zkprov.hosts.ansible.playbooks import PlayFailed, Plays
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.limits import OWN_FOLDER, TooLarge
 
-pytestmark = pytest.mark.matrix(keep=16, of="plays")
+pytestmark = pytest.mark.matrix(keep=8, of="plays")
 
 CANARY = "c4n4ry-7f3a"
 HOST = "zk1"

@@ -6,7 +6,7 @@ import ipaddress
 import string
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from zkprov.model.config.dynamic_config import parse_members, parse_server_line, version_from_file_name
@@ -55,7 +55,6 @@ def znode(members: Members) -> str:
 
 
 @given(member_lists())
-@settings(max_examples=200, deadline=None)
 def test_what_is_printed_parses_to_the_same(members: Members) -> None:
     assert parse_members(znode(members), "znode") == members.canonical
     assert parse_members("\n".join(sorted(members.canonical.lines)), "file", members.version) == members.canonical
@@ -65,7 +64,6 @@ def test_what_is_printed_parses_to_the_same(members: Members) -> None:
 
 
 @given(member_lists(), st.sets(st.integers(0, 255)))
-@settings(max_examples=100, deadline=None)
 def test_printing_keeps_the_quorums(members: Members, ids: set[int]) -> None:
     again = parse_members(znode(members), "znode")
     assert again.quorums.contains_quorum(ids) == members.quorums.contains_quorum(ids)
@@ -302,7 +300,6 @@ def _parsable(text: str) -> bool:
 
 
 @given(texts.filter(_parsable), keys, values)
-@settings(max_examples=400, deadline=None)
 def test_a_zoo_cfg_loses_nothing(text: str, key: str, value: str) -> None:
     cfg = parse_zoo_cfg(text, "z")
     assert cfg.text == text

@@ -20,6 +20,7 @@ from zkprov.plan.plan import Options
 __all__ = ["host", "remote"]
 
 
+@pytest.mark.slow
 def test_files_of_an_interrupted_attempt_are_moved_aside(
     remote: AnsibleHost, host: InventoryHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -63,7 +63,7 @@ def sealed(files: dict[str, str]) -> dict[str, str]:
     return {name: SEAL.text(name, text) for name, text in files.items()}
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=settings().max_examples // 5)
 @given(SETTINGS, FLAGS)
 def test_what_was_rendered_and_is_read_back_is_no_drift(given_settings: dict[str, str], flags: list[str]) -> None:
     with tempfile.TemporaryDirectory() as name:

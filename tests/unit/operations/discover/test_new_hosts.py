@@ -18,6 +18,8 @@ from zkprov.operations.discover.releases import needed_releases
 from zkprov.operations.discover.request import USUAL
 from zkprov.operations.discover.values import Given, Member
 
+pytestmark = pytest.mark.slow
+
 BY_SCRIPT = {"unit": "", "script": "/srv/zk/bin/zkServer.sh", "pid_file": "/data/zk/zookeeper_server.pid"}
 CONTROL = ("/usr/bin/supervisorctl", "-c", "/etc/supervisord.conf")
 

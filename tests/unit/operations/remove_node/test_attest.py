@@ -20,6 +20,8 @@ from zkprov.model.inventory import InventoryHost
 from zkprov.model.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node.attest import _look_for_data
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["either", "host", "remote"]
 AGAIN = "zkprov retired attest 1 --wiped --reason 'it is'"
 LABEL = "retired-1-ab12cd"

@@ -23,6 +23,8 @@ from zkprov.operations.salvage.dead_letter_file import FORMAT, DeadLetterFile, w
 from zkprov.storage.acls import vector_of
 from zkprov.storage.data_tree import sum_of
 
+pytestmark = pytest.mark.slow
+
 OPEN = vector_of((Right(ANYONE, ALL),))
 READ_ONLY = vector_of((Right(ANYONE, READ),))
 ORIGIN = Origin(

@@ -26,6 +26,8 @@ from zkprov.model.inventory import InventoryHost
 from zkprov.observe.host.data_dir import find
 from zkprov.operations.salvage.salvage import HostDisk, copies_beside, fetch_disks, find_disks, on_host
 
+pytestmark = [pytest.mark.matrix(keep=3, of="remote disks"), pytest.mark.slow]
+
 
 @pytest.fixture
 def server(tmp_path: Path) -> Server:

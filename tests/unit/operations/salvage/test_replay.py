@@ -24,6 +24,8 @@ from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.operations.salvage.replay import ReplayedLetter, Replayer, safe_to_write
 from zkprov.storage.data_tree import sum_of
 
+pytestmark = pytest.mark.slow
+
 EVERYBODY = (Right(ANYONE, ALL),)
 Stat = namedtuple("Stat", "czxid mzxid version aversion cversion numChildren ephemeralOwner")
 

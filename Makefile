@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo test test-all soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-all soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -14,11 +14,15 @@ $(STAMP): requirements.lock requirements-uv.lock pyproject.toml .ci/setup
 demo: $(STAMP)
 	@$(VENV)/bin/zkprov lab demo
 
-# The same sample of each matrix every time; ZKPROV_SEED=7 make test takes another one.
+# The text cases, the simulation and the fast unit tests: about a minute.
+check: $(STAMP)
+	@.ci/check
+
+# The same sample of all suites every time; ZKPROV_SEED=7 make test takes another one.
 test: $(STAMP)
 	@.ci/test
 
-# The whole of each matrix: hours.
+# Every test, with the whole of each matrix: hours.
 test-all: $(STAMP)
 	@.ci/test --whole
 

@@ -11,8 +11,7 @@ from kazoo.security import make_digest_acl
 from tests.pace import patient
 from tests.real.driver import Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
 from tests.real.test_connect_string import held
-from zkprov.ensemble.client_look import look_at_clients
-from zkprov.ensemble.dependents import systems_to_watch
+from zkprov.ensemble.dependents import look_at_clients, systems_to_watch
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.local.host import LocalHost
 from zkprov.inventory.read import read_inventory

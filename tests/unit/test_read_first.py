@@ -140,7 +140,7 @@ def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
         survey=lambda: Survey("kafka", 1.8e9, 0.0, ()),
     )
     journal = SimpleNamespace(keep=lambda *_: None, drop=lambda *_: None)
-    clock = SimpleNamespace(now=lambda: 1.8e9)
+    clock = SimpleNamespace(now=lambda: 1.8e9, monotonic=lambda: 0.0)
     runner = SimpleNamespace(ensemble=world, clock=clock, stop=threading.Event(), journal=journal, readers=[])
     begun = recover_steps.UnfinishedRecovery(made, "20270115T080000Z-recover-1", "op")
     with pytest.raises(ZkprovError) as stopped:

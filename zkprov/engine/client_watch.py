@@ -12,7 +12,7 @@ from zkprov.checks.lost_clients import Interval, Loss, find_losses, undecided_s,
 from zkprov.checks.verdict import listed
 from zkprov.engine.progress import ProgressMeter
 from zkprov.engine.time_limit import OPTION
-from zkprov.ensemble.client_look import look_at_clients
+from zkprov.ensemble.dependents import look_at_clients
 from zkprov.model.client_look import ClientLook
 from zkprov.model.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.durations import short_duration

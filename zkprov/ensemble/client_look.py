@@ -7,11 +7,10 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from zkprov.checks.time_limits import number_of, tick_s
-from zkprov.checks.topology import ServerStanding, Topology, topology_of
+from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.connect.dial import MORE_S, Dialer
-from zkprov.ensemble.dependents import TIMES, reading_order
-from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.network_servers import MARGIN_S
+from zkprov.ensemble.servers import MARGIN_S
+from zkprov.ensemble.view import EnsembleView
 from zkprov.model.client_look import ClientLook, Connected
 from zkprov.model.dependents import Dependent, DependentState
 from zkprov.model.facts import IN_WORDS, ClientSession, Fact, Mode, Outcome, ServerFacts
@@ -27,22 +26,26 @@ WITHOUT_CLIENTS = (Outcome.REFUSED, Outcome.NOT_SERVING)
 ALLOW_CONS = "add cons to 4lw.commands.whitelist, or enable the AdminServer"
 SERVERS_TRIED = 2
 """If a system cannot be read on one member, zkprov tries another one."""
+TIMES = 5
+"""Reading a system may take so many times the time of a survey."""
 
 
-def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientLook:
-    """Asks the servers that the last survey has shown. Never raises for what a server does."""
-    topology = topology_of(ensemble.last or ensemble.survey(clients=False))
-    return ensemble.servers.look_at_clients(ensemble, topology, dependents)
+def reading_order(topology: Topology) -> list[HostPort]:
+    """The members that opened a session in the survey. The leader comes last, because it has the most work."""
+    # 3.4 has no znode with the configuration
+    readable = [f for f in topology.members if f.config.outcome in (Outcome.OK, Outcome.ABSENT)]
+    readable.sort(key=lambda f: f.srvr.value is not None and f.srvr.value.mode is Mode.LEADER)
+    return [f.client for f in readable if f.client is not None]
 
 
-def look_over_network(ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
-    """`look_at_clients` for real servers."""
+def look_over_network(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+    """See `Servers.look_at_clients`."""
     rounds = SERVERS_TRIED * len(dependents) + 2
     limit_s = rounds * (TIMES * ensemble.timeout_s + MORE_S) + MARGIN_S
     return ensemble.sessions.run(_look(ensemble, topology, dependents), limit_s)
 
 
-async def _look(ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+async def _look(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
     # znodes first: a member that registers in between then has a listed session
     places = reading_order(topology)
     systems = tuple([(dependent, await _state(ensemble, places, dependent)) for dependent in dependents])
@@ -116,7 +119,7 @@ def _longest_session_s(server: ServerFacts) -> float:
     return number_of(server, "maxSessionTimeout", 20_000 * tick_s(server)) / 1000
 
 
-async def _state(ensemble: Ensemble, places: Sequence[HostPort], dependent: Dependent) -> DependentState:
+async def _state(ensemble: EnsembleView, places: Sequence[HostPort], dependent: Dependent) -> DependentState:
     async def read(at: HostPort, dialer: Dialer) -> DependentState:
         session = await ensemble.sessions.session(at, dialer)
         await session.sync()
@@ -132,7 +135,7 @@ async def _state(ensemble: Ensemble, places: Sequence[HostPort], dependent: Depe
     return DependentState(unread={"/": why})
 
 
-async def _close_own_sessions(ensemble: Ensemble, places: Sequence[HostPort]) -> None:
+async def _close_own_sessions(ensemble: EnsembleView, places: Sequence[HostPort]) -> None:
     """If this fails, the next look tries again."""
     dialer = ensemble.sessions.dialer(ensemble.timeout_s)
 

@@ -12,11 +12,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.checks.topology import Topology
 from zkprov.checks.tree_comparison import Suspect, servers_by_equal_trees
 from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock, sleep
+from zkprov.ensemble.servers import Reader
 from zkprov.model.znode_stats import Compared, Difference, Reading, Scope, Unread, Znode
 
 if TYPE_CHECKING:
@@ -39,16 +40,6 @@ OWN = "/zookeeper"
 
 Report = Callable[[int], None]
 """Takes the number of znodes that were read so far."""
-
-
-class Reader(Protocol):
-    """See `TreeReader`."""
-
-    failed: dict[str, str]
-
-    def stats(self, paths: Sequence[str]) -> dict[str, list[Reading]]: ...
-
-    def children(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None: ...
 
 
 class Parent(NamedTuple):

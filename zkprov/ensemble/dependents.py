@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Sequence, Set
 
 from zkprov.checks.leaders import leaders_of
 from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.topology import Topology, topology_of
+from zkprov.checks.topology import topology_of
+from zkprov.ensemble.client_look import TIMES, reading_order
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.client_look import ClientLook
 from zkprov.model.dependents import PRESETS, VARIABLE, Dependent, Watch
-from zkprov.model.facts import Fact, Mode, Outcome, Survey
+from zkprov.model.facts import Fact, Survey
 from zkprov.model.server import HostPort
 from zkprov.observe.dependents import Found
 
 KAFKA = PRESETS["kafka"]
-TIMES = 5
-"""Reading a system may take so many times the time of a survey."""
 
 
 def systems_to_watch(ensemble: Ensemble) -> Found:
@@ -44,12 +44,10 @@ def _search_tree(ensemble: Ensemble) -> Found:
     return Found(gaps=(f"systems such as Kafka were not looked for: {why}",))
 
 
-def reading_order(topology: Topology) -> list[HostPort]:
-    """The members that opened a session in the survey. The leader comes last, because it has the most work."""
-    # 3.4 has no znode with the configuration
-    readable = [f for f in topology.members if f.config.outcome in (Outcome.OK, Outcome.ABSENT)]
-    readable.sort(key=lambda f: f.srvr.value is not None and f.srvr.value.mode is Mode.LEADER)
-    return [f.client for f in readable if f.client is not None]
+def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientLook:
+    """Asks the servers that the last survey has shown. Never raises for what a server does."""
+    topology = topology_of(ensemble.last or ensemble.survey(clients=False))
+    return ensemble.servers.look_at_clients(ensemble, topology, dependents)
 
 
 def watch_brokers(ensemble: Ensemble, survey: Survey) -> bool:

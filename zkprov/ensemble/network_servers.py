@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from zkprov.connect.dial import MORE_S
-from zkprov.ensemble.servers import SESSION_S, Questions, RunCanary
+from zkprov.ensemble.servers import MARGIN_S, SESSION_S, Questions, RunCanary
 from zkprov.observe.sessions import Sessions, opens_session
 from zkprov.observe.survey import take_survey
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from zkprov.connect.keyring import Keyring
     from zkprov.connect.tls import Tls
     from zkprov.connect.tunnels import Tunnels
-    from zkprov.ensemble.compare_trees import Reader
-    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.ensemble.servers import Reader
+    from zkprov.ensemble.view import EnsembleView
     from zkprov.model.client_look import ClientLook
     from zkprov.model.dependents import Dependent
     from zkprov.model.facts import Fact, Survey
@@ -35,9 +35,6 @@ if TYPE_CHECKING:
     from zkprov.observe.session import Session
 
 T = TypeVar("T")
-
-MARGIN_S = 30.0
-"""Extra time for the event loop on a slow machine."""
 
 
 class NetworkServers:
@@ -109,7 +106,9 @@ class NetworkServers:
 
         return lock.take(client, path, who, wait_s, stop, meanwhile)
 
-    def canary(self, ensemble: Ensemble, connect: Callable[[], KazooClient], acl: list[Any], folder: Path) -> RunCanary:
+    def canary(
+        self, ensemble: EnsembleView, connect: Callable[[], KazooClient], acl: list[Any], folder: Path
+    ) -> RunCanary:
         from zkprov.ensemble.canary.numbered_writes import NumberedWrites
         from zkprov.ensemble.canary.pauses import Canary
 
@@ -120,15 +119,17 @@ class NetworkServers:
 
         return self._ask(at, "dependents", find_dependents, timeout_s)
 
-    def look_at_clients(self, ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+    def look_at_clients(
+        self, ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
+    ) -> ClientLook:
         from zkprov.ensemble.client_look import look_over_network
 
         return look_over_network(ensemble, topology, dependents)
 
     def ask_kafka(
-        self, ensemble: Ensemble, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
+        self, ensemble: EnsembleView, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
     ) -> KafkaCluster:
-        from zkprov.ensemble.brokers import ask_over_network
+        from zkprov.ensemble.kafka_look import ask_over_network
 
         return ask_over_network(ensemble, dependent, access, hosts)
 

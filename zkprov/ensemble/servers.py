@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence, Set
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from zkprov.connect.keyring import Keyring
     from zkprov.ensemble.canary.numbers import Account
     from zkprov.ensemble.canary.pauses import Pause
-    from zkprov.ensemble.compare_trees import Reader
-    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.ensemble.view import EnsembleView
+    from zkprov.model import znode_stats
     from zkprov.model.client_look import ClientLook
     from zkprov.model.dependents import Dependent
     from zkprov.model.facts import Fact, Survey
@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 SESSION_S = 6.0
 """The session timeout of clients that make changes. A killed run holds the lock no longer than this."""
+MARGIN_S = 30.0
+"""Extra time for the event loop on a slow machine."""
 
 
 class Questions(NamedTuple):
@@ -45,6 +47,16 @@ class Questions(NamedTuple):
     discover: bool = True
     own_sessions: Collection[str] = ()
     dependents: Sequence[Dependent] = ()
+
+
+class Reader(Protocol):
+    """See `TreeReader`."""
+
+    failed: dict[str, str]
+
+    def stats(self, paths: Sequence[str]) -> dict[str, list[znode_stats.Reading]]: ...
+
+    def children(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | znode_stats.Unread] | None: ...
 
 
 class RunCanary(Protocol):
@@ -113,7 +125,9 @@ class Writing(Protocol):
     ) -> Lock:
         """See `lock.take`."""
 
-    def canary(self, ensemble: Ensemble, connect: Callable[[], KazooClient], acl: list[Any], folder: Path) -> RunCanary:
+    def canary(
+        self, ensemble: EnsembleView, connect: Callable[[], KazooClient], acl: list[Any], folder: Path
+    ) -> RunCanary:
         """A canary that has not started. `acl`: of its znodes. `folder`: where its dead letter file is."""
 
 
@@ -123,11 +137,13 @@ class Watching(Protocol):
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
         """The known systems, as the server at `at` has them."""
 
-    def look_at_clients(self, ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+    def look_at_clients(
+        self, ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
+    ) -> ClientLook:
         """The sessions on the servers of `topology`, and the znodes of `dependents`."""
 
     def ask_kafka(
-        self, ensemble: Ensemble, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
+        self, ensemble: EnsembleView, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
     ) -> KafkaCluster:
         """What the brokers and controllers say. `hosts`: the names that may be in their connect strings.
 

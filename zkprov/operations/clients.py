@@ -5,8 +5,7 @@ from __future__ import annotations
 from zkprov.checks.digests import NOT_COMPARED
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
-from zkprov.ensemble.client_look import look_at_clients
-from zkprov.ensemble.dependents import systems_to_watch
+from zkprov.ensemble.dependents import look_at_clients, systems_to_watch
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.client_look import ClientLook
 from zkprov.plan.plan import Plan

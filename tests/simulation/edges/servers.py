@@ -18,8 +18,8 @@ from zkprov.checks.topology import Topology
 from zkprov.connect.kazoo_client import no_session
 from zkprov.connect.keyring import Keyring
 from zkprov.ensemble.canary.pauses import Pause
-from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers import Questions
+from zkprov.ensemble.view import EnsembleView
 from zkprov.model.client_look import ClientLook
 from zkprov.model.dependents import Dependent, DependentState
 from zkprov.model.errors import InterruptedRun
@@ -141,14 +141,16 @@ class SimulatedServers:
     ) -> Any:
         return lock.take(self._process, client, path, who, wait_s, stop, meanwhile)
 
-    def canary(self, ensemble: Ensemble, connect: Callable[[], Any], acl: list[Any], folder: Path) -> _IdleCanary:
+    def canary(self, ensemble: EnsembleView, connect: Callable[[], Any], acl: list[Any], folder: Path) -> _IdleCanary:
         return _IdleCanary()
 
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
         tree = self._tree_at(at, timeout_s)
         return Fact(f"dependents@{at}", tree.outcome, None if tree.value is None else Found())
 
-    def look_at_clients(self, ensemble: Ensemble, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+    def look_at_clients(
+        self, ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
+    ) -> ClientLook:
         self._process.check_alive()
         serving = [facts for facts in topology.members if facts.serving]
         leaders = (facts.name for facts in serving if facts.srvr.value and facts.srvr.value.mode is Mode.LEADER)
@@ -160,7 +162,7 @@ class SimulatedServers:
         )
 
     def ask_kafka(
-        self, ensemble: Ensemble, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
+        self, ensemble: EnsembleView, dependent: Dependent, access: BrokerAccess, hosts: Set[str]
     ) -> KafkaCluster:
         brokers = tuple(Broker(name, why=NOT_SIMULATED) for name in access.brokers)
         return KafkaCluster(str(dependent), dependent.chroot, brokers)

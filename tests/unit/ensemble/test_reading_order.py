@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.unit.facts_made import healthy
 from zkprov.checks.topology import topology_of
-from zkprov.ensemble.dependents import reading_order
+from zkprov.ensemble.client_look import reading_order
 from zkprov.model.facts import Outcome
 
 

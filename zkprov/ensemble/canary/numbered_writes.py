@@ -30,7 +30,7 @@ from zkprov.ensemble.canary.dead_letter_file import (
 )
 from zkprov.ensemble.canary.member_session import FAILURES, Member, MemberSession
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
-from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.view import EnsembleView
 from zkprov.inventory.source_files import absolute_sources
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.facts import Outcome, Survey
@@ -59,7 +59,7 @@ class NumberedWrites:
     No method raises an exception for what a server or a disk does. Whatever goes wrong makes the account unknown.
     """
 
-    def __init__(self, ensemble: Ensemble, acl: Sequence[Any], folder: Path) -> None:
+    def __init__(self, ensemble: EnsembleView, acl: Sequence[Any], folder: Path) -> None:
         self._ensemble, self._acl = ensemble, acl
         self._keyring = ensemble.acting_keyring()
         self._answer_s = ANSWER_S

@@ -17,6 +17,7 @@ from zkprov.engine.journal import Journal
 from zkprov.engine.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.clock import SystemClock
+from zkprov.ensemble.ids import SYSTEM_IDS
 from zkprov.model.clients import Clients, client_lines
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, StaleError
 from zkprov.model.facts import Outcome
@@ -233,5 +234,5 @@ def test_advises_no_connect_string_while_voters_are_to_come(monkeypatch: pytest.
 
 
 def test_two_restores_with_the_same_first_server_have_different_fences() -> None:
-    runner = MagicMock(clock=SystemClock())
+    runner = MagicMock(clock=SystemClock(), ensemble=MagicMock(ids=SYSTEM_IDS))
     assert len({steps._begin(runner, PLAN, Options()).recovery.run for _ in range(3)}) > 1

@@ -1,19 +1,29 @@
-"""Runs `scenarios/*.txt` on the simulation. `language/script.py` describes their lines.
+"""Runs `scenarios/*.txt` on the simulation, each scenario as a test of its own. `language/script.py` describes their lines.
 
-`ZKPROV_REWRITE=1 pytest tests/simulation/test_scenarios.py` writes what happens now in place of what is expected.
+`ZKPROV_REWRITE=1 pytest tests/simulation/test_scenarios.py` (without `-n`) writes what happens now in place of what is
+expected.
 """
 
 from __future__ import annotations
 
+import hashlib
 from pathlib import Path
 
+import msgspec
 import pytest
 
-from tests.cases.cases import check
+from tests.cases.cases import REWRITE, Case, read
 from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.language.script import parse
 
 FILES = sorted(Path(__file__).with_name("scenarios").glob("*.txt"))
+SCENARIOS = [(file, case) for file in FILES for case in read(file.read_text()) if case.command]
+
+
+def name_of(file: Path, case: Case) -> str:
+    """Such as `gates-3fa2c1`. It changes only with the scenario's own lines."""
+    digest = hashlib.sha256("\n".join(case.command).encode()).hexdigest()
+    return f"{file.stem}-{digest[:6]}"
 
 
 def simulate(lines: tuple[str, ...]) -> str:
@@ -23,6 +33,20 @@ def simulate(lines: tuple[str, ...]) -> str:
     return played.text
 
 
-@pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
-def test_scenarios(file: Path) -> None:
-    check(file, simulate)
+def rewrite(file: Path, lines: tuple[str, ...], printed: str) -> None:
+    cases = read(file.read_text())
+    cases = [msgspec.structs.replace(case, printed=printed) if case.command == lines else case for case in cases]
+    file.write_text("\n\n".join(str(case) if case.command else case.comment for case in cases) + "\n")
+
+
+@pytest.mark.parametrize(("file", "case"), SCENARIOS, ids=[name_of(*scenario) for scenario in SCENARIOS])
+def test_scenarios(file: Path, case: Case) -> None:
+    printed = simulate(case.command)
+    if REWRITE:
+        rewrite(file, case.command, printed)
+    else:
+        assert printed == case.printed, f"{file.name}:{case.line}:\n{case}\n---- but now\n{printed}"
+
+
+def test_each_file_has_a_scenario() -> None:
+    assert {file for file, _ in SCENARIOS} == set(FILES)

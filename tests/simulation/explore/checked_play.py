@@ -43,8 +43,8 @@ class Played(NamedTuple):
 
 def play_checked(lines: Sequence[str]) -> Played:
     script = parse(lines)
+    player = CheckedPlayer(CheckedStage(script.setup))
     with without_rule(script.setup.without_rule):
-        player = CheckedPlayer(CheckedStage(script.setup))
         try:
             for action in script.actions:
                 player.do(action)

@@ -42,6 +42,10 @@ class Promise(StrEnum):
     NO_CRASH = "zkprov has crashed"
 
 
+HARM = frozenset({Promise.ONE_QUORUM, Promise.NO_LOST_WRITE, Promise.QUORUM_KEPT, Promise.SPARE_KEPT})
+"""The promises whose breach harms the ensemble's clients."""
+
+
 class Violation(Exception):
     def __init__(self, promise: Promise, detail: str = "") -> None:
         super().__init__(f"{promise}: {detail}" if detail else str(promise))
@@ -72,6 +76,7 @@ class CheckedStage(SimulatedStage):
         self.outcomes: list[Outcome] = []
         self._may_lose_writes = False
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
+        self._counts_newcomers = setup.without_rule != "R2"
         self._surveys_at_fault = -1
         self._before = self._now()
         self._violation: Violation | None = None
@@ -151,7 +156,7 @@ class CheckedStage(SimulatedStage):
             return Promise.SPARE_KEPT
         newcomers = {machine.host.id or 0 for machine in self.newcomers.machines}
         promoted = after.config.voters - before.config.voters
-        if promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
+        if self._counts_newcomers and promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
             return Promise.NEWCOMERS
         return None
 

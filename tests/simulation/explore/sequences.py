@@ -1,0 +1,112 @@
+"""Random sequences of changes and faults. Hypothesis shrinks one that breaks a promise, and the error shows it as a scenario."""
+
+from __future__ import annotations
+
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
+
+from tests.simulation.explore.checked_play import VIOLATED, CheckedPlayer
+from tests.simulation.explore.every_point import FAULTS_OF_A_SERVER, OTHER_FAULTS
+from tests.simulation.explore.findings import Findings
+from tests.simulation.explore.operator import ONLY_LOOK
+from tests.simulation.explore.properties import CheckedStage, Violation
+from tests.simulation.language.script import parse
+from tests.simulation.world.oracle import live_config
+
+SPARES = 3
+ON_MEMBERS = (
+    "remove {member}",
+    "restart {member}",
+    "restart",
+    "zkprov set-role {member} observer",
+    "zkprov set-role {member} participant",
+    "replace {member} --same-host",
+)
+WITH_SPARES = ("add {spare}", "add {spare} --wait", "add {spare} --role observer", "replace {member} {spare}")
+ACTS = ("reconfig", "write /zkprov/run", "journal advance")
+
+FAULTS = st.sampled_from((*(f"{fault} {{any}}" for fault in FAULTS_OF_A_SERVER), *OTHER_FAULTS))
+MOMENTS = st.one_of(
+    st.builds("{} step {}".format, st.sampled_from(("before", "after")), st.integers(1, 6)),
+    st.builds("at {} {} #{}".format, st.sampled_from(("before", "after")), st.sampled_from(ACTS), st.integers(1, 4)),
+    st.builds("after {}s".format, st.integers(1, 20)),
+)
+ACTIONS = st.one_of(st.sampled_from(("kill", "interrupt")), FAULTS, FAULTS.map("kill; {}".format))
+TRIGGERS = st.none() | st.builds("{}: {}".format, MOMENTS, ACTIONS)
+PICKS = st.tuples(st.integers(0, 6), st.integers(0, 6))
+"""Chooses the servers that a line names, among those that there are at that time."""
+
+
+class BrokenPromise(AssertionError):
+    def __init__(self, scenario: tuple[str, ...], text: str) -> None:
+        super().__init__("\n".join(("", *scenario, "----", text)))
+        self.scenario, self.text = scenario, text
+
+
+class Sequences(RuleBasedStateMachine):
+    """Each rule adds lines to a scenario, and plays them. At the end, an operator follows all suggestions."""
+
+    played = Findings()
+    """Counts the scenarios and changes of all instances."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._lines: list[str] = []
+        self._player: CheckedPlayer | None = None
+
+    @initialize(voters=st.sampled_from((3, 4, 5, 1, 2)), observers=st.integers(0, 1), idle=st.booleans())
+    def set_up(self, voters: int, observers: int, idle: bool) -> None:
+        members = voters + observers
+        spares = ", ".join(f"zk{members + number}" for number in range(1, SPARES + 1))
+        self._lines = [f"healthy {voters}{' observers 1' * observers}", f"spare {spares}", *["idle"] * idle]
+        self._player = CheckedPlayer(CheckedStage(parse(self._lines).setup))
+
+    @rule(command=st.sampled_from((*WITH_SPARES, *ON_MEMBERS)), trigger=TRIGGERS, picks=PICKS)
+    def change(self, command: str, trigger: str | None, picks: tuple[int, int]) -> None:
+        self._play(picks, command, *filter(None, [trigger]))
+
+    @rule(command=st.sampled_from(("resume", "abort", "elsewhere resume")), trigger=TRIGGERS, picks=PICKS)
+    def continue_run(self, command: str, trigger: str | None, picks: tuple[int, int]) -> None:
+        self._play(picks, command, *filter(None, [trigger]))
+
+    @rule(fault=FAULTS, picks=PICKS)
+    def cause(self, fault: str, picks: tuple[int, int]) -> None:
+        self._play(picks, fault)
+
+    @rule(line=st.sampled_from(("status", "wait 15s", "wait 16m", "repair", "follow all")))
+    def look_wait_or_repair(self, line: str) -> None:
+        self._play((0, 0), line)
+
+    def teardown(self) -> None:
+        if self._player is None:
+            return
+        outcomes = self._player.stage.outcomes
+        try:
+            self._play((0, 0), "follow all")
+        finally:
+            self.played.scenarios += 1
+            self.played.changes += sum(outcome.name not in ONLY_LOOK for outcome in outcomes)
+
+    def _play(self, picks: tuple[int, int], *templates: str) -> None:
+        assert self._player is not None
+        player, names = self._player, self._names(picks)
+        self._lines += [template.format(**names) for template in templates]
+        try:
+            player.do(parse(self._lines).actions[-1])
+        except Violation as violation:
+            self._player = None
+            raise BrokenPromise(tuple(self._lines), "\n".join((*player.lines, f"{VIOLATED}{violation}"))) from None
+
+    def _names(self, picks: tuple[int, int]) -> dict[str, str]:
+        assert self._player is not None
+        world = self._player.stage.world
+        config = live_config(world)
+        members = [name for name, machine in world.machines.items() if config and machine.host.id in config.ids]
+        others = [name for name in world.machines if name not in members]
+        unused = [name for name in others if not world.machines[name].files] or others or members
+        concerned = [*members, unused[0]]
+        return {
+            "member": concerned[picks[0] % max(1, len(members))],
+            "spare": unused[0],
+            "any": concerned[picks[1] % len(concerned)],
+        }

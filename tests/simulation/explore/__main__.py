@@ -1,45 +1,92 @@
-"""Explores failures of changes, and prints a scenario for each broken promise. Exit code 1 if there is one."""
+"""Explores failures of changes, and prints a scenario for each broken promise. Exit code 1 if there is one.
+
+Without an option, it plays every scenario of `every_point.py` and of `short_scenarios.py`.
+"""
 
 from __future__ import annotations
 
 import argparse
+import operator
 import os
+import signal
 import sys
 import time
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import partial
 from multiprocessing import Pool
 from random import Random
 
 from tests.simulation.explore.changes import CHANGES
-from tests.simulation.explore.every_point import scenarios_of
+from tests.simulation.explore.every_point import Scenario, scenarios_of
 from tests.simulation.explore.findings import Findings, play_all
+from tests.simulation.explore.rules import REPLACEMENTS
+from tests.simulation.explore.sequences import play_sequences
+from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 
+SHORT = "short"
+KINDS = (*(change.name for change in CHANGES), SHORT)
 BATCH = 50
+REPORT_EVERY_S = 60.0
+
+Job = Callable[[], Findings]
 
 
 def main() -> int:
-    names = [change.name for change in CHANGES]
+    asked = _arguments()
+    if asked.without_rule:
+        found = counterexample(asked.without_rule)
+        print(found or f"no short scenario does harm without {asked.without_rule}")
+        return 0 if found else 1
+
+    if asked.sequences:
+        seeds = Random(asked.seed)
+        counts = (min(BATCH, asked.sequences - done) for done in range(0, asked.sequences, BATCH))
+        jobs = [partial(play_sequences, count, seeds.getrandbits(32), shrink=not asked.no_shrink) for count in counts]
+    else:
+        scenarios = _scenarios(asked.kinds or KINDS)
+        print(f"there are {len(scenarios):,} scenarios", file=sys.stderr)
+        Random(asked.seed).shuffle(scenarios)
+        drawn = scenarios[: asked.scenarios]
+        jobs = [partial(play_all, drawn[first : first + BATCH]) for first in range(0, len(drawn), BATCH)]
+    findings = _do(jobs, asked.jobs)
+    print(findings.as_scenarios(), findings, sep="\n\n")
+    return 1 if findings.counts else 0
+
+
+def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.simulation.explore", description=__doc__)
-    parser.add_argument("kinds", nargs="*", metavar="KIND", help=f"of {', '.join(names)}; by default all")
-    parser.add_argument("--scenarios", type=int, help="play only so many, drawn at random")
-    parser.add_argument("--seed", type=int, default=1, help="draws them")
+    parser.add_argument("kinds", nargs="*", metavar="KIND", help=f"of {', '.join(KINDS)}; by default all")
+    parser.add_argument("--scenarios", type=int, metavar="N", help="play only so many, drawn at random")
+    parser.add_argument("--sequences", type=int, metavar="N", help="play so many random sequences instead")
+    parser.add_argument("--no-shrink", action="store_true", help="print a sequence as it was found")
+    parser.add_argument("--without-rule", choices=REPLACEMENTS, help="print the shortest counterexample instead")
+    parser.add_argument("--seed", type=int, default=1, help="draws scenarios and sequences")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many processes play them")
     asked = parser.parse_args()
-    if unknown := set(asked.kinds) - set(names):
-        parser.error(f"there is no kind {', '.join(sorted(unknown))}; there are {', '.join(names)}")
+    if unknown := set(asked.kinds) - set(KINDS):
+        parser.error(f"there is no kind {', '.join(sorted(unknown))}; there are {', '.join(KINDS)}")
+    return asked
 
-    scenarios = [s for change in CHANGES if change.name in (asked.kinds or names) for s in scenarios_of(change)]
-    Random(asked.seed).shuffle(scenarios)
-    drawn = scenarios[: asked.scenarios]
-    findings, began = Findings(), time.monotonic()
-    with Pool(asked.jobs) as pool:
-        for part in pool.imap_unordered(play_all, (drawn[n : n + BATCH] for n in range(0, len(drawn), BATCH))):
+
+def _scenarios(kinds: Iterable[str]) -> list[Scenario]:
+    changes = {change.name: change for change in CHANGES}
+    return [s for kind in kinds for s in (short_scenarios() if kind == SHORT else scenarios_of(changes[kind]))]
+
+
+def _do(jobs: Iterable[Job], processes: int) -> Findings:
+    """Ctrl-C ends it early, with what was found so far."""
+    findings, reported_at = Findings(), time.monotonic()
+    with (
+        Pool(processes, initializer=signal.signal, initargs=(signal.SIGINT, signal.SIG_IGN)) as pool,
+        suppress(KeyboardInterrupt),
+    ):
+        for part in pool.imap_unordered(operator.call, jobs):
             findings.add(part)
-    print(findings.as_scenarios())
-    print(
-        f"\n{findings.scenarios:,} of {len(scenarios):,} scenarios with {findings.changes:,} changes "
-        f"in {time.monotonic() - began:.0f} s; {findings.counts.total():,} broke a promise"
-    )
-    return 1 if findings.counts else 0
+            if time.monotonic() - reported_at > REPORT_EVERY_S:
+                reported_at = time.monotonic()
+                print(findings, file=sys.stderr)
+    return findings
 
 
 if __name__ == "__main__":

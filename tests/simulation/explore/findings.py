@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from tests.simulation.explore.checked_play import VIOLATED, play_checked
 from tests.simulation.explore.every_point import Scenario
 from tests.simulation.explore.operator import ONLY_LOOK
-from tests.simulation.explore.properties import Promise
+from tests.simulation.explore.properties import Promise, Violation
 
 
 @dataclass
@@ -26,13 +26,15 @@ class Findings:
     examples: dict[str, tuple[Scenario, str]] = field(default_factory=dict)
     counts: Counter[str] = field(default_factory=Counter)
 
+    def __str__(self) -> str:
+        return f"{self.scenarios:,} scenarios with {self.changes:,} changes; {self.counts.total():,} broke a promise"
+
     def play(self, scenario: Scenario) -> None:
         self.scenarios += 1
         try:
             played = play_checked(scenario)
         except Exception as crash:
-            place = traceback.extract_tb(crash.__traceback__)[-1]
-            self.note(scenario, f"{VIOLATED}{Promise.NO_CRASH}: {type(crash).__name__} in {place.name}")
+            self.note(scenario, last_line(crash))
             return
         self.changes += sum(outcome.name not in ONLY_LOOK for outcome in played.player.stage.outcomes)
         if played.violation is not None:
@@ -62,6 +64,14 @@ class Findings:
             scenario, text = self.examples[kind]
             blocks.append("\n".join((f"# found {count} times", *scenario, "----", text)))
         return "\n\n".join(blocks)
+
+
+def last_line(wrong: Exception) -> str:
+    """How a scenario ends that has raised this."""
+    if isinstance(wrong, Violation):
+        return f"{VIOLATED}{wrong}"
+    place = traceback.extract_tb(wrong.__traceback__)[-1]
+    return f"{VIOLATED}{Promise.NO_CRASH}: {type(wrong).__name__} in {place.name}"
 
 
 def play_all(scenarios: Iterable[Scenario]) -> Findings:

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from hypothesis import HealthCheck, Phase, Verbosity, seed, settings
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
+from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
-from tests.simulation.explore.checked_play import VIOLATED, CheckedPlayer
+from tests.simulation.explore.checked_play import CheckedPlayer
 from tests.simulation.explore.every_point import FAULTS_OF_A_SERVER, OTHER_FAULTS
-from tests.simulation.explore.findings import Findings
+from tests.simulation.explore.findings import Findings, last_line
 from tests.simulation.explore.operator import ONLY_LOOK
-from tests.simulation.explore.properties import CheckedStage, Violation
+from tests.simulation.explore.properties import CheckedStage
 from tests.simulation.language.script import parse
 from tests.simulation.world.oracle import live_config
 
 SPARES = 3
+MOST_STEPS = 8
 ON_MEMBERS = (
     "remove {member}",
     "restart {member}",
@@ -93,9 +95,9 @@ class Sequences(RuleBasedStateMachine):
         self._lines += [template.format(**names) for template in templates]
         try:
             player.do(parse(self._lines).actions[-1])
-        except Violation as violation:
+        except Exception as wrong:
             self._player = None
-            raise BrokenPromise(tuple(self._lines), "\n".join((*player.lines, f"{VIOLATED}{violation}"))) from None
+            raise BrokenPromise(tuple(self._lines), "\n".join((*player.lines, last_line(wrong)))) from None
 
     def _names(self, picks: tuple[int, int]) -> dict[str, str]:
         assert self._player is not None
@@ -110,3 +112,23 @@ class Sequences(RuleBasedStateMachine):
             "spare": unused[0],
             "any": concerned[picks[1] % len(concerned)],
         }
+
+
+def play_sequences(count: int, seed_number: int, *, shrink: bool = True) -> Findings:
+    """Plays that many sequences, or fewer if one breaks a promise."""
+    Sequences.played = Findings()
+    options = settings(
+        max_examples=count,
+        stateful_step_count=MOST_STEPS,
+        deadline=None,
+        database=None,
+        phases=[Phase.generate, *[Phase.shrink] * shrink],
+        suppress_health_check=list(HealthCheck),
+        report_multiple_bugs=False,
+        verbosity=Verbosity.quiet,
+    )
+    try:
+        run_state_machine_as_test(seed(seed_number)(lambda: Sequences()), settings=options)
+    except BrokenPromise as broken:
+        Sequences.played.note(broken.scenario, broken.text)
+    return Sequences.played

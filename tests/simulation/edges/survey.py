@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from tests.simulation.edges.znodes import identity_of, ledger_of
 from tests.simulation.process import Process
 from tests.simulation.world.history import DIGEST_EVERY
@@ -56,6 +58,9 @@ class Surveyor:
         )
         is_late = any(Outcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome) for s in servers)
         self._process.spend(max(0.0, began + (timeout_s if is_late else ANSWER_S) - self._world.now))
+        if slow_s := self._world.slow_answers_s:
+            servers = tuple(replace(facts, srvr=replace(facts.srvr, at=slow_s)) for facts in servers)
+            self._process.spend(max(0.0, began + slow_s - self._world.now))
         return Survey(ensemble, began, round(self._world.now - began, 3), servers)
 
     def opens_session(self, at: HostPort, *, keep: bool = False) -> bool:
@@ -230,5 +235,5 @@ def _admin_answers(server: Server) -> dict[str, Any]:
     return {
         "zabstate": ZabState(server.id, is_voting, zxid >> 32, zxid, PHASES[server.phase], server.client_port),
         "leader": LeaderView(server.leads, leader.id, leader.client.host),
-        "hash": digests,
+        "hash": digests if server.machine.shows_digests else Outcome.DENIED,
     }

@@ -9,8 +9,9 @@ from tests.simulation.explore.operator import Words, follow_all
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rules import without_rule
 from tests.simulation.language.play import Player
-from tests.simulation.language.script import Action, Command, FollowAll, parse
+from tests.simulation.language.script import Action, Command, FollowAll, Show, parse
 from tests.simulation.language.stage import Running
+from tests.simulation.language.views import view
 from tests.simulation.outcome import Outcome
 
 VIOLATED = "VIOLATED: "
@@ -21,6 +22,9 @@ class CheckedPlayer(Player):
 
     def do(self, action: Action, running: Running | None = None) -> None:
         """Raises `Violation`."""
+        if isinstance(action, Show):
+            self.lines.append(view(self.stage, action))
+            return
         if not isinstance(action, FollowAll):
             super().do(action, running)
             return

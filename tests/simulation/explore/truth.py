@@ -51,8 +51,14 @@ def spare_voters(config: Members | None, working: frozenset[int]) -> int:
 def is_undisturbed(world: World) -> bool:
     """Whether no fault of a machine or of the network lasts."""
     machines = world.machines.values()
-    works = all(m.answers and not m.start_fails and m.sync_s < 1 for m in machines)
-    return works and not world.cut and world.mishap is None and not any(server.frozen for server in world.servers)
+    works = all(m.answers and m.shows_digests and not m.start_fails and m.sync_s < 1 for m in machines)
+    return (
+        works
+        and not world.cut
+        and world.mishap is None
+        and not world.slow_answers_s
+        and not any(server.frozen for server in world.servers)
+    )
 
 
 class Newcomers:

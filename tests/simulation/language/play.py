@@ -100,6 +100,7 @@ class Triggers:
         self._reached: Counter[tuple[When, object]] = Counter()
 
     def on_event(self, event: Event, running: Running) -> None:
+        self._reach(When.POINT, f"event {event.kind}", running)
         if event.kind in STEP_EVENTS:
             self._reach(STEP_EVENTS[event.kind], event.step, running)
 

@@ -8,9 +8,16 @@ Commands, each of which gives one summary line:
     follow              the first zkprov command that the last command suggested
     follow all          all suggestions, as `explore/operator.py` describes
     elsewhere COMMAND   on a second machine, which has a journal of its own
+    The file `plan.json` lasts between commands: `zkprov plan add zk4 --out plan.json`, `zkprov apply plan.json`.
+Views, each of which gives one line (not on real servers):
+    show acts           what the last command has done to servers, to their files and to the configuration
+    show fences         the hosts that have a fence
+    show ledger         the voters in the ledger: `known` or `new`, and whether a configuration was seen on their disks
+    show servers        the release with which each server serves
 Faults (see `FAULTS`), and `wait 16m`. `leader` names the server that leads at that moment, and `newcomers` all newcomers.
 Triggers, which belong to the command above them:
     before step 3: … | after step 3: … | after 20s: … | at POINT: … | at POINT #2: …
+    A POINT may also be an event of the run, as in `at event sample #2: …`.
 The actions of a trigger are joined by `;`. Each is a fault, a wait, `kill` or `interrupt` (of zkprov), or a command.
 Such a command is a second operator's, and runs elsewhere unless it begins with `here`.
 """
@@ -55,6 +62,10 @@ FAULTS = {
     "break start": "SERVERS",
     "partition": "SERVERS",
     "slow sync": "SERVERS DURATION",
+    "slow answers": "DURATION",
+    "clock ahead": "SERVERS DURATION",
+    "no digests": "SERVERS",
+    "foreign fence": "SERVERS",
     "mend": "",
     "lose answer": "",
     "lose request": "",
@@ -106,6 +117,13 @@ class FollowAll:
     """An operator does what zkprov suggests, until nothing is left to do."""
 
 
+class Show(StrEnum):
+    ACTS = "acts"
+    FENCES = "fences"
+    LEDGER = "ledger"
+    SERVERS = "servers"
+
+
 class Signal(Enum):
     KILL = "kill"
     INTERRUPT = "interrupt"
@@ -145,13 +163,13 @@ class Command:
     triggers: tuple[Trigger, ...] = ()
 
 
-Action = Command | Fault | Wait | Signal | FollowAll
+Action = Command | Fault | Wait | Signal | FollowAll | Show
 
 
 @dataclass
 class Script:
     setup: Setup = field(default_factory=Setup)
-    actions: list[Command | Fault | Wait | FollowAll] = field(default_factory=list)
+    actions: list[Command | Fault | Wait | FollowAll | Show] = field(default_factory=list)
 
 
 def parse(lines: Sequence[str]) -> Script:
@@ -225,6 +243,8 @@ def _action(text: str, operator: Operator) -> Action:
         return Signal(text)
     if text == "follow all":
         return FollowAll()
+    if first == "show" and rest in tuple(Show):
+        return Show(rest)
     if first == "wait":
         return Wait(_seconds(rest))
     if first in tuple(Operator):
@@ -252,6 +272,8 @@ def _fault(verb: str, arguments: str) -> Fault:
         if arguments:
             raise ScriptError(f"`{verb}` has no arguments")
         return Fault(verb)
+    if FAULTS[verb] == "DURATION":
+        return Fault(verb, seconds=_seconds(arguments))
     if FAULTS[verb].endswith("DURATION"):
         servers, _, duration = arguments.rpartition(" ")
         return Fault(verb, _servers(servers), _seconds(duration))

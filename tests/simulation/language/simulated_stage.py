@@ -6,6 +6,8 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 from tests.simulation.command import SimulatedCommand
@@ -20,6 +22,8 @@ from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
 from zkprov.model.inventory import SUPER_PASSWORD
 
+PLAN_FILE = "plan.json"
+
 ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "crash": faults.crash,
     "start": faults.start,
@@ -32,6 +36,8 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "reboot": World.reboot,
     "power off": faults.power_off,
     "break start": faults.break_start,
+    "no digests": faults.no_digests,
+    "foreign fence": faults.foreign_fence,
     "manually add": faults.manually_add,
     "manually remove": faults.manually_remove,
     "new port": faults.new_port,
@@ -66,9 +72,12 @@ class SimulatedStage:
         self._variables = {SUPER_PASSWORD: "simulated"} if setup.empty else {}
         self.journals = {operator: JournalFile() for operator in Operator}
         self.points: list[str] = []
+        self._saved_plan = b""
         self._backups: dict[str, faults.DiskImage] = {}
 
     def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+        if PLAN_FILE in words:
+            return self._run_with_plan_file(words, operator, listener)
         process = Process(self.world)
         command = SimulatedCommand(process, self.journals[operator], words)
         command.readers.append(lambda event: listener.on_event(event, command))
@@ -80,10 +89,22 @@ class SimulatedStage:
         self.points = process.points
         return outcome
 
+    def _run_with_plan_file(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+        """The file is on disk only while the command runs."""
+        with TemporaryDirectory() as folder:
+            file = Path(folder, PLAN_FILE)
+            file.write_bytes(self._saved_plan)
+            with_path = [str(file) if word == PLAN_FILE else word for word in words]
+            outcome = SimulatedStage.run(self, with_path, operator, listener)
+            self._saved_plan = file.read_bytes()
+        return outcome
+
     def cause(self, fault: Fault) -> None:
         machines = [self._machine(name) for name in fault.servers]
         if fault.verb in ON_WORLD:
             ON_WORLD[fault.verb](self.world)
+        elif fault.verb == "slow answers":
+            faults.slow_answers(self.world, fault.seconds)
         elif fault.verb in ON_ALL_MACHINES:
             ON_ALL_MACHINES[fault.verb](self.world, machines)
         else:
@@ -94,6 +115,8 @@ class SimulatedStage:
         match fault.verb:
             case "slow sync":
                 faults.slow_sync(self.world, machine, fault.seconds)
+            case "clock ahead":
+                faults.clock_ahead(self.world, machine, fault.seconds)
             case "back up":
                 self._backups[machine.name] = faults.back_up(machine)
             case "restore" if machine.name not in self._backups:

@@ -116,6 +116,30 @@ def slow_sync(world: World, machine: Machine, seconds: float) -> None:
     world.react()
 
 
+def slow_answers(world: World, seconds: float) -> None:
+    """From now on, each survey takes that long, as over a slow link. Give zkprov a longer `--timeout`."""
+    world.slow_answers_s = seconds
+    world.react()
+
+
+def clock_ahead(world: World, machine: Machine, seconds: float) -> None:
+    """The machine's clock is that far ahead from now on. A leader's clock gives the times of znodes."""
+    world.clocks_ahead_s[machine.name] = seconds
+    world.react()
+
+
+def no_digests(world: World, machine: Machine) -> None:
+    """zkprov gets no digests of its data any more, as if its AdminServer denied that command."""
+    machine.shows_digests = False
+    world.react()
+
+
+def foreign_fence(world: World, machine: Machine) -> None:
+    """The host has the fence of a run that neither the ledger nor a journal knows."""
+    machine.fence = "f0f0f0", 0
+    world.react()
+
+
 def break_start(world: World, machine: Machine) -> None:
     """Its server ends at each later start."""
     machine.start_fails = True

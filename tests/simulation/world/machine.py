@@ -85,6 +85,7 @@ class Machine:
     backup_given_up: str = ""
     sync_s: float = SYNC_S
     start_fails: bool = False
+    shows_digests: bool = True
     last_failure: str = ""
     addresses: tuple[str, ...] = ()
     """Its addresses besides that of `host`."""

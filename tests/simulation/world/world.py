@@ -53,6 +53,7 @@ class World:
         self.mishap: Mishap | None = None
         self.acknowledged: list[Transaction] = []
         self.clocks_ahead_s: dict[str, float] = {}
+        self.slow_answers_s = 0.0
         self.changes = 0
         self.surveys = 0
         self._timers: list[tuple[float, Callable[[], object]]] = []

@@ -13,6 +13,7 @@ from math import ceil
 
 import msgspec
 
+from zkprov.checks.last_result import keeps_last_result
 from zkprov.checks.observer_masters import leader_followed
 from zkprov.checks.server_reports import epoch_of, leads, own_list, reported_list, reports_mode, two_histories
 from zkprov.checks.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
@@ -62,6 +63,11 @@ def followed_by(leader: str, names: Iterable[str]) -> str:
 
 def leaders_of(topology: Topology, earlier: Survey | None = None) -> tuple[Leader, ...]:
     """Every server that claims to lead, member or not, by id."""
+    return _leaders_of(topology, earlier)
+
+
+@keeps_last_result
+def _leaders_of(topology: Topology, earlier: Survey | None) -> tuple[Leader, ...]:
     declared: list[ServerFacts] = []
     for facts in topology.survey.servers:
         if leads(facts) and not any(_same(facts, other) for other in declared):

@@ -52,9 +52,9 @@ def member_at(live: Members, facts: ServerFacts) -> Server | None:
     that id. The id alone is enough only if our configuration has no endpoint for it and the server
     shows no configuration. Ids are small, and every ensemble has a 1.
     """
-    by_endpoint = next((m for m in live.servers if is_at(facts, m)), None)
-    if by_endpoint:
-        return by_endpoint
+    for member in live.servers:
+        if is_at(facts, member):
+            return member
     named = live.get(facts.id) if facts.id is not None else None
     if named is None:
         return None

@@ -14,6 +14,7 @@ from functools import cached_property
 
 import msgspec
 
+from zkprov.checks.last_result import keeps_last_result
 from zkprov.checks.observer_masters import leader_followed
 from zkprov.checks.server_reports import (
     epoch_of,
@@ -93,6 +94,16 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
         return tuple(f for f in self.members if f.srvr.outcome is Outcome.NOT_ASKED)
 
     def member_id(self, facts: ServerFacts) -> int:
+        """The server's id in the live configuration, otherwise the one that it reports; −1 if there is none."""
+        surveyed, server_id = self._ids_by_name.get(facts.name, (None, -1))
+        return server_id if surveyed is facts else self._find_id(facts)
+
+    @cached_property
+    def _ids_by_name(self) -> dict[str, tuple[ServerFacts, int]]:
+        """Cached, because each gate asks for the ids, and finding one searches the configuration."""
+        return {facts.name: (facts, self._find_id(facts)) for facts in self.survey.servers}
+
+    def _find_id(self, facts: ServerFacts) -> int:
         server = member_at(self.live, facts) if self.live else None
         return server.id if server else (facts.id if facts.id is not None else -1)
 
@@ -101,7 +112,7 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def _members_by_id(self) -> dict[int, ServerFacts]:
-        """Of two members with one id, the first. Cached, because each `member_id` searches the configuration."""
+        """Of two members with one id, the first."""
         return {self.member_id(facts): facts for facts in reversed(self.members)}
 
     def member_on(self, host: InventoryHost) -> Server | None:
@@ -203,6 +214,8 @@ def live_list(survey: Survey) -> Members | None:
         home = 2 * len(at_home) > len(members.servers)
         return home, ours, any(leads(f) for f in inside), quorum, -oldest, members.version, len(inside)
 
+    if len(holders) == 1:
+        return next(iter(holders))
     if holders:
         return max(holders.items(), key=rank)[0]
     shown = [
@@ -223,6 +236,11 @@ def topology_of(survey: Survey, live: Members | None = None) -> Topology:
 
     `live` replaces what the survey says, because a run knows its configuration.
     """
+    return _topology_of(survey, live)
+
+
+@keeps_last_result
+def _topology_of(survey: Survey, live: Members | None) -> Topology:
     members = live if live is not None else live_list(survey)
     if members is None:
         return Topology(

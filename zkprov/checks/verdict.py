@@ -107,8 +107,9 @@ def gate_result(
     `to_know`: what to do if the result is unknown, unless the evidence is enough
     """
     evidence = tuple(failed or unknown)
-    verdict = Verdict.FAIL if failed else Verdict.UNKNOWN if unknown else Verdict.PASS
-    step = {Verdict.FAIL: remedy, Verdict.UNKNOWN: to_know, Verdict.PASS: ""}[verdict]
+    if not evidence:
+        return GateResult(gate, Verdict.PASS, passed, (), sources, required)
+    verdict, step = (Verdict.FAIL, remedy) if failed else (Verdict.UNKNOWN, to_know)
     return GateResult(
         gate, verdict, in_short(evidence) or passed, evidence, sources, required, unsafe and bool(failed), step
     )

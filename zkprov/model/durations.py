@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime
+from functools import lru_cache
 
 LONGEST_S = 30 * 86400.0
 EXAMPLES = "500ms, 30s, 15m, 1h30m or 7d"
@@ -65,6 +66,7 @@ def short_duration(value: float) -> str:
     return f"{minutes} min" if minutes < 120 else f"{minutes // 60} h {minutes % 60} min"
 
 
+@lru_cache(maxsize=256)
 def utc(ms: int) -> str:
     """A time in milliseconds since 1970, such as `2026-12-21 15:25:35 UTC`."""
     try:

@@ -6,6 +6,7 @@ A missing, wrong, partial, late or oversized answer is a fact too. This module j
 from __future__ import annotations
 
 from enum import StrEnum
+from functools import cached_property
 from typing import Generic, TypeVar
 
 import msgspec
@@ -225,7 +226,7 @@ MISMATCHES = "zk_digest_mismatches_count"
 """In `mntr`: after how many transactions the server's data did not have the leader's digest."""
 
 
-class ServerFacts(msgspec.Struct, frozen=True):
+class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     """All facts about one server.
 
     `name`: its inventory name, otherwise `host:port`
@@ -261,7 +262,7 @@ class ServerFacts(msgspec.Struct, frozen=True):
     new_mismatches: Fact[int] = Fact("mismatches")
     start: Fact[StartFacts] = Fact("next start")
 
-    @property
+    @cached_property
     def id(self) -> int | None:
         """The id that the server reports: by zabstate, conf, its disk, mntr or a session.
 
@@ -288,7 +289,7 @@ class ServerFacts(msgspec.Struct, frozen=True):
         leads = self.srvr.value is not None and self.srvr.value.mode is Mode.LEADER
         return leads and self.srvr.source.startswith(BY_ADMIN_SERVER)
 
-    @property
+    @cached_property
     def serving(self) -> bool:
         """Whether it serves clients now: `srvr` shows its mode, or a session could be opened."""
         return (
@@ -297,7 +298,7 @@ class ServerFacts(msgspec.Struct, frozen=True):
             or self.identity.outcome in (Outcome.OK, Outcome.ABSENT)
         )
 
-    @property
+    @cached_property
     def up(self) -> bool:
         """Whether a ZooKeeper server runs there, serving clients or not."""
         answered = {Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED}

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cached_property
+
 import msgspec
 
 from zkprov.model.quorum import Hierarchical, Majority, QuorumSystem, format_ids
@@ -18,7 +20,7 @@ class Seat(msgspec.Struct, frozen=True):
         return f"group {self.group}" + (f", weight {self.weight}" if self.weight != 1 else "")
 
 
-class Members(msgspec.Struct, frozen=True):
+class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
     """The configuration of an ensemble: servers by id, groups and weights if there are any, and its version.
 
     `version`: the zxid at which it was committed, written in hex; 0 for a static configuration.
@@ -40,15 +42,15 @@ class Members(msgspec.Struct, frozen=True):
     def of(cls, *servers: Server, version: int = 0) -> Members:
         return cls(tuple(sorted(servers, key=lambda s: s.id)), version)
 
-    @property
+    @cached_property
     def ids(self) -> frozenset[int]:
         return frozenset(s.id for s in self.servers)
 
-    @property
+    @cached_property
     def voters(self) -> frozenset[int]:
         return frozenset(s.id for s in self.servers if s.votes)
 
-    @property
+    @cached_property
     def observers(self) -> frozenset[int]:
         return self.ids - self.voters
 
@@ -56,7 +58,7 @@ class Members(msgspec.Struct, frozen=True):
     def hierarchical(self) -> bool:
         return bool(self.groups)
 
-    @property
+    @cached_property
     def quorums(self) -> QuorumSystem:
         """The quorum rule as ZooKeeper builds it: groups contain only voters; without groups, a majority."""
         if not self.groups:
@@ -76,7 +78,11 @@ class Members(msgspec.Struct, frozen=True):
         return f"config {self.version_hex} {self}" if self.version else f"static config {self}"
 
     def get(self, server_id: int) -> Server | None:
-        return next((s for s in self.servers if s.id == server_id), None)
+        return self._by_id.get(server_id)
+
+    @cached_property
+    def _by_id(self) -> dict[int, Server]:
+        return {server.id: server for server in self.servers}
 
     def seat(self, server_id: int) -> Seat | None:
         """Group and weight of a server; None if no group names it.
@@ -163,9 +169,10 @@ class Members(msgspec.Struct, frozen=True):
         Ignores the version.
         """
         # most are written alike, and checking one survey takes hundreds of comparisons
-        if (self.servers, self.groups, self.weights) == (other.servers, other.groups, other.weights):
-            return True
-        return self.at_version(0).canonical == other.at_version(0).canonical
+        return self._is_written_like(other) or self.canonical._is_written_like(other.canonical)
+
+    def _is_written_like(self, other: Members) -> bool:
+        return (self.servers, self.groups, self.weights) == (other.servers, other.groups, other.weights)
 
     def same_servers(self, other: Members) -> bool:
         """Like `same_list`, but ignores client addresses.
@@ -178,7 +185,7 @@ class Members(msgspec.Struct, frozen=True):
         )
         return mine.same_list(theirs)
 
-    @property
+    @cached_property
     def canonical(self) -> Members:
         """The configuration as ZooKeeper prints it.
 
@@ -193,4 +200,8 @@ class Members(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         """`{1,2,3} +4o`: voters in braces, observers after a plus."""
+        return self._text
+
+    @cached_property
+    def _text(self) -> str:
         return " ".join([format_ids(self.voters), *(f"+{i}o" for i in sorted(self.observers))])

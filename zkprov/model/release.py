@@ -7,6 +7,7 @@ import pkgutil
 import re
 import tomllib
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
 import msgspec
@@ -57,11 +58,12 @@ class Release(msgspec.Struct, frozen=True, order=True):
             raise BadInput(f"not a ZooKeeper release: {text[:40]!r}", place=place, remedy="write it like 3.9.5")
         return cls(*(int(number) for number in found.groups()))
 
-    @classmethod
-    def read(cls, text: str) -> Release | None:
+    @staticmethod
+    @lru_cache(maxsize=256)
+    def read(text: str) -> Release | None:
         """Like `parse`, but None for text without a release."""
         try:
-            return cls.parse(text)
+            return Release.parse(text)
         except BadInput:
             return None
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from enum import StrEnum
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from ipaddress import IPv6Address, ip_address
 
 import msgspec
@@ -72,7 +72,7 @@ class ClientAddress(msgspec.Struct, frozen=True):
         return str(self.port) if self.host is None else str(HostPort(self.host, self.port))
 
 
-class Server(msgspec.Struct, frozen=True):
+class Server(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
     """One member of a configuration: `server.<id>=<addresses>[:role][;client[;secure]]`.
 
     `secure`: where clients use TLS (3.10 and newer).
@@ -97,7 +97,7 @@ class Server(msgspec.Struct, frozen=True):
         """The first address, by which people know the server."""
         return self.addresses[0]
 
-    @property
+    @cached_property
     def value(self) -> str:
         """The text after `server.N=`, in the form that ZooKeeper prints."""
         return "|".join(str(a) for a in self.addresses) + f":{self.role}{self._for_clients}"
@@ -112,7 +112,7 @@ class Server(msgspec.Struct, frozen=True):
         secure = f";{self.secure}" if self.secure else ""
         return f";{self.client or ''}{secure}" if self.client or secure else ""
 
-    @property
+    @cached_property
     def listens_at(self) -> frozenset[HostPort]:
         """All endpoints at which members and clients reach it."""
         found = {HostPort(a.host, p) for a in self.addresses for p in (a.quorum_port, a.election_port)}
@@ -120,7 +120,7 @@ class Server(msgspec.Struct, frozen=True):
             found.add(HostPort(self.address.host if at.host is None or at.host in WILDCARDS else at.host, at.port))
         return frozenset(found)
 
-    @property
+    @cached_property
     def client_endpoints(self) -> frozenset[HostPort]:
         """Where it serves clients by its line. A wildcard means each of its addresses."""
         if self.client is None:
@@ -140,7 +140,7 @@ class Server(msgspec.Struct, frozen=True):
     def line(self) -> str:
         return f"server.{self.id}={self.value}"
 
-    @property
+    @cached_property
     def canonical(self) -> Server:
         """The server as ZooKeeper prints it.
 
@@ -174,6 +174,7 @@ def loopback(host: str) -> bool:
         return False
 
 
+@lru_cache(maxsize=4096)
 def printed(host: str) -> str:
     """A host as Java prints it.
 

@@ -34,6 +34,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from enum import StrEnum
+from functools import lru_cache
 
 import msgspec
 
@@ -87,7 +88,18 @@ def prove(
     search did not end within `steps` steps (about 20 to 200 µs each) or `budget_s` seconds of
     `clock`.
     """
-    budget = Budget(steps, clock, budget_s)
+    if clock is None and budget_s is None:
+        return _prove_in_steps(tuple(servers), steps)
+    return _prove(servers, Budget(steps, clock, budget_s))
+
+
+@lru_cache(maxsize=256)
+def _prove_in_steps(servers: tuple[ServerUnderProof, ...], steps: int) -> Proof:
+    """Without a clock, the answer depends only on the arguments. Most surveys show the same servers as the one before."""
+    return _prove(servers, Budget(steps, None, None))
+
+
+def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
     case = ProofCase(servers)
     unread = tuple(s.to_fetch() for s in case.servers if not s.seen)
     if unread and not any(s.lists or s.supposed for s in case.servers):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError, NotEmptyError
@@ -40,6 +41,12 @@ class Tree:
         self.derived: dict[str, Any] = {}
         """What readers have computed from this tree."""
 
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Tree) and self._znodes == other._znodes
+
+    def __hash__(self) -> int:
+        return hash(tuple(znode.changed for znode in self._znodes.values()))
+
     def __deepcopy__(self, memo: object) -> Tree:
         return self
 
@@ -58,9 +65,7 @@ class Tree:
 
     def children(self, path: str) -> list[str]:
         self.znode(path)
-        prefix = path.rstrip("/") + "/"
-        below = (other[len(prefix) :] for other in self._znodes if other.startswith(prefix))
-        return sorted(name for name in below if name and "/" not in name)
+        return list(_children(tuple(self._znodes), path))
 
     def stat(self, path: str) -> ZnodeStat:
         znode = self.znode(path)
@@ -127,6 +132,13 @@ class Tree:
 
     def _with(self, path: str, znode: Znode) -> Tree:
         return Tree({**self._znodes, path: znode})
+
+
+@lru_cache(maxsize=4096)
+def _children(paths: tuple[str, ...], parent: str) -> tuple[str, ...]:
+    prefix = parent.rstrip("/") + "/"
+    below = (path[len(prefix) :] for path in paths if path.startswith(prefix))
+    return tuple(sorted(name for name in below if name and "/" not in name))
 
 
 def parent_of(path: str) -> str:

@@ -21,6 +21,8 @@ pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(600)]
 class HostsSite:
     """Bootstraps the first `members` machines, and leaves the others empty."""
 
+    shortest_season = "40s"
+
     def __init__(self, operator: Operator, members: int) -> None:
         self._operator = operator
         operator.variables["zkprov_jvm_flags"] = BRIEF

@@ -18,6 +18,8 @@ pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(300)]
 
 
 class LabSite:
+    shortest_season = "1s"
+
     def __init__(self, lab: Lab, folder: Path) -> None:
         self._lab, self._folder = lab, folder
         self.zkprov = Zkprov(lab, folder / "runs")

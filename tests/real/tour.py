@@ -20,6 +20,7 @@ class Site(Protocol):
     """The hosts zk1, zk2, … of an ensemble, and what an operator does on them without zkprov."""
 
     zkprov: Zkprov
+    shortest_season: str
 
     def host(self, name: str) -> InventoryHost: ...
 
@@ -58,7 +59,8 @@ def change_members(site: Site) -> None:
         _change(site, "replace-node", "zk4", "--same-host", "--no-backup")
         assert not load.missing(zk4)
 
-        _change(site, "replace-node", "zk4", "zk5", "--no-backup", "--drain", "0")
+        season = ("--season", site.shortest_season, "--reason", "a test")
+        _change(site, "replace-node", "zk4", "zk5", "--no-backup", "--drain", "0", *season)
         assert _members(*first) == {1, 2, 3, 5}
         assert not mode(zk4) and not load.missing(zk5)
 

@@ -20,7 +20,7 @@ from zkprov.model.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.zoo_cfg import POINTER, RULES, scan_zoo_cfg
 from zkprov.model.disk_facts import Disk, ListOnDisk
-from zkprov.model.facts import Outcome, ServerFacts, Survey
+from zkprov.model.facts import Conf, Outcome, ServerFacts, Survey
 from zkprov.model.inventory import Inventory, InventoryHost
 from zkprov.model.layout import Layout
 from zkprov.model.members import Members
@@ -149,6 +149,10 @@ def _as_member(survey: Survey, facts: ServerFacts, disk: Disk, host: InventoryHo
         start_problems=tuple(msgspec.structs.replace(problem, place=host.zoo_cfg) for problem in problems),
     )
     member = msgspec.structs.replace(facts, disk=msgspec.structs.replace(facts.disk, value=converted))
+    if facts.conf.value is not None:
+        # a standalone server reports the id 0, whatever its myid is
+        conf = Conf({**facts.conf.value.settings, "serverId": str(server.id)})
+        member = msgspec.structs.replace(member, conf=msgspec.structs.replace(facts.conf, value=conf))
     return msgspec.structs.replace(survey, servers=(member,))
 
 

@@ -187,6 +187,8 @@ class SimulatedHost:
         return self._read(host_data.logged_transaction, zxid)
 
     def backup(self, act: str, **given: Any) -> Any:
+        # a simulated backup is always in the folder that has its name
+        given.pop("folder", None)
         if act in host_backups.READING:
             return self._read(partial(host_backups.READING[act], **given))
         if act not in host_backups.CHANGING:

@@ -60,14 +60,14 @@ def drop(machine: Machine, name: str) -> None:
     _remove_unsealed(machine, name)
 
 
-def restore(machine: Machine, name: str) -> None:
+def restore(machine: Machine, name: str, epoch: int = 0) -> None:
     data = _whole(machine, name).data
     if data is None:
         raise Problem("unhealthy", f"{_folder(machine, name)} has no data", "zkprov backup list")
     if machine.data is not None:
         text = f"{machine.host.data_log_dir}/version-2 is not empty"
         raise Problem("unhealthy", text, "move it away; zkprov overwrites nothing")
-    machine.data = replace(data)
+    machine.data = replace(data, accepted_epoch=epoch or data.accepted_epoch)
 
 
 def list_backups(machine: Machine) -> list[dict[str, Any]]:
@@ -75,6 +75,13 @@ def list_backups(machine: Machine) -> list[dict[str, Any]]:
         backup.manifest or {"name": name, "size": _contents(backup)["size"], "state": "partial"}
         for name, backup in sorted(machine.backups.items(), reverse=True)
     ]
+
+
+def whole(machine: Machine, name: str) -> dict[str, Any]:
+    """Only configuration files are listed."""
+    backup = _whole(machine, name)
+    files = [{"path": f"config/{path}", "size": len(text), "sha256": ""} for path, text in backup.config.items()]
+    return {**(backup.manifest or {}), "files": files}
 
 
 def damaged(machine: Machine, name: str) -> list[str]:
@@ -91,8 +98,9 @@ def read(machine: Machine, name: str, path: str, offset: int, most: int) -> str:
     return base64.b64encode(text.encode()[offset : offset + most]).decode()
 
 
-def reached(machine: Machine) -> dict[str, Any]:
-    data = machine.data
+def reached(machine: Machine, name: str = "", **_folders: str) -> dict[str, Any]:
+    """Of the backup `name`, or of the server."""
+    data = _whole(machine, name).data if name else machine.data
     if data is None or data.snapshot is None:
         return {"damaged": _no_snapshot(machine).text}
     return {
@@ -104,8 +112,10 @@ def reached(machine: Machine) -> dict[str, Any]:
     }
 
 
-def history(machine: Machine) -> dict[str, Any]:
-    last = _complete_data(machine).last
+def history(machine: Machine, name: str = "", **_folders: str) -> dict[str, Any]:
+    """Of the backup `name`, or of the server."""
+    saved = _whole(machine, name).data if name else None
+    last = (saved or _complete_data(machine)).last
     identity = identity_of(last.tree)
     if not isinstance(identity, Identity):
         return {"path": "", "czxid": 0, "ctime_ms": 0, "zxid": last.zxid}
@@ -130,6 +140,7 @@ CHANGING: dict[str, Callable[..., Any]] = {"copy": copy, "seal": seal, "drop": d
 READING: dict[str, Callable[..., Any]] = {
     "data_size": data_size,
     "list": list_backups,
+    "whole": whole,
     "damaged": damaged,
     "read": read,
     "reached": reached,

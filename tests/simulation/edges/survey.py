@@ -187,7 +187,8 @@ def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[
     if "conf" in words:
         shown = {key: server.settings[key] for key in ("tickTime", "initLimit", "syncLimit") if key in server.settings}
         config = None if server.is_standalone else server.config
-        answers["conf"] = Conf({"serverId": str(server.id), "clientPort": str(server.client_port), **shown}, config)
+        server_id = 0 if server.is_standalone else server.id
+        answers["conf"] = Conf({"serverId": str(server_id), "clientPort": str(server.client_port), **shown}, config)
     if "mntr" in words:
         answers["mntr"] = {
             "zk_version": server.release,

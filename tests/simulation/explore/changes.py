@@ -39,6 +39,22 @@ CHANGES = (
     _change("upgrade", "healthy 3; release 3.8.6", "zkprov upgrade --to 3.9.5 --soak 1s", "zk1 zk2 zk3"),
     _change("downgrade", "healthy 3", "zkprov downgrade --to 3.8.6 --soak 1s --reason bug", "zk1 zk2 zk3"),
     _change("adopt", "static 3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
+    _change("adopt-unit", "static 3; own unit zk1, zk2, zk3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
+    _change(
+        "revert",
+        "healthy 3; own unit zk1, zk2, zk3; zkprov adopt --soak 1s",
+        "zkprov adopt --revert",
+        "zk1 zk2 zk3",
+    ),
+    _change("convert", "standalone", "zkprov adopt", "zk1"),
+    _change("repair", "healthy 3; overwrite zk1, zk2, zk3", "zkprov adopt", "zk1 zk3"),
+    _change(
+        "repair-restarted",
+        "healthy 3; overwrite zk1, zk2, zk3; bounce zk1; wait 5s",
+        "zkprov adopt",
+        "zk1 zk2 zk3",
+    ),
+    _change("heal-data", "healthy 3; diverge zk1; wait 5s", "zkprov heal --keep zk3", "zk1 zk2 zk3"),
     _change(
         "heal",
         "healthy 3; spare zk4, zk5, zk6, zk7; outage zk4, zk5, zk6, zk7",
@@ -50,6 +66,18 @@ CHANGES = (
         "recover",
         "healthy 3; wipe zk1, zk2; wait 5s",
         "zkprov recover --wiped zk1=disk --wiped zk2=disk",
+        "zk1 zk2 zk3",
+    ),
+    _change(
+        "recover-two",
+        "healthy 5; crash zk5; wait 5s; wipe zk1, zk2, zk3; wait 5s",
+        "zkprov recover --wiped zk1=disk --wiped zk2=disk --wiped zk3=disk",
+        "zk1 zk4 zk5",
+    ),
+    _change(
+        "restore",
+        "healthy 3; zkprov backup create --data-of zk1; crash zk1, zk2, zk3; wipe zk1, zk2, zk3",
+        "zkprov backup restore --wiped zk1=disk --wiped zk2=disk --wiped zk3=disk",
         "zk1 zk2 zk3",
     ),
 )

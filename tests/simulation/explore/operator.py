@@ -2,7 +2,7 @@
 
 The operator pastes the first suggestion that has not been tried in the present state, and runs `zkprov status` if there
 is none. A suggestion that cannot be pasted is a manual step. At the first one, the operator repairs all machines and
-the network, and continues. The operator stops at the next one.
+the network, and continues. The operator stops at the next one, unless `zkprov recover` is the alternative.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ READING_S = 15.0
 """How long the operator reads before each command. The lock of a killed run has ended by then."""
 MOST_COMMANDS = 14
 STATUS = ("status",)
+RECOVER = ("recover",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
 _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
 
@@ -43,6 +44,9 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             raise Violation(Promise.NO_DEAD_END, _story(done, "nothing new is suggested"))
 
         words = untried[0]
+        if words is None and is_repaired and RECOVER in untried:
+            # no repair brings a wiped disk back
+            words = RECOVER
         if words is None:
             if is_repaired:
                 return _story(done, "manual step")
@@ -56,7 +60,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
         tried.add((words, state))
         last = run(words)
         done.append(shlex.join(words))
-        if last.exit_code in (1, 2) or (is_first and _is_refused(last)):
+        if not _is_question(last) and (last.exit_code in (1, 2) or (is_first and _is_refused(last))):
             raise Violation(
                 Promise.NO_DEAD_END, _story(done, f"the suggestion is not accepted (exit {last.exit_code})")
             )
@@ -66,12 +70,16 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
 
 def _advice(outcome: Outcome) -> list[Words | None]:
     """The suggestions in their order; None for a manual step."""
-    return [] if outcome.killed else [_pasted(line) for line in outcome.suggestions]
+    # `salvage` does nothing for the ensemble, and simulated logs have no bytes that it could read
+    lines = () if outcome.killed else outcome.suggestions
+    return [_pasted(line) for line in lines if not line.startswith("zkprov salvage")]
 
 
 def _pasted(suggestion: str) -> Words | None:
     """The arguments of the command with which the suggestion begins. None if there is none, or a part must be filled in."""
     command = re.split(r" {2,}", suggestion.strip())[0]
+    # zkprov has seen that such a disk is empty, and no simulated disk is merely unmounted
+    command = re.sub(r"(--wiped \S+)=WHY", r"\1=replaced", command)
     if not command.startswith("zkprov ") or _TO_FILL_IN.search(command):
         return None
     return tuple(shlex.split(command))[1:]
@@ -80,6 +88,15 @@ def _pasted(suggestion: str) -> Words | None:
 def _is_refused(outcome: Outcome) -> bool:
     """Whether a command that should change something has not even begun."""
     return bool(outcome.exit_code) and outcome.result is None and outcome.name not in ONLY_LOOK
+
+
+def _is_question(outcome: Outcome) -> bool:
+    """Whether the command only needs an answer that no suggestion may give: which side to keep, or which disks are lost."""
+    if outcome.refusal is None:
+        return False
+    if outcome.name == "heal":
+        return outcome.exit_code == 2 and "--keep" not in outcome.words
+    return any(re.search(r" --(wiped|dead) \S+=WHY", command) for command, _ in outcome.refusal.next)
 
 
 def _is_all_well(stage: CheckedStage) -> bool:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
+from tests.simulation.explore.kept_writes import KeptWrites, acknowledged_on_disks
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
@@ -75,6 +76,8 @@ class CheckedStage(SimulatedStage):
         self.commands = 0
         self.outcomes: list[Outcome] = []
         self._may_lose_writes = False
+        self._kept_writes = KeptWrites()
+        self._is_founding = setup.empty
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
         self._counts_newcomers = setup.without_rule != "R2"
         self._surveys_at_fault = -1
@@ -95,6 +98,10 @@ class CheckedStage(SimulatedStage):
         super().cause(fault)
         self.faults.append(fault)
         self._may_lose_writes |= fault.verb in FOREIGN_CHANGES or (fault.verb == "wipe" and self._empty_servers_vote)
+        if fault.verb in ("wipe", "restore"):
+            # a new ensemble has a single voter at first
+            self._may_lose_writes |= self._is_founding
+            self._kept_writes.forget(fault.servers)
         self._surveys_at_fault = self.world.surveys
         self._before = self._now()
         if is_first_wipe and of_newcomers:
@@ -111,7 +118,13 @@ class CheckedStage(SimulatedStage):
         faults_before, commands_before, config_before = len(self.faults), self.commands, live_config(world)
         self.commands += 1
         watcher = _Watcher(self, words, listener)
+        on_disks, ends = acknowledged_on_disks(world) if words[0] in REPAIRS else {}, tuple(world.acknowledged)
         outcome = super().run(words, operator, watcher)
+        if watcher.acts and (kept := _kept_by(outcome, on_disks)):
+            self._kept_writes.begin(on_disks, kept, ends)
+            self._kept_writes.forget(
+                [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]
+            )
         self.outcomes.append(outcome)
         if self._violation is not None:
             raise self._violation
@@ -126,7 +139,7 @@ class CheckedStage(SimulatedStage):
     def before_act(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
             self._purpose = words
-        self._may_lose_writes |= words[0] in REPAIRS
+        self._may_lose_writes |= words[0] in REPAIRS - {"bootstrap"}
         self.newcomers.note(founders=truth.ledger(self.world) is None)
         self._before = self._now()
 
@@ -168,6 +181,8 @@ class CheckedStage(SimulatedStage):
     def _check_writes(self) -> None:
         if has_lost_writes(self.world) and not self._may_lose_writes:
             raise Violation(Promise.NO_LOST_WRITE)
+        if lost := self._kept_writes.lost_from(self.world):
+            raise Violation(Promise.NO_LOST_WRITE, f"the repair has not kept all that {', '.join(lost)} had")
 
     def _check_writes_are_stored(self) -> None:
         stored = [machine.data.last for machine in self.world.machines.values() if machine.data is not None]
@@ -183,7 +198,7 @@ class CheckedStage(SimulatedStage):
             if outcome.exit_code in (2, 3, 5, 6) and acts and outcome.name not in ("resume", "abort", *REPAIRS):
                 raise Violation(Promise.TRUE_RESULT, f"exit {outcome.exit_code} after {acts[0]}")
             return
-        is_open = truth.open_run(world) == result.run
+        is_open = bool(result.run) and truth.open_run(world) == result.run
         if result.state in OPEN_STATES:
             is_resumable = is_open or truth.is_open_in(self.journals[operator]) or outcome.name in REPAIRS
             _require(outcome.exit_code in (3, 4, 5, 7), f"exit {outcome.exit_code} of an unfinished run")
@@ -202,6 +217,16 @@ class CheckedStage(SimulatedStage):
             _require(said[1] == str(config), f"it prints the members {said[1]}, but they are {config}")
         held = [m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and m.answers]
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
+
+
+def _kept_by(outcome: Outcome, with_data: Collection[str]) -> Collection[str]:
+    """The machines whose data the command promises to keep; none if it is no repair, or only continues one."""
+    if outcome.name == "heal" and outcome.plan is not None and outcome.plan.split is not None:
+        return [server.name for server in outcome.plan.split.kept.servers]
+    if outcome.name != "recover":
+        return ()
+    confirmed = [word.partition("=")[0] for word in outcome.words if "=" in word]
+    return [name for name in with_data if name not in confirmed] if confirmed else ()
 
 
 def _require(holds: bool, otherwise: str) -> None:

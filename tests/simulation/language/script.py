@@ -1,7 +1,7 @@
 """Reads the lines of a scenario.
 
 Set-up, before all other lines:
-    healthy 3 | healthy 3 observers 1 | static 3 | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
+    healthy 3 | healthy 3 observers 1 | static 3 | standalone | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
     idle (no client writes) | empty 3 (hosts without ZooKeeper) | without rule R2
 Commands, each of which gives one summary line:
     add zk4 | remove zk3 | replace … | restart | resume | abort | status | zkprov ANY WORDS
@@ -74,6 +74,8 @@ FAULTS = {
     "manually add": "SERVERS",
     "manually remove": "SERVERS",
     "new port": "SERVERS",
+    "overwrite": "SERVERS",
+    "own unit": "SERVERS",
     "new setting": "",
     "repair": "",
 }
@@ -97,6 +99,7 @@ class Setup:
     seed: int = 0
     idle: bool = False
     empty: bool = False
+    standalone: bool = False
     without_rule: str = ""
 
 
@@ -209,6 +212,8 @@ def _setup_changes(line: str) -> dict[str, object]:
         return {**kind, "voters": int(found[2]), "observers": int(found[3] or 0)}
     if found := re.fullmatch(r"without rule (R\d+)", line):
         return {"without_rule": found[1]}
+    if line == "standalone":
+        return {"voters": 1, "static": True, "standalone": True}
     if line == "idle":
         return {"idle": True}
     if found := re.fullmatch(r"spare (.+)", line):

@@ -41,6 +41,8 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "manually add": faults.manually_add,
     "manually remove": faults.manually_remove,
     "new port": faults.new_port,
+    "overwrite": faults.overwrite,
+    "own unit": faults.own_unit,
 }
 ON_ALL_MACHINES = {"partition": faults.partition, "outage": faults.outage, "clone": faults.clone}
 ON_WORLD = {
@@ -60,6 +62,8 @@ class SimulatedStage:
         leader = number_of(setup.leader) if setup.leader else 0
         if setup.empty:
             self.world = build.empty(setup.voters, seed=setup.seed, release=release)
+        elif setup.standalone:
+            self.world = build.standalone(seed=setup.seed, release=release)
         else:
             self.world = build.healthy(
                 setup.voters, setup.observers, seed=setup.seed, release=release, static=setup.static, leader=leader

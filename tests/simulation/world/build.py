@@ -89,6 +89,20 @@ def healthy(
     return world
 
 
+def standalone(*, seed: int = 0, release: str = RELEASE) -> World:
+    """One server without a configuration of servers, which has run for an hour."""
+    world = World(seed)
+    machine = add_spare(world, 1, release)
+    install(machine, config_of([machine]), static=True)
+    lines = machine.files[machine.host.zoo_cfg].splitlines(keepends=True)
+    machine.files[machine.host.zoo_cfg] = "".join(x for x in lines if not x.startswith(("server.", "standalone")))
+    del machine.files[place_of(machine.host, "myid")]
+    world.start(machine)
+    world.advance(10)
+    world.advance(RUNNING_S)
+    return world
+
+
 def config_of(machines: Iterable[Machine]) -> Members:
     hosts = (machine.host for machine in machines)
     return Members.of(*(Server(h.id or 0, (h.server_address,), h.role, h.client_part) for h in hosts))

@@ -13,7 +13,9 @@ from tests.simulation.world.build import config_of, install
 from tests.simulation.world.machine import SYNC_S, Data, Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
+from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import Mishap, World
+from zkprov.ensemble.server_files import as_static
 from zkprov.model import disk_mark
 from zkprov.model.server import Role
 
@@ -206,6 +208,22 @@ def new_setting(world: World) -> None:
     """No fault: the operator adds a setting for all hosts to the inventory."""
     for machine in world.machines.values():
         machine.host = replace(machine.host, settings={**machine.host.settings, "maxClientCnxns": "500"})
+
+
+def overwrite(world: World, machine: Machine) -> None:
+    """Another program writes a static zoo.cfg with the present members. The server keeps running."""
+    config, host = live_config(world), machine.host
+    if config is not None and host.zoo_cfg in machine.files:
+        files = as_static({"zoo.cfg": machine.files[host.zoo_cfg]}, config.at_version(0), host)
+        machine.files[host.zoo_cfg] = files["zoo.cfg"]
+        world.react()
+
+
+def own_unit(world: World, machine: Machine) -> None:
+    """No fault: the server has a unit of the operator, which starts a fixed release."""
+    start = f"/opt/zookeeper-{machine.release}/bin/zkServer.sh start-foreground {machine.host.zoo_cfg}"
+    machine.files[unit_path(machine.host)] = f"[Service]\nExecStart={start}\n"
+    world.react()
 
 
 def repair(world: World) -> None:

@@ -1,0 +1,49 @@
+"""The acknowledged writes that `heal` and `recover` must keep, although each of them gives up others."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from tests.simulation.world.history import Transaction
+from tests.simulation.world.oracle import is_healthy
+from tests.simulation.world.world import World
+
+
+def acknowledged_on_disks(world: World) -> dict[str, Transaction]:
+    """Machine → the last acknowledged transaction on its disk."""
+    found = {}
+    for machine in world.machines.values():
+        steps = machine.data.last.backwards() if machine.data is not None else ()
+        last = next((step for step in steps if any(end.contains(step) for end in world.acknowledged)), None)
+        if last is not None and last.zxid:
+            found[machine.name] = last
+    return found
+
+
+class KeptWrites:
+    """What the disks of the kept side, or the surviving disks, had when the last repair began."""
+
+    def __init__(self) -> None:
+        self._kept: dict[str, Transaction] = {}
+        self._given_up: tuple[Transaction, ...] = ()
+
+    def begin(self, on_disks: Mapping[str, Transaction], kept: Collection[str], ends: Collection[Transaction]) -> None:
+        """`on_disks`: by `acknowledged_on_disks`. `ends`: `World.acknowledged` at the same moment."""
+        self._kept = {name: last for name, last in on_disks.items() if name in kept}
+        self._given_up = tuple(ends)
+
+    def forget(self, names: Collection[str]) -> None:
+        """For disks that a fault has destroyed or replaced since."""
+        self._kept = {name: last for name, last in self._kept.items() if name not in names}
+
+    def lost_from(self, world: World) -> list[str]:
+        """The machines whose writes a healthy ensemble lacks. Writes that have continued their history count too."""
+        if not self._kept or not is_healthy(world):
+            return []
+        present = world.leaders[0].applied
+        later = [end for end in world.acknowledged if end not in self._given_up]
+
+        def is_kept(last: Transaction) -> bool:
+            return present.contains(last) and all(present.contains(end) for end in later if end.contains(last))
+
+        return [name for name, last in self._kept.items() if not is_kept(last)]

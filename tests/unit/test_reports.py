@@ -313,7 +313,14 @@ def test_a_table_in_a_log_has_no_blanks_at_the_ends_of_its_lines(capsys: pytest.
 @pytest.mark.parametrize(
     ("holder", "following"),
     [
-        ("", ["zkprov resume  continues run 4f1c00, which stopped at step 2", "zkprov abort  ends that run"]),
+        (
+            "",
+            [
+                "zkprov resume  continues run 4f1c00, which stopped at step 2",
+                "zkprov abort  ends that run",
+                "if resume cannot continue: bring zk2 back",
+            ],
+        ),
         (
             "ann@here run 4f1c00",
             ["zkprov status  again in 10 s: run 4f1c00 of ann@here is running (step 2), or was just killed"],

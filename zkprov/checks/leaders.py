@@ -307,9 +307,19 @@ def _no_leader(topology: Topology, purpose: Purpose) -> GateResult:
         names = ", ".join(f.name for f in silent)
         summary = f"no leader among the servers asked; not asked: {names}"
         return result(Verdict.UNKNOWN, summary, how_to_ask_all(topology), evidence)
+    if followed := _silent_leaders(topology):
+        summary = f"no leader answers; members that serve follow {topology.names_of(followed)}"
+        return result(Verdict.FAIL, summary, remedy, evidence)
     if any(f.up for f in topology.members):
         return result(Verdict.FAIL, "no leader", remedy, evidence)
     return result(Verdict.UNKNOWN, "no member answers", remedy, evidence)
+
+
+def _silent_leaders(topology: Topology) -> list[int]:
+    """The ids of the members that do not answer, but that a serving member reports as its leader."""
+    followed = {leader_followed(f, topology.survey) for f in topology.members if f.serving}
+    silent = (topology.member_id(f) for f in topology.members if not f.up)
+    return sorted(server_id for server_id in silent if server_id in followed)
 
 
 def _following_others(topology: Topology, leader: Leader) -> list[Evidence]:

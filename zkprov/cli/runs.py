@@ -124,6 +124,8 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
 
     An unfinished recovery or restore can be ended only if it has not moved data aside yet.
 
+    If no run is unfinished, this removes the fences that ended runs have left on hosts which did not answer.
+
     RUN is the id of the run; see `zkprov help resume` for when it is needed.
     """
     from zkprov.operations.recover.abort import abort_recovery

@@ -167,9 +167,10 @@ def _print(
     health: Health, output: str, *, gates: bool, screen: WatchScreen | None = None, trees: Compared | None = None
 ) -> StatusDocument:
     """Print the result. `screen`: that of `--watch`."""
+    from zkprov.cli.runs_here import runs_here
     from zkprov.reports.documents import status_document
 
-    document = status_document(health, trees)
+    document = status_document(health, trees, runs_here(click.get_current_context(), health.topology.survey))
     if (known := account()) is not None:
         known.judged(document)
     import msgspec

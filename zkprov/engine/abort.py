@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.result import Result
+from zkprov.model.disk_facts import CONTROL
 from zkprov.model.members import Members
 from zkprov.model.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
@@ -29,36 +30,37 @@ def aborted_result(
     `needs`: commands for a member that is not as it was before the run; with any, the exit code is 4
     `more`: other commands
     """
+    fenced = _may_have_fence(run, live, fenced)
+    known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
+    release = (f"make {', '.join(known)} reachable, then: zkprov abort  removes the fence",) if known else ()
     return Result(
         run.plan.id,
         State.ABORTED,
         4 if needs else 0,
         f"Aborted run {run.plan.id}.",
         undone=undone or "",
-        stands=f"members {live}" + f"; {stands}" * bool(stands) + fences_left(run, live, fenced),
-        next=(*needs, *more),
+        stands=f"members {live}" + f"; {stands}" * bool(stands) + _fences_left(run, fenced, known),
+        next=(*needs, *release, *more),
     )
 
 
-def fences_left(run: ActiveRun, live: Members, fenced: Sequence[str]) -> str:
-    """Where the run's fence remains, and how to remove it.
+def _may_have_fence(run: ActiveRun, live: Members, unreached: Sequence[str]) -> list[str]:
+    """A run fences the host of a leaving server only once that server is no longer a member."""
+    staying = {leaver.host for leaver in run.plan.leavers if leaver.server.id in live.ids}
+    return [name for name in unreached if name not in staying]
 
-    A server that is being removed may no longer be in the inventory. Then no variable says where its fence is.
+
+def _fences_left(run: ActiveRun, fenced: Sequence[str], known: Sequence[str]) -> str:
+    """Where the run's fence remains. `known`: the hosts that are in the inventory.
+
+    A server that is being removed may no longer be there. Then no variable says where its fence is.
     """
-    known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
-    removals = {name: shell_command("rm {}", run.ensemble.host(name).fence_file) for name in known}
-    texts = [
-        f"; {name} could not be reached and still has this run's fence, which stops other runs: on {name}, {remove}"
-        for name, remove in removals.items()
-    ]
-    # a run fences the host of a leaving server only once that server is no longer a member
-    gone = [x for x in run.plan.leavers if x.host in fenced and x.host not in known and x.server.id not in live.ids]
-    return "".join((*texts, *(_unseen(x) for x in gone)))
+    texts = [f"; {name} could not be reached and still has this run's fence" for name in known]
+    gone = [leaver for leaver in run.plan.leavers if leaver.host in fenced and leaver.host not in known]
+    return "".join((*texts, *map(_unseen, gone)))
 
 
 def _unseen(leaver: Leaver) -> str:
-    from zkprov.hosts.ansible.host import CONTROL
-
     remove = shell_command("rm {}", f"{CONTROL}/{plain_name(leaver.host)}/run")
     return (
         f"; {leaver.host} is not in this inventory, so its server may still run, and this run's fence may still be there: "

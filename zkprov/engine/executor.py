@@ -20,7 +20,7 @@ from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal import Journal, NotRecorded
 from zkprov.engine.result import Result
-from zkprov.engine.run_texts import stop_text
+from zkprov.engine.run_texts import remedy_before, remedy_of, stop_text
 from zkprov.ensemble.clock import Clock
 from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.ledger import Ledger
@@ -86,9 +86,8 @@ class Executor(ActiveRun):
             if isinstance(wrong, GateFailed):
                 failed = self._fail(step, wrong.gate.summary, wrong.gate, code=3 if wrong.gate.unsafe else 4)
                 return self._with_time_limit(failed, wrong)
-            return self._fail(
-                step, str(wrong), None, wrong.remedy, wrong.exit_code if isinstance(wrong, BusyError) else 4
-            )
+            code = wrong.exit_code if isinstance(wrong, BusyError) else 4
+            return self._fail(step, str(wrong), None, remedy_of(wrong), code)
         except Exception:
             self._try_state(State.STOPPED, self.current_step.number if self.current_step else 1)
             raise
@@ -97,8 +96,9 @@ class Executor(ActiveRun):
             self.unfence()
             self.end(State.DONE, len(self.plan.steps))
         except ZkprovError as problem:
+            remedy = remedy_before(problem, "zkprov resume")
             return self.stopped_result(
-                self.current_step, InterruptedRun(problem.problem, place=problem.place, remedy="zkprov resume")
+                self.current_step, InterruptedRun(problem.problem, place=problem.place, remedy=remedy)
             )
         final, (more, following) = self.plan.final, self.handler.summary(self)
         return Result(
@@ -195,7 +195,8 @@ class Executor(ActiveRun):
             return self.stopped_result(self._first_step_to_repeat(step), stopped, undone or "")
         except (ZkprovError, GateFailed) as problem:
             self._try_state(State.STOPPED, self._first_step_to_repeat(step).number)
-            again = ("zkprov resume", "zkprov abort")
+            first = remedy_of(problem).splitlines() or advice
+            again = tuple(dict.fromkeys((*first, "zkprov resume", "zkprov abort")))
             failed = "the step could not be undone" if undone is None else "the end of the run could not be recorded"
             stands = "" if undone else self.stands or "unknown: see zkprov status"
             evidence = (*evidence, f"{failed}: {problem}")
@@ -208,7 +209,7 @@ class Executor(ActiveRun):
         if undone is not None:
             self.stands, others = "", others or ("zkprov abort",)
         stands = self.handler.left_standing(self, step)
-        following = (*advice, "zkprov resume", *others)
+        following = tuple(dict.fromkeys((*advice, "zkprov resume", *others)))
         return Result(self.plan.id, State.STOPPED, code_if_stopped, headline, evidence, undone or "", stands, following)
 
     def _with_time_limit(self, result: Result, failure: GateFailed) -> Result:

@@ -7,6 +7,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from zkprov.checks.verdict import GateResult
+from zkprov.engine.gates import GateFailed
+from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
@@ -51,6 +53,27 @@ def stop_text(plan: Plan, step: Step, why: GateResult | str) -> tuple[str, tuple
         rule = re.match(r"R\d+\b", why.gate)
     named = f" ({rule[0]})" if rule and f"({rule[0]})" not in reason else ""
     return f"Stopped at step {step.number} of {len(plan.steps)}: {reason.rstrip('.')}{named}.", evidence
+
+
+def remedy_of(problem: ZkprovError | GateFailed) -> str:
+    """What the operator must do about the problem; empty if that is unknown."""
+    if isinstance(problem, GateFailed):
+        return problem.gate.remedy
+    if isinstance(problem, UnreachableError) and not problem.remedy:
+        return f"make {problem.place or 'the host'} reachable for zkprov"
+    return problem.remedy
+
+
+def remedy_before(problem: ZkprovError | GateFailed, *commands: str) -> str:
+    """The remedy of the problem, and then those of `commands` that it does not name.
+
+    A run that was taken over gets no commands, because another process continues it.
+    """
+    remedy = remedy_of(problem)
+    if remedy and isinstance(problem, InterruptedRun):
+        return remedy
+    more = [command for command in commands if command.partition("  ")[0] not in remedy]
+    return "\n".join((*remedy.splitlines(), *more))
 
 
 def paused_text(reason: str) -> str:

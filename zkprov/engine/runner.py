@@ -19,11 +19,13 @@ from zkprov.engine.executor import Executor, why_too_late
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, OwnRun, handler_of
 from zkprov.engine.journal import Journal, Run
+from zkprov.engine.left_fences import holder_after_release, release_hosts, remedy_of_unknown_run, remedy_without_plan
 from zkprov.engine.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
 from zkprov.engine.result import Result
 from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
 from zkprov.engine.resume.repair import repair_leftovers
 from zkprov.engine.resume.run_origin import as_recorded
+from zkprov.engine.run_texts import remedy_before
 from zkprov.engine.staleness import (
     already_applied,
     check_rendering,
@@ -153,11 +155,11 @@ class Runner:
                 return self._carry_out(run, 1, endpoints)
 
     def check_free(self, plan: Plan) -> None:
-        """Raises `BusyError` if another run has a host of the plan."""
+        """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""
 
         def fenced_by(name: str) -> str | None:
             try:
-                return self.ensemble.host(name).fenced_by()
+                return holder_after_release(self.ensemble.host(name), self.ensemble.last, self.journal, self.handlers)
             except ZkprovError:
                 if plan.may_be_silent(name):
                     return None
@@ -170,17 +172,13 @@ class Runner:
 
     def _busy_host(self, name: str, holder: str) -> BusyError:
         """The error for a host that has the fence of run `holder`."""
-        # the fence of a run without a plan begins with its command
-        command, dash, _ = holder.partition("-")
-        if dash and command in self.handlers and (remedy := self.handlers[command].unfinished):
+        if remedy := remedy_without_plan(holder, self.handlers):
             return BusyError(f"run {holder} is unfinished", place=name, remedy=remedy)
         survey = self.ensemble.survey()  # the run may have begun after the last one
         found = find_open_run(survey, self.journal, self.ensemble.inventory.ensemble, self.handlers)
         if found is None and ledger_of(survey) is not None:
-            remedy = 'see the docs, "Interrupted runs", for how to release the host'
-            return BusyError(
-                f"run {holder} blocks this host, but the ensemble has no unfinished run", place=name, remedy=remedy
-            )
+            what = f"run {holder} blocks this host, but the ensemble has no unfinished run"
+            return BusyError(what, place=name, remedy=remedy_of_unknown_run(holder, name))
         if found is None or found.run != holder:
             found = OpenRun(holder, 0)
         return unfinished(found, name)
@@ -220,7 +218,9 @@ class Runner:
                 return self._carry_out(run, standing.head, endpoints)
 
     def abort(self, only: str = "", *, ledger_only: bool = False) -> Result | None:
-        """Ends the unfinished run, and removes a joiner that has no vote yet. Returns None if there is no such run.
+        """Ends the unfinished run, and removes a joiner that has no vote yet.
+
+        Without such a run, this removes the fences that ended runs have left. Returns None if there are none either.
 
         `only`: as for `resume`
         `ledger_only`: change no host, whoever wrote the run. That is also done if no zkprov can have written it.
@@ -238,7 +238,7 @@ class Runner:
             if own is not None and (standing is None or standing.run == own.id):
                 raise not_aborted(own, only)
             if standing is None:
-                return None
+                return None if ledger_only else release_hosts(self.ensemble, self.journal, self.handlers, only)
             if not (ledger_only or self.acceptance.flaw(standing)):
                 self.acceptance.accept(standing, ledger, only)
             with locked(self, ledger, standing.run, ignore_pause=True):
@@ -260,7 +260,7 @@ class Runner:
                     left = run.unfence(given_up=True)
                     run.end(State.ABORTED, standing.head)
                 except (ZkprovError, GateFailed) as wrong:
-                    remedy = getattr(wrong, "remedy", "") or "zkprov abort\nzkprov resume    continues it instead"
+                    remedy = remedy_before(wrong, "zkprov abort", "zkprov resume    continues it instead")
                     return emit_run_ended(
                         run, run.stopped_result(step, InterruptedRun(f"not aborted: {wrong}", remedy=remedy))
                     )

@@ -30,7 +30,7 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     leader = health.gate("one leader")
     live = health.topology.live
     if live is None or leader.stops:
-        raise NotHealthyError(leader.summary, place="one leader", remedy="zkprov status")
+        raise NotHealthyError(leader.summary, place="one leader", remedy=f"{leader.remedy}\nzkprov status".strip())
     season = plan.options.season_s
     shown = {i for i in live.voters if (f := health.topology.member(i)) is not None and has_list_on_disk(f, live)}
     # an empty server that is allowed to vote is a newcomer, even if the ledger is new (R2)

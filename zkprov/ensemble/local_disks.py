@@ -15,11 +15,22 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace, FailedWrite, Peer, ProcessFacts
+from zkprov.model.disk_facts import (
+    READS_WITHIN_S,
+    TOGETHER_S,
+    Disk,
+    DiskSpace,
+    FailedWrite,
+    Peer,
+    ProcessFacts,
+    run_in_fence,
+)
+from zkprov.model.errors import ZkprovError
 from zkprov.model.facts import Fact
 from zkprov.model.inventory import InventoryHost
 
 if TYPE_CHECKING:
+    from zkprov.hosts.host import Host
     from zkprov.hosts.local.processes import ServerProcess
 
 AGAIN_S = 0.9
@@ -82,6 +93,7 @@ class LocalLook:
             peers=peers,
             rooms=rooms,
             unwritten=FailedWrite(*said) if said else None,
+            fence=_fence_holder(here),
         )
         missing = f"{host.zoo_cfg}: missing"
         others = [s.zoo_cfg for s in self._running if str(Path(s.zoo_cfg).parent) == host.zoo_cfg_dir]
@@ -96,6 +108,13 @@ class LocalLook:
         from zkprov.hosts.local.processes import running_servers
 
         return tuple(running_servers())
+
+
+def _fence_holder(host: Host) -> str:
+    try:
+        return run_in_fence(host.fenced_by() or "")
+    except ZkprovError:
+        return ""
 
 
 def _facts_of(server: ServerProcess) -> ProcessFacts:

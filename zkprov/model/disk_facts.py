@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import msgspec
 
 from zkprov.model.certificates import Stores
@@ -9,6 +11,15 @@ from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.disclosure import Withheld
 from zkprov.model.members import Members
 from zkprov.model.starting import StartProblem
+
+CONTROL = "/var/lib/zkprov"
+"""Folder of the control folders on hosts. `<host>/run` is the fence, and `<host>/disabled` keeps a server from starting."""
+
+
+def run_in_fence(text: str) -> str:
+    """The id of the run in the text of a fence; empty if the text has none."""
+    found = re.match(r"(\w[\w-]{0,39})(?: |\Z)", text, re.ASCII)
+    return found[1] if found else ""
 
 
 class ListOnDisk(msgspec.Struct, frozen=True):
@@ -147,6 +158,7 @@ class Disk(msgspec.Struct, frozen=True):
         unknown
     `written_by_server`: whether ZooKeeper itself wrote it last, together with a new configuration
     `process`: that of the running server; None if none runs or it cannot be seen
+    `fence`: the run that has the host's fence; empty if none has, or if zkprov may not read it
     """
 
     my_id: int | None
@@ -177,6 +189,7 @@ class Disk(msgspec.Struct, frozen=True):
     process: ProcessFacts | None = None
     unit_differs: bool = False
     withheld: Withheld = msgspec.field(default_factory=Withheld)
+    fence: str = ""
 
     @property
     def own_unit(self) -> str:

@@ -126,6 +126,14 @@ OPEN_RUN = re.compile(
     r'\{"run":"([\w-]{1,40})","state":"(?:running|stopped)","head":(\d{1,4}),(?:"attempt":\d+,"who":"([^"\\]+)")?'
 )
 """How `/zkprov/run` begins while its run can be resumed or aborted."""
+ENDED_RUN = re.compile(r'\{"run":"([\w-]{1,40})","state":"(?:done|undone|aborted)","head":\d{1,4},"attempt":(\d{1,6}),')
+
+
+class EndedRun(msgspec.Struct, frozen=True):
+    """A run that has ended, and the number of its last attempt."""
+
+    run: str
+    attempt: int
 
 
 class OpenRun(msgspec.Struct, frozen=True):
@@ -179,3 +187,9 @@ class LedgerEntries(msgspec.Struct, frozen=True):
         """The run that can be resumed or aborted; None if the last one has ended."""
         found = OPEN_RUN.match(self.run)
         return OpenRun(found[1], int(found[2]), found[3] or "", bool(self.lock_holder)) if found else None
+
+    @property
+    def ended_run(self) -> EndedRun | None:
+        """The last run, if it has ended."""
+        found = ENDED_RUN.match(self.run)
+        return EndedRun(found[1], int(found[2])) if found else None

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 BUDGET = 2_900_000
 """Bytes of all files together. In base64 and JSON, they stay below the limit for an answer."""
 MOST_FLAG_BYTES = 65536
+MOST_FENCE_BYTES = 100
 START_UNCERTAIN_S = 0.05
 """The start of a process is known in clock ticks."""
 
@@ -48,6 +49,7 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     found["room"] = {path: room_at(path) for path in data}
     found["unwritten"] = unwritten(wanted["log"], time.time())
     found["connected"] = connected(wanted["ports"], established(wanted["ports"], users=users))
+    found["fence"] = record(wanted["fence"], "", MOST_FENCE_BYTES, [MOST_FENCE_BYTES])
     found["unit"] = read_unit(unit)
     found["command"] = wait_for(command)
     return found

@@ -24,12 +24,13 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.events import rfc3339
 from zkprov.engine.result import Result
 from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.ledger_entries import LEFT_BEHIND, LedgerEntries, Retired
+from zkprov.model.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.shell import shell_command
 from zkprov.model.znode_stats import Compared
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import start_members
 from zkprov.reports.dependent_rows import DependentRow, dependent_rows
+from zkprov.reports.run_advice import RunsHere, about_fences, about_unfinished_run
 from zkprov.reports.server_rows import ServerRow, is_rogue, server_row, unasked_row
 
 ANY_RUN = re.compile(r'(\{"run":"[\w-]{1,40}","state":"[a-z]{1,20}","head":\d{1,4}),')
@@ -157,7 +158,7 @@ def as_json(document: object) -> str:
     return msgspec.json.format(msgspec.json.encode(document), indent=2).decode()
 
 
-def status_document(health: Health, trees: Compared | None = None) -> StatusDocument:
+def status_document(health: Health, trees: Compared | None = None, here: RunsHere | None = None) -> StatusDocument:
     """Everything that `status` reports. The text for people has nothing that is not in here."""
     topology, survey = health.topology, health.topology.survey
     live, ledger = topology.live, ledger_of(survey)
@@ -201,7 +202,7 @@ def status_document(health: Health, trees: Compared | None = None) -> StatusDocu
         servers=sorted(rows, key=lambda r: (r.id is None, r.id or 0, r.name)),
         gates=[gate_row(g) for g in health.gates],
         retired=[RetiredRow(r.id, r.host, r.since_ms, r.where, r.fate) for r in (ledger.retired if ledger else ())],
-        next=_next(health),
+        next=_next(health, here or RunsHere()),
         incidents=[_incident(i) for i in health.incidents],
         time=rfc3339(survey.began),
         trees=trees,
@@ -276,22 +277,6 @@ def _run(text: str) -> str | None:
     return f"{found[1]}}}" if found else text or None
 
 
-def _unfinished(known: LedgerEntries | None) -> list[str]:
-    """What to do about a run that has not ended. While its lock is held, the run continues."""
-    found = known.open_run if known else None
-    if known is None or found is None:
-        return []
-    if found.running:
-        who = known.lock_holder.partition(" ")[0]
-        return [
-            f"zkprov status  again in 10 s: run {found.run} of {who} is running (step {found.step}), or was just killed"
-        ]
-    return [
-        f"zkprov resume  continues run {found.run}, which stopped at step {found.step}",
-        "zkprov abort  ends that run",
-    ]
-
-
 def _open_work(left: Retired, topology: Topology) -> list[str]:
     """What is left to do about a server that was removed, but neither stopped nor moved aside."""
     retire = ": " + shell_command("zkprov remove-node {}", left.host) if can_finish_removal(topology, left) else ""
@@ -302,7 +287,7 @@ def _open_work(left: Retired, topology: Topology) -> list[str]:
     ]
 
 
-def _next(health: Health) -> list[str]:
+def _next(health: Health, here: RunsHere) -> list[str]:
     if health.incidents:
         steps = [step for i in health.incidents for step in i.next]
         beside = any(len(i.sides) > 1 for i in health.incidents)
@@ -310,7 +295,7 @@ def _next(health: Health) -> list[str]:
     if lone := lone_standalone(health.topology.survey):
         return [how_to_convert(lone)]
     known = ledger_of(health.topology.survey)
-    if health.condition is not Condition.UNSAFE and (first := _unfinished(known)):
+    if health.condition is not Condition.UNSAFE and (first := about_unfinished_run(health, here)):
         return first  # until that run ends, every other change is refused
     remedies = [g.remedy for g in health.gates if g.verdict is not Verdict.PASS and g.remedy and (g.stops or g.unsafe)]
     if REPAIR in remedies:
@@ -326,6 +311,7 @@ def _next(health: Health) -> list[str]:
         return ["keep clients away from the other side", *following]
     seen = health.topology.survey.servers
     following += [str(f.disk) for f in seen if f.disk.outcome is Outcome.ANOTHERS and not f.up][:3]
+    following += about_fences(here)
     owed = [r for r in (known.retired if known else ()) if r.fate == LEFT_BEHIND]
     following += [step for r in owed[:3] for step in _open_work(r, health.topology)]
     if seen and all(not f.up and f.disk.outcome is Outcome.ABSENT for f in seen):

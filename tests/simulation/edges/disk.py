@@ -77,7 +77,8 @@ def read_disk(world: World, host: InventoryHost) -> Fact[Disk]:
     if fact.value is None:
         return fact
 
-    disk = replace(fact.value, history=_history(machine.data, is_in_use=server is not None))
+    history = _history(machine.data, is_in_use=server is not None)
+    disk = replace(fact.value, history=history, fence=machine.fence[0] if machine.fence else "")
     return replace(fact, value=disk if server is None else _with_process(disk, server, host))
 
 

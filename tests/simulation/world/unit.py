@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 from functools import lru_cache
 
-from zkprov.hosts.ansible.host import CONTROL
 from zkprov.hosts.systemd_unit import render_unit
+from zkprov.model.disk_facts import CONTROL
 from zkprov.model.inventory import InventoryHost
 
 JAVA, JAVA_MAJOR = "/usr/bin/java", 17

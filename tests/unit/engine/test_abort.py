@@ -51,9 +51,10 @@ def ended(inventory: Inventory, made: Plan, step: Step, fenced: str, undone: str
     return given_up(run, step, step.after, undone, (fenced,))
 
 
-def test_a_fence_that_is_left_is_named_with_its_file() -> None:
-    said = ended(inventory_of(), plan(), plan().steps[0], "zk4", "this step changed nothing").stands
-    assert "zk4 could not be reached" in said and "on zk4, rm /var/lib/zkprov/zk4/run" in said
+def test_a_fence_that_is_left_is_named_with_its_remedy() -> None:
+    result = ended(inventory_of(), plan(), plan().steps[0], "zk4", "this step changed nothing")
+    assert "zk4 could not be reached and still has this run's fence" in result.stands
+    assert result.next == ("make zk4 reachable, then: zkprov abort  removes the fence",)
 
 
 def test_who_left_the_inventory_too_is_named_with_its_server_and_its_fence() -> None:

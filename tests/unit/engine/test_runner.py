@@ -136,7 +136,7 @@ def test_a_wait_is_ended_wherever_its_server_is(kind: StepKind, tmp_path: Path) 
     [
         ("abc", "run abc by root@vm is unfinished", "zkprov resume    continues it\nzkprov abort    ends it instead"),
         ("def", "run abc is unfinished", "zkprov resume    continues it\nzkprov abort    ends it instead"),
-        ("", "run abc blocks this host, but the ensemble has no unfinished run", 'see the docs, "Interrupted runs"'),
+        ("", "run abc blocks this host, but the ensemble has no unfinished run", "if run abc is unfinished on another"),
     ],
 )
 def test_a_host_that_another_run_has(run: str, said: str, remedy: str, tmp_path: Path) -> None:

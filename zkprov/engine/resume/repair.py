@@ -17,7 +17,8 @@ from zkprov.ensemble.endpoints import endpoints_of
 from zkprov.ensemble.moved_members import look_where_they_are
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.facts import Survey
-from zkprov.plan.step import StepKind
+from zkprov.plan.plan import Plan
+from zkprov.plan.step import Step, StepKind
 
 
 class _Runner(RunContext, Protocol):
@@ -36,6 +37,19 @@ class InterruptedPlanRun(PlanRun):
     def ensure_alone(self) -> None:
         """Raises `BusyError` if another process of this machine is at work on the run."""
         self._runner.take_process_lock(self.plan.id, self.attempt)
+
+
+def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
+    """Whether `repair_leftovers` may bring the quorum back, because the run itself may have ended it."""
+    if endpoints_of(survey):
+        return False
+    return adds_second_voter(step) or (plan.rolls and step.kind is StepKind.RESTART)
+
+
+def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
+    """The members that need not serve when the run is resumed at `step`, because it starts them or does without them."""
+    starts = step.kind in (StepKind.RESTART, StepKind.RETURN)
+    return plan.excused(step.number) | ({step.server} if starts else set())
 
 
 def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, touches_hosts: bool = True) -> Survey:

@@ -25,6 +25,7 @@ from zkprov.hosts.host import (
 from zkprov.hosts.private_files import ZOO_CFG, Privacy
 from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
 from zkprov.model.boot import Boot
+from zkprov.model.disk_facts import CONTROL
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.layout import Layout
@@ -32,8 +33,6 @@ from zkprov.model.members import Members
 from zkprov.model.release import Release
 from zkprov.resources import program
 
-CONTROL = "/var/lib/zkprov"
-"""Folder of the control folders on hosts. `<host>/run` is the fence, and `<host>/disabled` keeps a server from starting."""
 _COMMAND_S = 130.0
 STOP_MORE_S = 50.0
 """Additional time to end a server by force, and for the connection."""

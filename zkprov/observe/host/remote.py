@@ -19,7 +19,17 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model import disk_mark
 from zkprov.model.certificates import LOCATIONS, Stores, tls_settings
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.disk_facts import READS_WITHIN_S, TOGETHER_S, Disk, DiskSpace, FailedWrite, Peer, ProcessFacts
+from zkprov.model.disk_facts import (
+    CONTROL,
+    READS_WITHIN_S,
+    TOGETHER_S,
+    Disk,
+    DiskSpace,
+    FailedWrite,
+    Peer,
+    ProcessFacts,
+    run_in_fence,
+)
 from zkprov.model.errors import UnreachableError
 from zkprov.model.facts import Fact, Outcome
 from zkprov.model.inventory import InventoryHost
@@ -166,6 +176,7 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
         **stores,
         "store_program": module_text("key_stores"),
         "log": host.log_dir,
+        "fence": f"{CONTROL}/{host.name}/run",
         "ports": [host.quorum_port, host.election_port],
         "others": list(host.other_servers),
         "unit": host.unit,
@@ -199,6 +210,7 @@ class _Answer(msgspec.Struct, frozen=True):
     hidden: bool
     unit: Unit | None
     command: _Command | None
+    fence: _Path = _Path()
 
 
 def look_of(host: InventoryHost, answer: _Answer) -> RemoteLook:
@@ -241,6 +253,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         config_writable=runs.writes if runs else None,
         rooms=tuple(DiskSpace(path, *found) for path, found in answer.room.items() if found is not None),
         unwritten=FailedWrite(*answer.unwritten) if answer.unwritten else None,
+        fence=_fence_holder(answer.fence),
     )
     missing = f"{host.zoo_cfg}: missing"
     if others and runs is None and missing in value.problems:
@@ -250,6 +263,13 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
             value, problems=problems, server_elsewhere=elsewhere, server_file=others[0].path
         )
     return msgspec.structs.replace(disk, value=value)
+
+
+def _fence_holder(file: _Path) -> str:
+    try:
+        return run_in_fence(base64.b64decode(file.data or "").decode())
+    except ValueError:
+        return ""
 
 
 def _active(host: InventoryHost, answer: _Answer) -> bool | None:

@@ -16,10 +16,10 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.host_files import read_installed
 from zkprov.ensemble.server_files import render_checked
 from zkprov.ensemble.watch import Watcher
-from zkprov.hosts.ansible.host import CONTROL
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.model.adopted_settings import WHITELIST, adopted_whitelist, words_in
 from zkprov.model.config.secrets import Seal
+from zkprov.model.disk_facts import CONTROL
 from zkprov.model.errors import BadInput
 from zkprov.model.facts import Fact, Outcome, ServerFacts
 from zkprov.model.installed import Installed

@@ -20,6 +20,7 @@ from zkprov.engine.active_run import LOOK_S, PlanRun
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.journal import Run
+from zkprov.engine.left_fences import holder_after_release
 from zkprov.engine.open_run import idle_run_on, unfinished
 from zkprov.engine.result import Result
 from zkprov.engine.run_texts import stop_text
@@ -123,7 +124,8 @@ class StartRun(PlanRun):
     def _fenced_host(self, name: str) -> Host:
         """The host, with this run's fence, or with that of a run which cannot continue until the server is back."""
         host = self.ensemble.host(name)
-        if idle := idle_run_on(self.journal, host.fenced_by(), name, self.runner.handlers):
+        holder = holder_after_release(host, self.ensemble.last, self.journal, self.runner.handlers)
+        if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
             host.fence(idle.id, idle.attempt)
         else:
             host.fence(self.plan.id, self.attempt)

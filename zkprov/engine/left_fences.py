@@ -1,0 +1,111 @@
+"""Finds and removes the fences of runs that have ended. A run leaves its fence on a host that it cannot reach."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+
+from zkprov.checks.newcomers import ledger_of
+from zkprov.engine.handler import Handler
+from zkprov.engine.journal import Journal
+from zkprov.engine.open_run import begins_without_quorum
+from zkprov.engine.result import Result
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.tasks import at_once
+from zkprov.hosts.host import Host
+from zkprov.model.errors import BusyError, ZkprovError
+from zkprov.model.facts import Survey
+from zkprov.model.shell import shell_command
+from zkprov.plan.bounds import MOST_ATTEMPTS
+from zkprov.plan.run_state import OPEN_STATES, State
+
+
+def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
+    """How to continue the run `holder` if it has no plan; otherwise empty. The id of such a run begins with its command."""
+    command, dash, _ = holder.partition("-")
+    return handlers[command].unfinished if dash and command in handlers else ""
+
+
+def remedy_of_unknown_run(holder: str, name: str) -> str:
+    """What to do about the fence of a run that neither the ledger nor this machine's journal knows."""
+    abort = shell_command("zkprov abort {}", holder)
+    return (
+        f"if run {holder} is unfinished on another machine, resume or abort it there\n"
+        f"if it is certainly over, release {name}: {abort}"
+    )
+
+
+def last_attempt_of_ended(
+    holder: str, survey: Survey | None, journal: Journal, handlers: Mapping[str, Handler]
+) -> int | None:
+    """The last attempt of the run `holder`, if that run has certainly ended; otherwise None.
+
+    The ledger knows only its last run. A run that began without a quorum may be unfinished in another machine's journal.
+    """
+    ledger = ledger_of(survey) if survey is not None else None
+    if remedy_without_plan(holder, handlers) or (ledger and ledger.open_run and ledger.open_run.run == holder):
+        return None
+    attempts = []
+    if (record := journal.get_run(holder)) is not None:
+        if record.state not in OPEN_STATES:
+            attempts.append(record.attempt)
+        elif begins_without_quorum(record.kind, handlers):
+            return None
+    if ledger is not None and (ended := ledger.ended_run) is not None and ended.run == holder:
+        attempts.append(ended.attempt)
+    return max(attempts, default=None)
+
+
+def holder_after_release(
+    host: Host, survey: Survey | None, journal: Journal, handlers: Mapping[str, Handler]
+) -> str | None:
+    """Removes the fence of a run that has ended. Returns the run that has the host then.
+
+    If the same plan was applied again meanwhile, its later attempt keeps the fence.
+    """
+    holder = host.fenced_by()
+    attempt = last_attempt_of_ended(holder, survey, journal, handlers) if holder else None
+    if holder is None or attempt is None:
+        return holder
+    with contextlib.suppress(BusyError):
+        host.unfence(holder, attempt)
+    return host.fenced_by()
+
+
+def release_hosts(ensemble: Ensemble, journal: Journal, handlers: Mapping[str, Handler], only: str) -> Result | None:
+    """Removes the fences of ended runs from all hosts that answer. Returns None if there is no such fence.
+
+    The ledger must have no unfinished run.
+
+    `only`: the run that is meant; empty for any. By naming a run, the operator confirms that it is over.
+    """
+    survey = ensemble.last
+
+    def release(name: str) -> str:
+        try:
+            host = ensemble.host(name)
+            holder = host.fenced_by()
+        except ZkprovError:
+            return ""
+        if holder is None or only not in ("", holder) or remedy_without_plan(holder, handlers):
+            return ""
+        attempt = MOST_ATTEMPTS if only else last_attempt_of_ended(holder, survey, journal, handlers)
+        if attempt is None:
+            return ""
+        host.unfence(holder, attempt)
+        return "" if host.fenced_by() == holder else holder
+
+    names = [host.name for host in ensemble.inventory.hosts]
+    holders = dict(zip(names, at_once(ensemble.tasks, release, names), strict=True))
+    released = {name: holder for name, holder in holders.items() if holder}
+    if not released:
+        return None
+    return Result(
+        next(iter(released.values())),
+        State.ABORTED,
+        0,
+        f"Released {', '.join(released)}.",
+        tuple(f"{name}: removed the fence of run {holder}, which has ended" for name, holder in released.items()),
+        stands="no run is unfinished, and no server was changed",
+        next=("zkprov status",),
+    )

@@ -1,0 +1,73 @@
+"""What `status` advises about unfinished runs, and about the fences that runs have left on hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from zkprov.checks.health import Health
+from zkprov.checks.lost_quorum import not_serving, ways_to_quorum
+from zkprov.checks.newcomers import ledger_of
+from zkprov.checks.topology import how_to_bring_back
+from zkprov.model.facts import Survey
+from zkprov.model.ledger_entries import OpenRun
+
+
+class RunsHere(NamedTuple):
+    """What this machine's journal adds to a survey.
+
+    `unfinished`: the run that `resume` would continue
+    `repairs`: whether `resume` can continue it while the ensemble has no leader
+    `unneeded`: the members that need not serve before `resume`; None if the journal lacks the plan
+    `fences`: host → what to do about the fence that another run has there
+    """
+
+    unfinished: OpenRun | None = None
+    repairs: bool = False
+    unneeded: frozenset[int] | None = None
+    fences: Mapping[str, str] = {}
+
+
+def fence_holders(survey: Survey) -> dict[str, str]:
+    """Host → the run that has its fence."""
+    return {
+        facts.name: facts.disk.value.fence for facts in survey.servers if facts.disk.value and facts.disk.value.fence
+    }
+
+
+def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
+    """What to do about a run that has not ended; empty if there is none. What `resume` needs comes first."""
+    ledger = ledger_of(health.topology.survey)
+    run = here.unfinished or (ledger.open_run if ledger else None)
+    if run is None or health.topology.live is None:
+        return []
+    if run.running:
+        who = ledger.lock_holder.partition(" ")[0] if ledger and ledger.lock_holder else run.who
+        return [
+            f"zkprov status  again in 10 s: run {run.run} of {who} is running (step {run.step}), or was just killed"
+        ]
+
+    first, later = _repairs_around_resume(health, here)
+    then = "then " if first else ""
+    resume = f"zkprov resume  {then}continues run {run.run}, which stopped at step {run.step}"
+    return [*first, resume, "zkprov abort  ends that run", *later]
+
+
+def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], list[str]]:
+    """What the operator must repair before `resume`, and what the operator may have to repair."""
+    topology, leader = health.topology, health.gate("one leader")
+    if leader.stops and not here.repairs:
+        ways = [f"{command}  {what}".strip() for command, what in ways_to_quorum(topology)]
+        return ways or list(filter(None, [leader.remedy])), []
+
+    unneeded = here.unneeded or frozenset()
+    if not not_serving(topology) - unneeded:
+        return [], []
+    bring_back = how_to_bring_back(topology, unneeded)
+    if leader.stops or here.unneeded is None:
+        return [], [f"if resume cannot continue: {bring_back}"]
+    return [bring_back], []
+
+
+def about_fences(here: RunsHere) -> list[str]:
+    return list(dict.fromkeys(line for remedy in here.fences.values() for line in remedy.splitlines()))

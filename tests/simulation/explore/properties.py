@@ -20,7 +20,7 @@ from zkprov.engine.events import Event
 from zkprov.model.members import Members
 from zkprov.plan.run_state import OPEN_STATES, State
 
-FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge"})
+FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge", "overwrite"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "backup"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
@@ -205,7 +205,9 @@ class CheckedStage(SimulatedStage):
             _require(is_resumable, "the run is called unfinished, but has ended")
             return
         _require(not is_open, f"the run is called {result.state}, but is unfinished")
-        if result.state is not State.ABORTED:
+        # a start of too few servers is done, but its exit code says that there is still no quorum
+        lacks_quorum = outcome.name in ("restart", "resume") and outcome.exit_code == 4 and not world.leaders
+        if result.state is not State.ABORTED and not lacks_quorum:
             _require(
                 (outcome.exit_code == 0) is (result.state is State.DONE), f"{result.state}, exit {outcome.exit_code}"
             )

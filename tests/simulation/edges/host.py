@@ -29,7 +29,9 @@ class SimulatedHost:
         self._world = process.world
         connection = HostConnection(process, host.name)
         self._act, self._read = connection.act, connection.read
+        self._run_hook = connection.run_hook
         self._holder = Holder()
+        self._is_ready_to_stop = False
 
     # -- the fence
 
@@ -139,9 +141,14 @@ class SimulatedHost:
         self._act("start", host_state.start, self._world, self._holder)
 
     def before_stop(self) -> bool:
-        return False
+        if self._is_ready_to_stop or "before-stop" not in self._world.hooks or not self.is_active():
+            return False
+        self._is_ready_to_stop = self._run_hook("before-stop")
+        return True
 
     def stop(self, timeout_s: float) -> None:
+        self.before_stop()
+        self._is_ready_to_stop = False
         self._act("stop", host_state.stop, self._world, self._holder)
 
     def stop_observer(self, server: int, version: int, wait_s: float, timeout_s: float, ready: Event) -> bool:

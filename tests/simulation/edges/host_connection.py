@@ -58,3 +58,10 @@ class HostConnection:
         self._process.world.react()
         self._process.point(f"after {what} {self._name}")
         return result
+
+    def run_hook(self, name: str) -> bool:
+        """Returns whether the operator has this hook. Its points are `before hook NAME HOST` and `after hook NAME HOST`."""
+        if name not in self._process.world.hooks:
+            return False
+        self.act(f"hook {name}", lambda _: None, takes_s=PLAYBOOK_S)
+        return True

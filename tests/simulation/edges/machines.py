@@ -1,6 +1,6 @@
 """The protocol `Machines` in a simulated world.
 
-All hosts are reached over SSH. The operator has no hooks, no files of their own, and no archives on their machine.
+All hosts are reached over SSH. The operator has no files of their own, and no archives on their machine.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import NoReturn, TypeVar
 from tests.simulation.edges import host_software
 from tests.simulation.edges.disk import MemoryFiles, read_disk
 from tests.simulation.edges.host import SimulatedHost
-from tests.simulation.edges.host_connection import CONNECT_S, NO_ANSWER, PROGRAM_S, answering_machine
+from tests.simulation.edges.host_connection import CONNECT_S, NO_ANSWER, PROGRAM_S, HostConnection, answering_machine
 from tests.simulation.edges.host_state import open_ports
 from tests.simulation.edges.standalone import SimulatedStandalone
 from tests.simulation.process import Process
@@ -74,10 +74,10 @@ class SimulatedMachines:
         return SimulatedStandalone(self._process, host.host)
 
     def has_hook(self, playbooks: Path | None, name: str) -> bool:
-        return False
+        return name in self._world.hooks
 
     def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
-        return False
+        return HostConnection(self._process, host).run_hook(f"{when}-{phase}")
 
     def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
         """Each machine has a Python that is new enough."""

@@ -73,6 +73,7 @@ FAULTS = {
     "clone": "SERVERS",
     "manually add": "SERVERS",
     "manually remove": "SERVERS",
+    "overwrite": "SERVERS",
     "new port": "SERVERS",
     "overwrite": "SERVERS",
     "own unit": "SERVERS",

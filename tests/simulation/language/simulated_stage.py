@@ -44,7 +44,12 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "overwrite": faults.overwrite,
     "own unit": faults.own_unit,
 }
-ON_ALL_MACHINES = {"partition": faults.partition, "outage": faults.outage, "clone": faults.clone}
+ON_ALL_MACHINES = {
+    "partition": faults.partition,
+    "outage": faults.outage,
+    "clone": faults.clone,
+    "overwrite": faults.overwrite,
+}
 ON_WORLD = {
     "mend": faults.mend,
     "lose answer": faults.lose_answer,

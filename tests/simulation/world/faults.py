@@ -175,6 +175,15 @@ def outage(world: World, spares: Sequence[Machine]) -> None:
     world.advance(5)
 
 
+def overwrite(world: World, machines: Sequence[Machine]) -> None:
+    """A configuration manager writes a static zoo.cfg that lists only these machines. Running servers do not notice it."""
+    config = config_of(machines)
+    for machine in machines:
+        install(machine, config, static=True)
+        machine.written_at = world.now
+    world.react()
+
+
 def clone(world: World, machines: Sequence[Machine]) -> None:
     """The second machine gets a copy of the first one's disk, as from a snapshot of a virtual machine. It is not started."""
     original, other = machines

@@ -52,6 +52,8 @@ class World:
         self.cut: set[frozenset[str]] = set()
         self.mishap: Mishap | None = None
         self.acknowledged: list[Transaction] = []
+        self.hooks: set[str] = set()
+        """The operator's hooks, such as `before-stop`. Each only takes time, between two points."""
         self.clocks_ahead_s: dict[str, float] = {}
         self.slow_answers_s = 0.0
         self.changes = 0

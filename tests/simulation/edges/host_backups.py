@@ -136,7 +136,13 @@ def drop_received(machine: Machine) -> None:
     """A simulated machine never receives a backup, so there is nothing to remove."""
 
 
-CHANGING: dict[str, Callable[..., Any]] = {"copy": copy, "seal": seal, "drop": drop, "restore": restore}
+CHANGING: dict[str, Callable[..., Any]] = {
+    "copy": copy,
+    "seal": seal,
+    "drop": drop,
+    "restore": restore,
+    "drop_received": drop_received,
+}
 READING: dict[str, Callable[..., Any]] = {
     "data_size": data_size,
     "list": list_backups,
@@ -146,7 +152,6 @@ READING: dict[str, Callable[..., Any]] = {
     "reached": reached,
     "history": history,
     "disk_files": disk_files,
-    "drop_received": drop_received,
 }
 
 

@@ -20,7 +20,7 @@ from zkprov.engine.events import Event
 from zkprov.model.members import Members
 from zkprov.plan.run_state import OPEN_STATES, State
 
-FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge", "overwrite"})
+FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge", "old list"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "backup"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""

@@ -24,6 +24,7 @@ from tests.simulation.language.stage import Running, Stage
 from tests.simulation.language.summary import summary
 from tests.simulation.outcome import Outcome
 from zkprov.engine.events import Event
+from zkprov.model.errors import ZkprovError
 
 STEP_EVENTS = {"step.begun": When.BEFORE_STEP, "step.done": When.AFTER_STEP}
 
@@ -121,6 +122,9 @@ class Triggers:
             for trigger in due:
                 for action in trigger.actions:
                     self._do(action, running)
+        except ZkprovError:
+            # with such an error, a test makes the act of this point fail
+            raise
         except Exception as wrong:
             # raised here, it would reach zkprov, which might catch it
             self.failure = wrong

@@ -73,7 +73,7 @@ FAULTS = {
     "clone": "SERVERS",
     "manually add": "SERVERS",
     "manually remove": "SERVERS",
-    "overwrite": "SERVERS",
+    "old list": "SERVERS",
     "new port": "SERVERS",
     "overwrite": "SERVERS",
     "own unit": "SERVERS",

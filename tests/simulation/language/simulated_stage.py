@@ -48,7 +48,7 @@ ON_ALL_MACHINES = {
     "partition": faults.partition,
     "outage": faults.outage,
     "clone": faults.clone,
-    "overwrite": faults.overwrite,
+    "old list": faults.old_list,
 }
 ON_WORLD = {
     "mend": faults.mend,

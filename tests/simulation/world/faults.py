@@ -175,7 +175,7 @@ def outage(world: World, spares: Sequence[Machine]) -> None:
     world.advance(5)
 
 
-def overwrite(world: World, machines: Sequence[Machine]) -> None:
+def old_list(world: World, machines: Sequence[Machine]) -> None:
     """A configuration manager writes a static zoo.cfg that lists only these machines. Running servers do not notice it."""
     config = config_of(machines)
     for machine in machines:

@@ -52,7 +52,7 @@ SUITES = (
     Suite("unit", 5.5, 20, min(_CORES, 4)),
     Suite("cases", 0.25, 10, min(_CORES, 4)),
     Suite("simulation", 3, 30, min(_CORES, 4)),
-    Suite("real", 9.5, 120, min(_CORES, 4), _BY_FILE),
+    Suite("real", 10.5, 120, min(_CORES, 4), _BY_FILE),
     Suite("faults", 0.75, 90, min(_CORES, 4)),
     Suite("hosts", 7, 240, min(_CORES, 4)),
     Suite("incidents", 1.0, 30, min(_CORES, 4)),

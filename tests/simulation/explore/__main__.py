@@ -17,9 +17,10 @@ from functools import partial
 from multiprocessing import Pool
 from random import Random
 
+from tests.simulation.explore.branches import batches_of, play_together
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.every_point import Scenario, scenarios_of
-from tests.simulation.explore.findings import Findings, play_all
+from tests.simulation.explore.findings import Findings
 from tests.simulation.explore.rules import REPLACEMENTS
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
@@ -47,8 +48,9 @@ def main() -> int:
         scenarios = _scenarios(asked.kinds or KINDS)
         print(f"there are {len(scenarios):,} scenarios", file=sys.stderr)
         Random(asked.seed).shuffle(scenarios)
-        drawn = scenarios[: asked.scenarios]
-        jobs = [partial(play_all, drawn[first : first + BATCH]) for first in range(0, len(drawn), BATCH)]
+        jobs = [partial(play_together, batch) for batch in batches_of(scenarios[: asked.scenarios])]
+        # an exploration that ends early has still seen many kinds
+        Random(asked.seed).shuffle(jobs)
     findings = _do(jobs, asked.jobs)
     print(findings.as_scenarios(), findings, sep="\n\n")
     return 1 if findings.counts else 0

@@ -9,7 +9,7 @@ from tests.simulation.explore.operator import Words, follow_all
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rules import without_rule
 from tests.simulation.language.play import Player
-from tests.simulation.language.script import Action, Command, FollowAll, Show, parse
+from tests.simulation.language.script import Action, Command, FollowAll, Script, Show, parse
 from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
 from tests.simulation.outcome import Outcome
@@ -47,7 +47,10 @@ class Played(NamedTuple):
 
 def play_checked(lines: Sequence[str]) -> Played:
     script = parse(lines)
-    player = CheckedPlayer(CheckedStage(script.setup))
+    return play_actions(script, CheckedPlayer(CheckedStage(script.setup)))
+
+
+def play_actions(script: Script, player: CheckedPlayer) -> Played:
     with without_rule(script.setup.without_rule):
         try:
             for action in script.actions:

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from tests.simulation.explore.checked_play import VIOLATED, play_checked
+from tests.simulation.explore.checked_play import VIOLATED, Played, play_checked
 from tests.simulation.explore.every_point import Scenario
 from tests.simulation.explore.operator import ONLY_LOOK
 from tests.simulation.explore.properties import Promise, Violation
@@ -30,11 +30,18 @@ class Findings:
         return f"{self.scenarios:,} scenarios with {self.changes:,} changes; {self.counts.total():,} broke a promise"
 
     def play(self, scenario: Scenario) -> None:
-        self.scenarios += 1
         try:
             played = play_checked(scenario)
         except Exception as crash:
-            self.note(scenario, last_line(crash))
+            self.count(scenario, crash)
+        else:
+            self.count(scenario, played)
+
+    def count(self, scenario: Scenario, played: Played | Exception) -> None:
+        """`played`: how the scenario has ended, or what it has raised."""
+        self.scenarios += 1
+        if isinstance(played, Exception):
+            self.note(scenario, last_line(played))
             return
         self.changes += sum(outcome.name not in ONLY_LOOK for outcome in played.player.stage.outcomes)
         if played.violation is not None:

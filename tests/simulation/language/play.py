@@ -66,7 +66,7 @@ class Player:
         if words is None:
             words = self._first_suggested()
             label += f"{shlex.join(words)}: "
-        triggers = Triggers(command.triggers, self.do)
+        triggers = self.triggers_of(command)
         completed = with_usual_options([self._resolved(word) for word in words])
         outcome = self.stage.run(completed, command.operator, triggers)
         if triggers.failure is not None:
@@ -74,6 +74,9 @@ class Player:
         missed = "".join(f"; never reached: {trigger.written}" for trigger in triggers.pending)
         self.outcomes.append(outcome)
         self.lines.append(label + summary(outcome, self.stage.members()) + missed)
+
+    def triggers_of(self, command: Command) -> Triggers:
+        return Triggers(command.triggers, self.do)
 
     def _first_suggested(self) -> tuple[str, ...]:
         if not self.outcomes or not self.outcomes[-1].commands:

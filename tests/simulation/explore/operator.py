@@ -3,6 +3,7 @@
 The operator pastes the first suggestion that has not been tried in the present state, and runs `zkprov status` if there
 is none. A suggestion that cannot be pasted is a manual step. At the first one, the operator repairs all machines and
 the network, and continues. The operator stops at the next one, unless `zkprov recover` is the alternative.
+Before stopping, the operator tries the harmless commands that follow that step.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import shlex
 from collections.abc import Callable, Sequence
 
 from tests.simulation.explore import truth
-from tests.simulation.explore.properties import CheckedStage, Promise, Violation
+from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault
 from tests.simulation.outcome import Outcome
 from tests.simulation.world.oracle import is_healthy, live_config
@@ -24,6 +25,7 @@ MOST_COMMANDS = 14
 STATUS = ("status",)
 RECOVER = ("recover",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
+HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address"})
 _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
 
 Words = tuple[str, ...]
@@ -47,20 +49,24 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
         if words is None and is_repaired and RECOVER in untried:
             # no repair brings a wiped disk back
             words = RECOVER
+        if words is None and is_repaired:
+            words = next(filter(_risks_nothing, untried), None)
         if words is None:
             if is_repaired:
                 return _story(done, "manual step")
             stage.cause(Fault("repair"))
             done.append("(repair)")
-            advice, is_repaired = untried[1:], True
-            advice = [words for words in advice[:1] if words in (("resume",), ("abort",))]
+            following = next((words for words in advice[advice.index(None) :] if words), None)
+            advice, is_repaired = [following] if following in (("resume",), ("abort",)) else [], True
             continue
 
         is_first = bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
         tried.add((words, state))
         last = run(words)
         done.append(shlex.join(words))
-        if not _is_question(last) and (last.exit_code in (1, 2) or (is_first and _is_refused(last))):
+        if not _is_question(last) and (
+            last.exit_code in (1, 2) or (is_first and _is_refused(last) and not _has_unseen_cut(stage))
+        ):
             raise Violation(
                 Promise.NO_DEAD_END, _story(done, f"the suggestion is not accepted (exit {last.exit_code})")
             )
@@ -72,7 +78,21 @@ def _advice(outcome: Outcome) -> list[Words | None]:
     """The suggestions in their order; None for a manual step."""
     # `salvage` does nothing for the ensemble, and simulated logs have no bytes that it could read
     lines = () if outcome.killed else outcome.suggestions
-    return [_pasted(line) for line in lines if not line.startswith("zkprov salvage")]
+    return [words for line in lines if not line.startswith("zkprov salvage") for words in _parts(line)]
+
+
+def _parts(suggestion: str) -> list[Words | None]:
+    """A sentence may end with a command. The operator does not judge a condition, and so leaves out the command after it."""
+    if (words := _pasted(suggestion)) is not None:
+        return [words]
+    sentence, colon, command = suggestion.rpartition(": zkprov ")
+    words = _pasted(f"zkprov {command}") if colon and not re.search(r"\bif\b", sentence) else None
+    return [None, words] if words else [None]
+
+
+def _risks_nothing(words: Words | None) -> bool:
+    """Whether an operator would type this command although a manual step stands before it."""
+    return words is not None and words[0] in HARMLESS and not RISKS.intersection(words)
 
 
 def _pasted(suggestion: str) -> Words | None:
@@ -88,6 +108,12 @@ def _pasted(suggestion: str) -> Words | None:
 def _is_refused(outcome: Outcome) -> bool:
     """Whether a command that should change something has not even begun."""
     return bool(outcome.exit_code) and outcome.result is None and outcome.name not in ONLY_LOOK
+
+
+def _has_unseen_cut(stage: CheckedStage) -> bool:
+    """Whether a partition cuts off a machine without a server. No survey shows that; only a command that tests the ports does."""
+    running = {server.machine.name for server in stage.world.servers}
+    return bool(stage.world.cut) and not any(pair <= running for pair in stage.world.cut)
 
 
 def _is_question(outcome: Outcome) -> bool:

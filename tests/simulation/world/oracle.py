@@ -73,7 +73,10 @@ def live_config(world: World) -> Members | None:
 
 def is_healthy(world: World) -> bool:
     """Whether exactly the members run, and follow one leader with its configuration and its data."""
-    if len(world.leaders) != 1 or world.cut or two_leaders_are_possible(world):
+    if len(world.leaders) != 1 or two_leaders_are_possible(world):
+        return False
+    running = {server.machine.name for server in world.servers}
+    if any(pair <= running for pair in world.cut):
         return False
     leader = world.leaders[0]
     if leader.proposed is not None or {server.id for server in world.servers} != leader.config.ids:

@@ -128,7 +128,7 @@ def play_sequences(count: int, seed_number: int, *, shrink: bool = True) -> Find
         verbosity=Verbosity.quiet,
     )
     try:
-        run_state_machine_as_test(seed(seed_number)(lambda: Sequences()), settings=options)
+        run_state_machine_as_test(seed(seed_number)(Sequences), settings=options)
     except BrokenPromise as broken:
         Sequences.played.note(broken.scenario, broken.text)
     return Sequences.played

@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-all soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-all explore soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -25,6 +25,10 @@ test: $(STAMP)
 # Every test, with the whole of each matrix: hours.
 test-all: $(STAMP)
 	@.ci/test --whole
+
+# Every failure of every kind of change, in the simulation: SCENARIOS=2000 SEED=7 make explore plays a sample.
+explore: $(STAMP)
+	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
 
 # Random changes under random faults on busy ensembles: SEED=7 MINUTES=60 ZNODES=200000 make soak.
 soak: $(STAMP)

@@ -65,6 +65,7 @@ nav:
       - Exit codes, JSON, reports, formats: reference.md
       - Rules and evidence: rules.md
       - Design, for developers: design.md
+      - How zkprov is tested: testing.md
 validation:
   omitted_files: warn
   absolute_links: warn

@@ -72,7 +72,6 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
         return None
     # two folders on one disk have the same free space
     apart = tuple({(r.free, r.size): r for r in disk.rooms}.values())
-    rooms = ", ".join(_free_space(r) for r in apart)
     full = [r for r in apart if r.free < FULL]
     said = disk.unwritten
     runs = facts.up or disk.active is True
@@ -83,6 +82,7 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
         what = "could not write" if runs else "has stopped, and could not write"
         evidence.append(Evidence(facts.name, f"{what}: {said.said} ({said.log}{ago})"))
         if not full:
+            rooms = ", ".join(_free_space(r) for r in apart)
             evidence.append(
                 Evidence(
                     facts.name,

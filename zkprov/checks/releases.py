@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 import msgspec
 
 from zkprov.checks.server_reports import reported_release
@@ -36,6 +38,7 @@ def with_warnings(result: GateResult, topology: Topology) -> GateResult:
     return msgspec.structs.replace(result, warnings=tuple(warnings))
 
 
+@lru_cache(maxsize=64)
 def _warning(release: Release) -> str:
     """What is wrong with a server that runs `release`; empty if nothing is."""
     problems = [str(problem) for problem in (why_refused(release), vulnerabilities_text(release)) if problem]

@@ -10,6 +10,7 @@ over, and the leader would refuse the joiner ("Follower is ahead of the leader",
 
 from __future__ import annotations
 
+import re
 import traceback
 from collections.abc import Mapping
 from functools import lru_cache
@@ -39,6 +40,7 @@ NAMES = (ZOO_CFG, DYNAMIC, "myid", "jvm_flags", "logback.xml", LOG4J)
 """The rendered files. Each has a template `<name>.j2`."""
 OURS = "zkprov"
 """A template of the operator can extend ours with `{% extends "zkprov/zoo.cfg.j2" %}`."""
+_CONTROL = re.compile(r"[\x00-\x1f\x7f\u0085\u2028\u2029]")
 
 DEFAULTS = {
     "tickTime": "2000",
@@ -104,7 +106,7 @@ def _check(host: InventoryHost) -> None:
     }
     texts |= {f"jvm_flags[{n}]": flag for n, flag in enumerate(host.jvm_flags)}
     for name, value in texts.items():
-        if any(ord(c) < 32 or ord(c) == 127 or c in "\u0085\u2028\u2029" for c in value):
+        if _CONTROL.search(value):
             raise BadInput(
                 f"zkprov_{name} contains a line break or a control character",
                 place=host.name,

@@ -41,7 +41,8 @@ def faults_of(change: Change) -> list[str]:
 def scenarios_of(change: Change) -> Iterator[Scenario]:
     """A kill between two acts leaves one state, so it is placed only after the first of them.
 
-    A fault without a kill is placed on both sides, because zkprov surveys in between.
+    A fault without a kill is placed on both sides, because zkprov surveys in between. A record in the journal is
+    the exception: it takes no time, and neither reads nor changes the world, so a fault after it equals one before it.
     """
 
     def scenario(point: str, actions: str, *afterwards: str) -> Scenario:
@@ -49,8 +50,9 @@ def scenarios_of(change: Change) -> Iterator[Scenario]:
 
     for point in points_of(change):
         yield scenario(point, "interrupt")
-        for fault in faults_of(change):
-            yield scenario(point, fault)
+        if not point.startswith("after journal "):
+            for fault in faults_of(change):
+                yield scenario(point, fault)
         if point.startswith("before "):
             continue
         for ending in ((), ("wait 15s", "abort"), ("wait 15s", "elsewhere resume")):

@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-all explore soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-all explore mutants soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -29,6 +29,15 @@ test-all: $(STAMP)
 # Every failure of every kind of change, in the simulation: SCENARIOS=2000 SEED=7 make explore plays a sample.
 explore: $(STAMP)
 	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
+
+# How many wrong changes of the safety core the fast tests catch: FILES=zkprov/engine/gates.py SAMPLE=25 make mutants.
+mutants: $(STAMP) $(VENV)/.mutants-installed
+	@$(PY) -m tests.mutants $(FILES) $(if $(SAMPLE),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) \
+	  $(if $(EFFORT),--effort $(EFFORT))
+
+$(VENV)/.mutants-installed: requirements-mutants.lock $(STAMP)
+	@UV_SYSTEM_CERTS=1 $(VENV)/bin/uv pip install -q --python $(PY) --require-hashes -r requirements-mutants.lock
+	@touch $@
 
 # Random changes under random faults on busy ensembles: SEED=7 MINUTES=60 ZNODES=200000 make soak.
 soak: $(STAMP)
@@ -79,6 +88,8 @@ bench: $(STAMP)
 lock: $(STAMP)
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
 	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kafka --extra report --group dev pyproject.toml -o requirements.lock
+	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
+	  --no-emit-index-url --no-emit-find-links --group mutants -c requirements.lock -o requirements-mutants.lock
 
 clean:
 	rm -rf $(VENV)

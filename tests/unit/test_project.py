@@ -147,7 +147,7 @@ def locked(name: str) -> dict[str, list[tuple[str, str]]]:
     return found
 
 
-@pytest.mark.parametrize("name", ["requirements.lock", "requirements-uv.lock"])
+@pytest.mark.parametrize("name", ["requirements.lock", "requirements-uv.lock", "requirements-mutants.lock"])
 def test_all_that_is_locked_has_hashes_and_no_address(name: str) -> None:
     assert locked(name)
     for package, entries in locked(name).items():

@@ -1,0 +1,126 @@
+"""Tries the known wrong changes, then the mutants of the safety core. Fails if a known one is not caught."""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import sys
+from collections.abc import Sequence
+
+import pytest
+
+from tests.mutants.fast_tests import FILES, MARKS, FastTest
+from tests.mutants.known import known_mutants
+from tests.mutants.memory import Memory
+from tests.mutants.mutant import ROOT, Mutant, digest
+from tests.mutants.report import Score, print_report
+from tests.mutants.tracing import Tracer
+from tests.mutants.trial import tests_that_reach, try_mutant
+
+CORE = (
+    "zkprov/operations/add_node/steps.py",
+    "zkprov/operations/add_node/undo.py",
+    "zkprov/operations/remove_node/steps.py",
+    "zkprov/operations/remove_node/undo.py",
+    "zkprov/ensemble/reconfig.py",
+    "zkprov/engine/gates.py",
+    "zkprov/engine/executor.py",
+    "zkprov/checks/newcomers.py",
+    *(str(file.relative_to(ROOT)) for file in sorted(ROOT.glob("zkprov/proof/[a-z]*.py"))),
+)
+KNOWN_EFFORT_S = 600.0
+
+
+class Measurement:
+    """A plugin of pytest that takes the place of its loop, so that tests are imported and collected only once."""
+
+    def __init__(self, asked: argparse.Namespace) -> None:
+        self.asked = asked
+        self.known = known_mutants()
+        self.tracer = Tracer(sorted({*CORE, *asked.files, *(mutant.file for mutant in self.known.values())}))
+        self.memory = Memory.load(self.tracer.files)
+        self.tests: list[FastTest] = []
+        self.has_passed = False
+
+    def pytest_runtestloop(self, session: pytest.Session) -> bool:
+        if session.testsfailed:
+            raise SystemExit("some tests cannot be collected")
+        self.tests = [FastTest(item) for item in session.items]
+        try:
+            self._trace_tests()
+            self.has_passed = self._try_known()
+            scores = {file: self._score(file) for file in self.asked.files}
+        finally:
+            self.memory.save()
+        print_report(scores, self.tracer.covered(self.memory.traces[test.key] for test in self.tests))
+        return True
+
+    def _trace_tests(self) -> None:
+        # zkprov imports late, and each forked process would do that again
+        for test in self.tests:
+            if test.is_scenario and "[commands-" in test.name:
+                test.passes()
+        failed = []
+        for test in self.tests:
+            if trace := self.memory.traces.get(test.key) or self.tracer.trace(test):
+                self.memory.traces[test.key] = trace
+            else:
+                failed.append(test.name)
+        if failed:
+            raise SystemExit("\n".join(["these tests fail without a mutant:", *failed]))
+        self.memory.save()
+        gc.freeze()
+        print(f"{len(self.tests)} tests pass without a mutant", flush=True)
+
+    def _try_known(self) -> bool:
+        only_scenarios = [test for test in self.tests if test.is_scenario]
+        catchers = {name: self._catcher(mutant, only_scenarios, KNOWN_EFFORT_S) for name, mutant in self.known.items()}
+        for name, test in catchers.items():
+            print(f"caught: {name}\n  {test.name}" if test else f"NOT CAUGHT: {name}", flush=True)
+        return all(catchers.values())
+
+    def _score(self, file: str) -> Score:
+        every = self.memory.mutants_of(file)
+        of_logic = [mutant for mutant in every if not mutant.is_wording]
+        drawn = [mutant for mutant in of_logic if self._is_drawn(mutant)]
+        print(f"{file}: trying {len(drawn)} mutants", flush=True)
+        survivors = [mutant for mutant in drawn if not self._catcher(mutant, self.tests, self.asked.effort)]
+        self.memory.save()
+        return Score(len(every) - len(of_logic), len(of_logic), len(drawn), survivors)
+
+    def _is_drawn(self, mutant: Mutant) -> bool:
+        """A larger sample of the same seed contains each smaller one."""
+        return int(digest(f"{self.asked.seed} {mutant.key}"), 16) % 100 < self.asked.sample
+
+    def _catcher(self, mutant: Mutant, tests: Sequence[FastTest], effort_s: float) -> FastTest | None:
+        """A test that fails with the mutant."""
+        memory, key = self.memory, mutant.key
+        if known := next((test for test in tests if test.key == memory.caught_by.get(key)), None):
+            return known
+        passed = memory.passed.setdefault(key, set())
+        untried = [test for test in tests_that_reach(mutant, tests, memory.traces) if test.key not in passed]
+        # a test that has caught one mutant of a function is likely to catch the next
+        function = key.rpartition(" ")[0]
+        useful = {name for other, name in memory.hints.items() if other.startswith(f"{function} ")}
+        untried.sort(key=lambda test: (test.name != memory.hints.get(key), test.name not in useful))
+        trial = try_mutant(mutant, untried, memory.traces, effort_s)
+        passed.update(test.key for test in trial.passed)
+        if trial.caught_by:
+            memory.caught_by[key], memory.hints[key] = trial.caught_by.key, trial.caught_by.name
+        return trial.caught_by
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m tests.mutants", description=__doc__)
+    parser.add_argument("files", nargs="*", default=CORE, metavar="FILE", help="default: the safety core")
+    parser.add_argument("--sample", type=int, default=100, metavar="PERCENT", help="try only so many of the mutants")
+    parser.add_argument("--seed", type=int, default=1, help="draws the sample")
+    parser.add_argument("--effort", type=float, default=20, metavar="SECONDS", help="CPU time for each mutant")
+    measurement = Measurement(parser.parse_args())
+    options = ["-qq", "--capture=no", "--no-summary", "--assert=plain", "-p", "no:cacheprovider", "-p", "no:xdist"]
+    exit_code = pytest.main([*options, "-m", MARKS, *FILES], plugins=[measurement])
+    return int(exit_code) or int(not measurement.has_passed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

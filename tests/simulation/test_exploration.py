@@ -35,7 +35,7 @@ def draw(pytestconfig):
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
 def test_a_fault_at_any_point_breaks_no_promise(change, draw):
     findings = play_all(draw(list(scenarios_of(change)), 3))
-    assert findings.changes >= findings.scenarios > 0
+    assert findings.scenarios
     assert not findings.counts, findings.as_scenarios()
 
 

@@ -153,12 +153,20 @@ def _joiners_without_unit(ensemble: Ensemble, made: Plan) -> set[str]:
 def _with_open_run(ctx: click.Context, ensemble: Ensemble, refused: Refusal) -> Refusal:
     """The refusal, which names an unfinished run first if there is one. A second leader is more urgent than that."""
     from zkprov.checks.health import check_health
-    from zkprov.plan.refusals import name_open_run
+    from zkprov.cli.runs_here import runs_here
+    from zkprov.plan.refusals import as_command, name_open_run
+    from zkprov.reports.run_advice import repairs_before_resume
 
     survey, found = ensemble.last, open_run_of(ctx, ensemble)
-    incidents = check_health(survey).incidents if found is not None and survey is not None else ()
-    split = any(len(i.sides) > 1 and not (i.weak or i.foreign) for i in incidents)
-    return refused if found is None or split else name_open_run(refused, found)
+    if found is None:
+        return refused
+    if survey is None:
+        return name_open_run(refused, found)
+    health = check_health(survey)
+    if any(len(i.sides) > 1 and not (i.weak or i.foreign) for i in health.incidents):
+        return refused
+    repairs = () if found.running else repairs_before_resume(health, runs_here(ctx, survey))
+    return name_open_run(refused, found, tuple(map(as_command, repairs)))
 
 
 def plan_only(ctx: click.Context, given: dict[str, Any], make: Make) -> None:

@@ -42,13 +42,15 @@ def why_state_forbids(health: Health, command: str, unneeded: Set[str] = frozens
     return None if stop is None else refuse_by_gate(stop, command, start_members(health))
 
 
-def name_open_run(refused: Refusal, run: OpenRun) -> Refusal:
+def name_open_run(refused: Refusal, run: OpenRun, repairs: Ways = ()) -> Refusal:
     """The refusal of a new change, with an unfinished run as its first reason. The rule and the exit code stay.
 
     What else forbids the change is often only what that run left, such as a stopped member.
+
+    `repairs`: what must be done before that run can be resumed
     """
     evidence = (f"another reason: {refused.headline}", *refused.evidence)
-    return msgspec.structs.replace(refused, headline=f"{run}.", evidence=evidence, next=run.ways)
+    return msgspec.structs.replace(refused, headline=f"{run}.", evidence=evidence, next=(*repairs, *run.ways))
 
 
 def refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:

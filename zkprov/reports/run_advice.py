@@ -53,6 +53,10 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
     return [*first, resume, "zkprov abort  ends that run", *later]
 
 
+def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
+    return _repairs_around_resume(health, here)[0] if health.topology.live is not None else []
+
+
 def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], list[str]]:
     """What the operator must repair before `resume`, and what the operator may have to repair."""
     topology, leader = health.topology, health.gate("one leader")

@@ -10,13 +10,12 @@ from dataclasses import dataclass, field
 
 from tests.simulation.explore.checked_play import VIOLATED, Played, play_checked
 from tests.simulation.explore.every_point import Scenario
-from tests.simulation.explore.operator import ONLY_LOOK
 from tests.simulation.explore.properties import Promise, Violation
 
 
 @dataclass
 class Findings:
-    """`changes`: runs of commands that change something, `resume` and `abort` included.
+    """`changes`: commands that began or continued a run. A refused command is none.
 
     `examples`: a violation without its numbers → a scenario and what it printed. `counts`: how often each was found.
     """
@@ -43,7 +42,7 @@ class Findings:
         if isinstance(played, Exception):
             self.note(scenario, last_line(played))
             return
-        self.changes += sum(outcome.name not in ONLY_LOOK for outcome in played.player.stage.outcomes)
+        self.changes += played.player.stage.changes
         if played.violation is not None:
             self.note(scenario, played.text)
 

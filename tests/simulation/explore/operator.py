@@ -35,7 +35,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
     """Returns what the operator did, and how that ended. Raises `Violation` at a dead end."""
     done: list[str] = []
     tried: set[tuple[Words, object]] = set()
-    advice, is_repaired = _advice(last), False
+    advice, is_repaired = _advice(last) if stage.is_as_last_seen else [], False
     while len(done) < MOST_COMMANDS:
         stage.wait(READING_S)
         if _is_all_well(stage) and (done or not advice):

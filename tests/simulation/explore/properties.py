@@ -81,10 +81,21 @@ class CheckedStage(SimulatedStage):
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
         self._counts_newcomers = setup.without_rule != "R2"
         self._surveys_at_fault = -1
+        self._faults_at_last_end = 0
         self._before = self._now()
         self._violation: Violation | None = None
         self._purpose: Sequence[str] = ()
         """The words of the last command that is neither `resume` nor `abort`, and that has acted."""
+
+    @property
+    def is_as_last_seen(self) -> bool:
+        """Whether no fault has happened since the last command ended, so that its suggestions still apply."""
+        return len(self.faults) == self._faults_at_last_end
+
+    @property
+    def changes(self) -> int:
+        """How many commands have begun or continued a run."""
+        return sum(bool(outcome.events) for outcome in self.outcomes)
 
     def _now(self) -> Moment:
         world = self.world
@@ -126,6 +137,7 @@ class CheckedStage(SimulatedStage):
                 [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]
             )
         self.outcomes.append(outcome)
+        self._faults_at_last_end = len(self.faults)
         if self._violation is not None:
             raise self._violation
         self._check_writes()

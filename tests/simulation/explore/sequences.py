@@ -9,7 +9,6 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_sta
 from tests.simulation.explore.checked_play import CheckedPlayer
 from tests.simulation.explore.every_point import FAULTS_OF_A_SERVER, OTHER_FAULTS
 from tests.simulation.explore.findings import Findings, last_line
-from tests.simulation.explore.operator import ONLY_LOOK
 from tests.simulation.explore.properties import CheckedStage
 from tests.simulation.language.script import parse
 from tests.simulation.world.oracle import live_config
@@ -82,12 +81,12 @@ class Sequences(RuleBasedStateMachine):
     def teardown(self) -> None:
         if self._player is None:
             return
-        outcomes = self._player.stage.outcomes
+        stage = self._player.stage
         try:
             self._play((0, 0), "follow all")
         finally:
             self.played.scenarios += 1
-            self.played.changes += sum(outcome.name not in ONLY_LOOK for outcome in outcomes)
+            self.played.changes += stage.changes
 
     def _play(self, picks: tuple[int, int], *templates: str) -> None:
         assert self._player is not None

@@ -86,6 +86,12 @@ def plan_recovery(
     if base.hierarchical:
         return _groups(base, survivors, without, hosts)
     gone = _lost_voters(base, without, hosts, survey, attested)
+    empty = [host.name for s in without if (host := hosts[s.id]) and survey.disk(host.name) is not None]
+    if isinstance(gone, Refusal) and len(empty) == len(voters):
+        # no confirmation could lead to a recovery
+        seen = tuple(f"{name}: its disk is empty" for name in empty)
+        mount = ("", "if a disk is only not mounted, mount it")
+        return Refusal("R8", "no voter has any data left.", seen, (mount, BACKUPS))
     if isinstance(gone, Refusal):
         return gone
     if not survivors:

@@ -4,12 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import msgspec
+
+from zkprov.checks.health import check_health
+from zkprov.checks.topology import how_to_bring_back
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.result import Result
 from zkprov.model.disk_facts import CONTROL
+from zkprov.model.facts import Outcome
 from zkprov.model.members import Members
 from zkprov.model.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
+from zkprov.plan.refusals import start_members
 from zkprov.plan.run_state import State
 
 
@@ -42,6 +48,25 @@ def aborted_result(
         stands=f"members {live}" + f"; {stands}" * bool(stands) + _fences_left(run, fenced, known),
         next=(*needs, *release, *more),
     )
+
+
+def with_missing_members(run: ActiveRun, result: Result) -> Result:
+    """The result, whose commands begin with those for the members that are down. Most other commands need all members.
+
+    A result with an exit code has the commands for its member already.
+    """
+    if result.exit_code:
+        return result
+    health = check_health(run.ensemble.survey(clients=False))
+    topology = health.topology
+    down = {topology.member_id(facts) for facts in topology.members if not facts.up}
+    if topology.live is None or not down:
+        return result
+    ways = [f"{command}  {purpose}".strip() for command, purpose in start_members(health)]
+    refusing = [facts for facts in topology.members if facts.srvr.outcome is Outcome.REFUSED]
+    if not ways or len(refusing) < len(down):
+        ways = [how_to_bring_back(topology, topology.live.ids - down)]
+    return msgspec.structs.replace(result, next=(*ways, *result.next))
 
 
 def _may_have_fence(run: ActiveRun, live: Members, unreached: Sequence[str]) -> list[str]:

@@ -12,6 +12,7 @@ import msgspec
 
 from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.topology import topology_of
+from zkprov.engine.abort import with_missing_members
 from zkprov.engine.canary import with_writes, writing
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.events import Event
@@ -264,7 +265,9 @@ class Runner:
                     return emit_run_ended(
                         run, run.stopped_result(step, InterruptedRun(f"not aborted: {wrong}", remedy=remedy))
                     )
-                return emit_run_ended(run, run.handler.aborted(run, step, live, undone, left))
+                return emit_run_ended(
+                    run, with_missing_members(run, run.handler.aborted(run, step, live, undone, left))
+                )
 
     def _own_run(self, record: Run) -> OwnRun:
         """`record`: of a run that began without a quorum."""

@@ -29,6 +29,7 @@ from zkprov.model.server import Server
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.steps import preflight
 from zkprov.operations.replace_node.undo import server_state, undo_return
+from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 
 
@@ -106,6 +107,9 @@ class NewDiskHandler(Handler):
 
     def left_standing(self, run: ActiveRun, step: Step) -> str:
         return run.stands or f"{step.host} {server_state(run, step)[0]}"
+
+    def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
+        return tuple(f"zkprov replace-node {member.host} --same-host" for member in plan.restarted)
 
     def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
         return *server_state(run, step), ()

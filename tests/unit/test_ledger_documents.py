@@ -179,7 +179,7 @@ def test_two_that_saw_the_same_run_do_not_both_get_it() -> None:
 
 def test_no_answer_is_waited_for_as_long_as_it_is_worth(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ledger_requests, "PATIENCE_S", 0.1)
-    with pytest.raises(NotHealthyError, match="refused a write"):
+    with pytest.raises(NotHealthyError, match="did not answer in time"):
         ledger(Tree("hangs")).claim(document())
 
 

@@ -123,6 +123,8 @@ def ways_to_quorum(topology: Topology) -> tuple[Way, ...]:
     if not is_quorum(ready | unfit | unread):
         names = topology.names_of(empty)
         mount = f"no data on {names}: if a disk is only not mounted, mount it; start no server without its data"
+        if empty == live.voters:
+            return ("", mount), ("zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored")
         return ("", mount), ("zkprov recover", "otherwise: rebuilds the ensemble; recent writes can be lost")
     if is_quorum(ready | unfit):
         return ()

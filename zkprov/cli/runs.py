@@ -124,7 +124,7 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
 
     An unfinished recovery or restore can be ended only if it has not moved data aside yet.
 
-    If no run is unfinished, this removes the fences that ended runs have left on hosts which did not answer.
+    If no run is unfinished, this cleans up on the hosts that a run could not reach when it ended.
 
     RUN is the id of the run; see `zkprov help resume` for when it is needed.
     """

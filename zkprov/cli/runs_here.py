@@ -58,5 +58,5 @@ def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
         elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
             remedies[name] = remedy_of_unknown_run(holder, name)
         elif ledger_of(survey) is not None:
-            remedies[name] = f"zkprov abort  removes the fence that run {holder} has left on {name}"
+            remedies[name] = f"zkprov abort  cleans up on {name}, where run {holder} has left its fence"
     return remedies

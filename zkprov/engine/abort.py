@@ -38,7 +38,7 @@ def aborted_result(
     """
     fenced = _may_have_fence(run, live, fenced)
     known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
-    release = (f"make {', '.join(known)} reachable, then: zkprov abort  removes the fence",) if known else ()
+    release = (f"make {', '.join(known)} reachable, then: zkprov abort  cleans up there",) if known else ()
     return Result(
         run.plan.id,
         State.ABORTED,
@@ -59,7 +59,8 @@ def with_missing_members(run: ActiveRun, result: Result) -> Result:
         return result
     health = check_health(run.ensemble.survey(clients=False))
     topology = health.topology
-    down = {topology.member_id(facts) for facts in topology.members if not facts.up}
+    # a server that runs may serve in a moment, so it is named only if a command would be refused
+    down = {topology.member_id(f) for f in topology.members if not f.up or (result.next and not f.serving)}
     if topology.live is None or not down:
         return result
     ways = [f"{command}  {purpose}".strip() for command, purpose in start_members(health)]

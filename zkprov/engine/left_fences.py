@@ -1,4 +1,4 @@
-"""Finds and removes the fences of runs that have ended. A run leaves its fence on a host that it cannot reach."""
+"""Recognizes the fences of runs that have ended. A run leaves its fence on a host that it cannot reach."""
 
 from __future__ import annotations
 
@@ -9,15 +9,11 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal import Journal
 from zkprov.engine.open_run import begins_without_quorum
-from zkprov.engine.result import Result
-from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.tasks import at_once
 from zkprov.hosts.host import Host
-from zkprov.model.errors import BusyError, ZkprovError
+from zkprov.model.errors import BusyError
 from zkprov.model.facts import Survey
 from zkprov.model.shell import shell_command
-from zkprov.plan.bounds import MOST_ATTEMPTS
-from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.run_state import OPEN_STATES
 
 
 def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
@@ -70,42 +66,3 @@ def holder_after_release(
     with contextlib.suppress(BusyError):
         host.unfence(holder, attempt)
     return host.fenced_by()
-
-
-def release_hosts(ensemble: Ensemble, journal: Journal, handlers: Mapping[str, Handler], only: str) -> Result | None:
-    """Removes the fences of ended runs from all hosts that answer. Returns None if there is no such fence.
-
-    The ledger must have no unfinished run.
-
-    `only`: the run that is meant; empty for any. By naming a run, the operator confirms that it is over.
-    """
-    survey = ensemble.last
-
-    def release(name: str) -> str:
-        try:
-            host = ensemble.host(name)
-            holder = host.fenced_by()
-        except ZkprovError:
-            return ""
-        if holder is None or only not in ("", holder) or remedy_without_plan(holder, handlers):
-            return ""
-        attempt = MOST_ATTEMPTS if only else last_attempt_of_ended(holder, survey, journal, handlers)
-        if attempt is None:
-            return ""
-        host.unfence(holder, attempt)
-        return "" if host.fenced_by() == holder else holder
-
-    names = [host.name for host in ensemble.inventory.hosts]
-    holders = dict(zip(names, at_once(ensemble.tasks, release, names), strict=True))
-    released = {name: holder for name, holder in holders.items() if holder}
-    if not released:
-        return None
-    return Result(
-        next(iter(released.values())),
-        State.ABORTED,
-        0,
-        f"Released {', '.join(released)}.",
-        tuple(f"{name}: removed the fence of run {holder}, which has ended" for name, holder in released.items()),
-        stands="no run is unfinished, and no server was changed",
-        next=("zkprov status",),
-    )

@@ -14,13 +14,14 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.topology import topology_of
 from zkprov.engine.abort import with_missing_members
 from zkprov.engine.canary import with_writes, writing
+from zkprov.engine.clean_up import clean_up
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.events import Event
 from zkprov.engine.executor import Executor, why_too_late
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, OwnRun, handler_of
 from zkprov.engine.journal import Journal, Run
-from zkprov.engine.left_fences import holder_after_release, release_hosts, remedy_of_unknown_run, remedy_without_plan
+from zkprov.engine.left_fences import holder_after_release, remedy_of_unknown_run, remedy_without_plan
 from zkprov.engine.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
 from zkprov.engine.result import Result
 from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
@@ -221,7 +222,7 @@ class Runner:
     def abort(self, only: str = "", *, ledger_only: bool = False) -> Result | None:
         """Ends the unfinished run, and removes a joiner that has no vote yet.
 
-        Without such a run, this removes the fences that ended runs have left. Returns None if there are none either.
+        Without such a run, this cleans up after ended runs. Returns None if there is nothing to do.
 
         `only`: as for `resume`
         `ledger_only`: change no host, whoever wrote the run. That is also done if no zkprov can have written it.
@@ -239,7 +240,7 @@ class Runner:
             if own is not None and (standing is None or standing.run == own.id):
                 raise not_aborted(own, only)
             if standing is None:
-                return None if ledger_only else release_hosts(self.ensemble, self.journal, self.handlers, only)
+                return None if ledger_only else clean_up(self, ledger, only)
             if not (ledger_only or self.acceptance.flaw(standing)):
                 self.acceptance.accept(standing, ledger, only)
             with locked(self, ledger, standing.run, ignore_pause=True):

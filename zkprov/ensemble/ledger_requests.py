@@ -196,5 +196,7 @@ class LedgerRequests:
                     "zkprov grant"
                 )
                 raise NotAllowed(may_not, place=what, remedy=permit) from None
+            if name == "OperationTimeoutError":
+                raise NotHealthyError("the ensemble did not answer in time", place=what, remedy=remedy) from None
             refused = f"the ensemble refused a write: {name} {wrong}".rstrip()
             raise NotHealthyError(refused, place=what, remedy=REMEDIES.get(name, remedy)) from None

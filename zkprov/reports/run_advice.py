@@ -12,6 +12,8 @@ from zkprov.checks.topology import how_to_bring_back
 from zkprov.model.facts import Survey
 from zkprov.model.ledger_entries import OpenRun
 
+REBUILDS = ("zkprov recover", "zkprov backup restore")
+
 
 class RunsHere(NamedTuple):
     """What this machine's journal adds to a survey.
@@ -48,6 +50,9 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
         ]
 
     first, later = _repairs_around_resume(health, here)
+    if any(line.startswith(REBUILDS) for line in first):
+        # these end the run
+        return [*first, f"if the quorum returns without that: zkprov resume  continues run {run.run}"]
     then = "then " if first else ""
     resume = f"zkprov resume  {then}continues run {run.run}, which stopped at step {run.step}"
     return [*first, resume, "zkprov abort  ends that run", *later]

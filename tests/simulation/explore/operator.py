@@ -35,6 +35,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
     """Returns what the operator did, and how that ended. Raises `Violation` at a dead end."""
     done: list[str] = []
     tried: set[tuple[Words, object]] = set()
+    skipped_in: set[object] = set()
     advice, is_repaired = _advice(last) if stage.is_as_last_seen else [], False
     while len(done) < MOST_COMMANDS:
         stage.wait(READING_S)
@@ -42,6 +43,8 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             return _story(done, "healthy")
         state = _state(stage)
         untried = [words for words in (*advice, STATUS) if words is None or (words, state) not in tried]
+        if not untried and state in skipped_in:
+            return _story(done, "manual step")
         if not untried:
             raise Violation(Promise.NO_DEAD_END, _story(done, "nothing new is suggested"))
 
@@ -50,6 +53,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             # no repair brings a wiped disk back
             words = RECOVER
         if words is None and is_repaired:
+            skipped_in.add(state)
             words = next(filter(_risks_nothing, untried), None)
         if words is None:
             if is_repaired:
@@ -107,7 +111,8 @@ def _pasted(suggestion: str) -> Words | None:
 
 def _is_refused(outcome: Outcome) -> bool:
     """Whether a command that should change something has not even begun."""
-    return bool(outcome.exit_code) and outcome.result is None and outcome.name not in ONLY_LOOK
+    has_begun = outcome.result is not None or any(event.kind == "mend" for event in outcome.events)
+    return bool(outcome.exit_code) and not has_begun and outcome.name not in ONLY_LOOK
 
 
 def _has_unseen_cut(stage: CheckedStage) -> bool:

@@ -54,7 +54,7 @@ def ended(inventory: Inventory, made: Plan, step: Step, fenced: str, undone: str
 def test_a_fence_that_is_left_is_named_with_its_remedy() -> None:
     result = ended(inventory_of(), plan(), plan().steps[0], "zk4", "this step changed nothing")
     assert "zk4 could not be reached and still has this run's fence" in result.stands
-    assert result.next == ("make zk4 reachable, then: zkprov abort  removes the fence",)
+    assert result.next == ("make zk4 reachable, then: zkprov abort  cleans up there",)
 
 
 def test_who_left_the_inventory_too_is_named_with_its_server_and_its_fence() -> None:

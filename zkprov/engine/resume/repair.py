@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from zkprov.checks.second_voter import AwaitedVote, awaited_vote
+from zkprov.checks.topology import topology_of
 from zkprov.engine.active_run import PlanRun, RunContext
 from zkprov.engine.journal import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
@@ -43,7 +45,9 @@ def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
     """Whether `repair_leftovers` may bring the quorum back, because the run itself may have ended it."""
     if endpoints_of(survey):
         return False
-    return adds_second_voter(step) or (plan.rolls and step.kind is StepKind.RESTART)
+    if adds_second_voter(step):
+        return isinstance(awaited_vote(topology_of(survey), step.before, step.after, step.host), AwaitedVote)
+    return plan.rolls and step.kind is StepKind.RESTART
 
 
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
@@ -71,11 +75,12 @@ def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, t
     run = InterruptedPlanRun(runner, record)
     if not endpoints_of(survey):
         if adds_second_voter(step):
-            if aborts:
+            if aborts and can_repair(run.plan, step, survey):
                 what = "no member of the ensemble could be read; one voter may be waiting for a second one, which cannot be undone"
                 raise NotHealthyError(what, place=ensemble.inventory.path, remedy="zkprov resume")
-            run.ensure_alone()
-            survey = start_second_voter(run, step, survey)
+            if not aborts:
+                run.ensure_alone()
+                survey = start_second_voter(run, step, survey)
         elif run.plan.rolls and step.kind is StepKind.RESTART:
             run.ensure_alone()
             survey = start_stopped(run, step, survey)

@@ -48,10 +48,11 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     served = run.survey_until(member_serves)
     if served is None:
         what = f"{found.second} has the same configuration as {found.first}, but they elect no leader within --step-timeout"
-        raise _unread_error(ensemble, what)
+        connect = f"make sure that {found.first} and {found.second} reach each other, then: zkprov resume"
+        raise _unread_error(ensemble, what, connect)
     return served
 
 
-def _unread_error(ensemble: Ensemble, why: str) -> NotHealthyError:
+def _unread_error(ensemble: Ensemble, why: str, remedy: str = "zkprov status") -> NotHealthyError:
     what = f"no member of the ensemble could be read; {why}"
-    return NotHealthyError(what, place=ensemble.inventory.path, remedy=f"zkprov status\n{MANUALLY}")
+    return NotHealthyError(what, place=ensemble.inventory.path, remedy=f"{remedy}\n{MANUALLY}")

@@ -1,0 +1,115 @@
+"""Cleans up on the hosts that a run could not reach when it ended. This is what `abort` does if no run is unfinished."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from zkprov.checks.topology import topology_of
+from zkprov.engine.left_fences import last_attempt_of_ended, remedy_without_plan
+from zkprov.engine.result import Result
+from zkprov.engine.resume.ledger_run import already_unfinished
+from zkprov.engine.run_texts import remedy_before
+from zkprov.engine.write_access import locked
+from zkprov.ensemble.ledger import Ledger
+from zkprov.ensemble.tasks import at_once
+from zkprov.hosts.host import STOP_S
+from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.shell import shell_command
+from zkprov.plan.bounds import MOST_ATTEMPTS
+from zkprov.plan.plan import Plan
+from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.step import StepKind
+
+if TYPE_CHECKING:
+    from zkprov.engine.runner import Runner
+
+
+class LeftFence(NamedTuple):
+    """The fence of `run` on `host`. `attempt`: no earlier than the one that has the fence."""
+
+    host: str
+    run: str
+    attempt: int
+
+
+def clean_up(runner: Runner, ledger: Ledger, only: str) -> Result | None:
+    """Removes the fences of ended runs, and the joiners that never became members. Returns None if there is no such fence.
+
+    `only`: the run that is meant; empty for any. By naming a run, the operator confirms that it is over.
+    """
+    fences = _left_fences(runner, only)
+    if not fences:
+        return None
+    with locked(runner, ledger, fences[0].run, ignore_pause=True):
+        standing = ledger.read_run()
+        if standing is not None and standing.state in OPEN_STATES:
+            raise already_unfinished(standing)
+        known = standing.plan if standing is not None and ledger.is_protected(runner.ensemble.identities) else None
+        done = [line for fence in fences for line in _clean_host(runner, ledger, fence, known)]
+    if not done:
+        return None
+    return Result(
+        fences[0].run,
+        State.ABORTED,
+        0,
+        f"Cleaned up on {', '.join(fence.host for fence in fences)}.",
+        tuple(done),
+        stands="no run is unfinished, and no member was changed",
+        next=("zkprov status",),
+    )
+
+
+def _left_fences(runner: Runner, only: str) -> list[LeftFence]:
+    """Those on the hosts that answer."""
+    ensemble = runner.ensemble
+
+    def holder_of(name: str) -> str | None:
+        try:
+            return ensemble.host(name).fenced_by()
+        except ZkprovError:
+            return None
+
+    names = [host.name for host in ensemble.inventory.hosts]
+    fences = []
+    for name, run in zip(names, at_once(ensemble.tasks, holder_of, names), strict=True):
+        if run is None or only not in ("", run) or remedy_without_plan(run, runner.handlers):
+            continue
+        attempt = MOST_ATTEMPTS if only else last_attempt_of_ended(run, ensemble.last, runner.journal, runner.handlers)
+        if attempt is not None:
+            fences.append(LeftFence(name, run, attempt))
+    return fences
+
+
+def _clean_host(runner: Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
+    """Returns what was done, in words. `last_plan`: that of the ledger's last run, if no other client can have written it."""
+    record = runner.journal.get_run(fence.run)
+    plan = record.plan if record is not None else last_plan
+    host, done = runner.ensemble.host(fence.host), []
+    try:
+        if host.fenced_by() != fence.run:
+            return []
+        if plan is not None and plan.id == fence.run and _is_left_joiner(runner, ledger, plan, fence.host):
+            host.fence(fence.run, fence.attempt)
+            if host.exists():
+                host.stop(STOP_S)
+                where = host.set_aside(f"set-aside-{fence.run}-{fence.attempt}.u")
+                done.append(f"{fence.host} is stopped; its data was moved to {where}")
+        host.unfence(fence.run, fence.attempt)
+        if host.fenced_by() != fence.run:
+            done.append(f"{fence.host} no longer has the fence of run {fence.run}, which has ended")
+    except ZkprovError as problem:
+        remedy = remedy_before(problem, shell_command("zkprov abort {}", fence.run))
+        raise NotHealthyError(f"not cleaned up: {problem.problem}", place=fence.host, remedy=remedy) from None
+    return done
+
+
+def _is_left_joiner(runner: Runner, ledger: Ledger, plan: Plan, name: str) -> bool:
+    """Whether the plan starts a joiner on this host, and neither its id nor the host belongs to a member."""
+    start = next((step for step in plan.steps if step.kind is StepKind.START and step.host == name), None)
+    if start is None:
+        return False
+    ledger.now_ms()  # after this write, the session reads the final configuration
+    live, host = ledger.live(), runner.ensemble.inventory_host(name)
+    if start.server in live.ids or any(map(host.is_server, live.servers)):
+        return False
+    return topology_of(runner.ensemble.survey(clients=False)).member_on(host) is None

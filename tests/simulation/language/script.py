@@ -75,6 +75,8 @@ FAULTS = {
     "manually remove": "SERVERS",
     "old list": "SERVERS",
     "new port": "SERVERS",
+    "new address": "SERVERS",
+    "renumber": "SERVERS",
     "overwrite": "SERVERS",
     "own unit": "SERVERS",
     "new setting": "",

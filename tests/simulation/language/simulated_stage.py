@@ -41,6 +41,8 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "manually add": faults.manually_add,
     "manually remove": faults.manually_remove,
     "new port": faults.new_port,
+    "new address": faults.new_address,
+    "renumber": faults.renumber,
     "overwrite": faults.overwrite,
     "own unit": faults.own_unit,
 }

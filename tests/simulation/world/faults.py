@@ -213,6 +213,18 @@ def new_port(world: World, machine: Machine) -> None:
     machine.host = replace(machine.host, quorum_port=machine.host.quorum_port + 1)
 
 
+def new_address(world: World, machine: Machine) -> None:
+    """No fault: the machine gets a second address, and the operator writes it into the inventory."""
+    machine.addresses = (*machine.addresses, machine.host.address)
+    machine.host = replace(machine.host, address=f"198.51.100.{machine.host.id}")
+
+
+def renumber(world: World, machine: Machine) -> None:
+    """The machine comes back with another address, which the operator writes into the inventory. Its server stays down."""
+    world.stop(machine)
+    machine.host = replace(machine.host, address=f"198.51.100.{machine.host.id}")
+
+
 def new_setting(world: World) -> None:
     """No fault: the operator adds a setting for all hosts to the inventory."""
     for machine in world.machines.values():

@@ -60,6 +60,7 @@ class World:
         self.surveys = 0
         self._timers: list[tuple[float, Callable[[], object]]] = []
         self._expiring: dict[int, float] = {}
+        self._expired: set[int] = set()
         self._wake_at = inf
         self._clients_wrote_at = self.now
         self._processes = 1000
@@ -169,6 +170,10 @@ class World:
             return
         machine.files.pop(initialize_path(machine), None)
         machine.last_failure = ""
+        for session in sorted(self._expired):
+            # data from a backup has the sessions of that time, which expire again
+            if machine.data is not None and machine.data.last.tree.has_znodes_of(session):
+                self._expiring[session] = self.now
         data = machine.data = machine.data or Data(created_at=self.now, written_at=self.now)
         if found.may_start_empty and not data.may_vote:
             data.snapshot = 0
@@ -259,6 +264,7 @@ class World:
             holders = [m for m in self.machines.values() if m.data and m.data.last.tree.has_znodes_of(session)]
             if not holders:
                 del self._expiring[session]
+                self._expired.add(session)
                 return True
             for leader in self.leaders:
                 if leader.machine in holders and not leader.frozen:

@@ -9,11 +9,16 @@ import msgspec
 
 from tests.simulation.explore.checked_play import CheckedPlayer
 from tests.simulation.explore.properties import CheckedStage
-from tests.simulation.language.script import Action, Command, parse
+from tests.simulation.journal import SimulatedJournal
+from tests.simulation.language.script import Action, Command, Fault, Operator, parse
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Running
 from tests.simulation.outcome import Outcome
+from tests.simulation.process import Process
+from tests.simulation.world.build import ENSEMBLE
 from tests.simulation.world.machine import Machine
+from zkprov.engine.journal import Journal, Run
+from zkprov.model.recovery import UNFINISHED
 
 SERVER_ACTS = ("stop", "start", "restart", "switch", "reboot", "set-aside", "disable")
 
@@ -24,10 +29,12 @@ class _Player(CheckedPlayer):
     """A trigger may also call a function."""
 
     def do(self, action: Action | Happening, running: Running | None = None) -> None:
-        if callable(action):
-            action()
-        else:
+        if not callable(action):
             super().do(action, running)
+            return
+        if isinstance(self.stage, CheckedStage):
+            self.stage.faults.append(Fault("caused by the test"))
+        action()
 
 
 class Scene:
@@ -89,3 +96,24 @@ class Scene:
     def set_variables(self, name: str, **changes: object) -> None:
         """The operator edits a host in the inventory."""
         self[name].host = msgspec.structs.replace(self[name].host, **changes)
+
+    @property
+    def undo_notes(self) -> str:
+        """What the last command has said while it undid a step."""
+        return "\n".join(str(event.evidence["what"]) for event in self.last.events if event.kind == "undo")
+
+    @property
+    def recorded_runs(self) -> tuple[Run, ...]:
+        """The runs in the journal of the first operator."""
+        return self.journal.runs()
+
+    @property
+    def has_unfinished_run(self) -> bool:
+        """Whether the journal of the first operator has an unfinished run or recovery."""
+        journal = self.journal
+        return bool(journal.unfinished(ENSEMBLE) or journal.documents(UNFINISHED, ENSEMBLE))
+
+    @property
+    def journal(self) -> Journal:
+        """That of the first operator."""
+        return SimulatedJournal(self.stage.journals[Operator.HERE], Process(self.world))

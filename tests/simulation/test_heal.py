@@ -1,0 +1,54 @@
+"""A heal that cannot continue, and the record of one that has ended."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.explore import truth
+from tests.simulation.scene import Scene
+from tests.simulation.test_client import Operator
+from zkprov.operations.heal.set_aside_disks import find_moved_data
+from zkprov.plan.run_state import State
+
+HEAL = "zkprov heal --keep zk1"
+CONFIRM = 9
+"""The number of the last step."""
+
+
+@pytest.fixture
+def scene() -> Scene:
+    """The promises are not checked, because an abort without a quorum must leave the run in the ledger."""
+    return Scene("healthy 3", "spare zk4, zk5, zk6, zk7, zk8", "outage zk4, zk5, zk6, zk7", checked=False)
+
+
+@pytest.mark.parametrize("has_quorum", [True, False])
+def test_abort_releases_the_hosts(scene: Scene, has_quorum: bool) -> None:
+    scene.play(HEAL, f"before step {CONFIRM}: kill", "wait 15s")
+    run = scene.last.plan.id
+    assert scene.fenced and truth.open_run(scene.world) == run
+    if not has_quorum:
+        scene.play("crash zk2, zk3", "wait 15s")
+    outcome = scene.play("abort")
+    assert outcome.result.state is State.ABORTED
+    assert not scene.fenced and not scene.has_unfinished_run
+    assert any(f"abort {run} --ledger-only" in line for line in outcome.suggestions) is not has_quorum
+    if has_quorum:
+        assert not truth.open_run(scene.world)
+
+
+@pytest.mark.parametrize(("step", "first"), [(1, "status"), (3, "abort")])
+def test_a_run_whose_sides_have_changed_is_aborted_first_if_it_has_fences(scene: Scene, step: int, first: str) -> None:
+    """`resume` would find the same sides again, and `heal` the fences of this run."""
+    outcome = scene.play(HEAL, f"before step {step}: outage zk8")
+    assert outcome.commands == (first, "heal"), outcome
+
+
+def test_salvage_finds_a_heal_of_another_machine_in_the_ledger(scene: Scene) -> None:
+    """The journal of this machine has only an older heal."""
+    scene.play(HEAL)
+    for name in ("zk4", "zk5", "zk6", "zk7"):
+        scene[name].disabled = False
+    run = scene.play("outage zk4, zk5, zk6, zk7", f"elsewhere {HEAL}").result.run
+    operator = Operator(scene.world, "zk1")
+    for named in ("last", run[:4]):
+        assert find_moved_data(named, "", operator.ensemble, scene.journal).side.file == f"stranded-{run}"

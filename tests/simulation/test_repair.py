@@ -1,0 +1,89 @@
+"""The repair starts no server with an overwritten zoo.cfg, or with a release that cannot read its data."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.scene import Scene
+
+ADOPT = "zkprov adopt"
+OVERWRITTEN = ("healthy 5", "restart zk1", "old list zk1, zk2, zk3")
+LEFT_OUT = ("crash zk1, zk2, zk3", "wait 15s", "start zk1, zk2, zk3", "wait 15s")
+"""zk1 to zk3 run with the overwritten files, and leave out zk4 and zk5."""
+ONE_RESTARTED = ("bounce zk1", "wait 15s")
+AGAIN = "old list zk3, zk4, zk5"
+
+
+def damaged(*lines: str) -> Scene:
+    """The promises are not checked: while only some files are repaired, a restart could give a second leader."""
+    return Scene(*OVERWRITTEN, *lines, checked=False)
+
+
+def interrupted_in_step_2(*meanwhile: str) -> Scene:
+    """All servers were stopped, and zk1 to zk3 were started again."""
+    scene = damaged(*LEFT_OUT)
+    scene.play(ADOPT, "at after start zk3: kill", "wait 15s", *meanwhile)
+    return scene
+
+
+ALL_STOPPED, QUORUM_SERVES = "crash zk1, zk2, zk3", "wait 1s"
+both_ways = pytest.mark.parametrize("meanwhile", [ALL_STOPPED, QUORUM_SERVES], ids=["all stopped", "a quorum serves"])
+
+
+def assert_stopped_by_overwrite(scene: Scene) -> None:
+    assert "has lost config" in scene.last.result.headline, scene.last
+    assert scene.last.commands[:2] == ("abort", "adopt")
+
+
+@pytest.mark.parametrize("lines", [LEFT_OUT, ONE_RESTARTED], ids=["left out", "one restarted"])
+def test_repairs_the_ensemble(lines: tuple[str, ...]) -> None:
+    scene = damaged(*lines)
+    assert scene.play(ADOPT).exit_code == 0
+    assert scene.play("status").verdict == "safe" and scene.stage.members() == "{1,2,3,4,5}"
+
+
+@pytest.mark.parametrize("lines", [LEFT_OUT, ONE_RESTARTED], ids=["left out", "one restarted"])
+def test_a_second_overwrite_stops_the_step(lines: tuple[str, ...]) -> None:
+    scene = damaged(*lines)
+    scene.play(ADOPT, f"before step 2: {AGAIN}")
+    assert_stopped_by_overwrite(scene)
+    assert scene.acts == []
+
+
+@both_ways
+def test_a_second_overwrite_stops_a_resumed_step(meanwhile: str) -> None:
+    scene = interrupted_in_step_2(meanwhile, "old list zk4, zk5")
+    scene.play("resume")
+    assert_stopped_by_overwrite(scene)
+    assert scene.acts == []
+
+
+@pytest.mark.parametrize(("point", "starts"), [("after stop zk3", 0), ("after start zk3", 3)])
+def test_an_overwrite_within_the_step_stops_the_next_start(point: str, starts: int) -> None:
+    scene = damaged(*LEFT_OUT)
+    scene.play(ADOPT, f"at {point}: old list zk4, zk5")
+    assert_stopped_by_overwrite(scene)
+    assert sum(act.startswith("start") for act in scene.acts) == starts
+
+
+def test_an_unread_disk_stops_the_step() -> None:
+    scene = damaged(*LEFT_OUT)
+    outcome = scene.play(ADOPT, "at after fence zk5 #2: cut off zk4")
+    assert "zk4 cannot be read" in outcome.text and scene.acts == []
+
+
+@both_ways
+def test_a_release_that_cannot_read_the_data_stops_the_step(meanwhile: str) -> None:
+    scene = interrupted_in_step_2(meanwhile)
+    scene["zk4"].release = "3.6.4"
+    outcome = scene.play("resume")
+    assert "unable to read the data" in " ".join(outcome.text.split()) and scene.acts == []
+
+
+@both_ways
+def test_another_safe_release_is_reported(meanwhile: str) -> None:
+    scene = interrupted_in_step_2(meanwhile)
+    scene["zk4"].release = "3.8.6"
+    outcome = scene.play("resume")
+    assert scene.releases[3] == "3.8.6"
+    assert sum(event.kind == "mend" for event in outcome.events) == 1

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 import pytest
 
 from tests.unit.facts_made import ZXID, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage
+from tests.unit.fake_ensemble import fake_ensemble
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.backups import Check, check_loaded_backup, data_source, named_source, newest_first, passed
 from zkprov.checks.health import check_health
 from zkprov.checks.stop_or_remove import member_named
 from zkprov.checks.verdict import Purpose
-from zkprov.ensemble.ensemble import Ensemble
 from zkprov.inventory.host_variables import host_of
 from zkprov.model.backup import Backup, LoadResult, ServerFigures, name_of
 from zkprov.model.disk_facts import History
@@ -117,7 +116,7 @@ class TestPlans:
 
 
 class TestByHand:
-    ensemble = cast(Ensemble, SimpleNamespace(inventory=inventory(9)))
+    ensemble = fake_ensemble(inventory(9))
 
     def test_of_two_ensembles_a_person_says_which(self) -> None:
         refused = create(self.ensemble, outage().health(), "op@host")

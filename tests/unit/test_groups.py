@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from itertools import combinations
-from types import SimpleNamespace
-from typing import Any
 
 import msgspec
 import pytest
@@ -13,6 +11,7 @@ from hypothesis import strategies as st
 
 from tests.unit.brute_force import List, is_quorum
 from tests.unit.facts_made import ensemble, host, inventory, members
+from tests.unit.recording_client import RecordingClient
 from zkprov.checks.joiner import joins_too_early
 from zkprov.checks.leader_handover import why_no_transfer
 from zkprov.checks.newcomers import newcomers_rule
@@ -196,33 +195,22 @@ class TestTheRules:
         assert said.startswith(why) and bool(said) == bool(why)
 
 
-class Asked:
-    """A client that takes down what it is asked; whether ZooKeeper takes it is tested on real servers."""
-
-    def __init__(self) -> None:
-        self.asked: list[tuple[Any, ...]] = []
-
-    def reconfig_async(self, *asked: Any) -> Any:
-        self.asked.append(asked)
-        return SimpleNamespace(ready=lambda: True, get=lambda block: None)
-
-
 class TestWhatIsAsked:
     def test_a_joiner(self) -> None:
-        client = Asked()
+        client = RecordingClient()
         reconfig.join(client, server(7), THREE_OF_TWO, seat=Seat(2))  # type: ignore[arg-type]
         want = "\n".join(THREE_OF_TWO.with_server(server(7), Seat(2)).lines)
         assert client.asked == [(None, None, want, 0x100000000)]
 
     def test_a_leaver(self) -> None:
-        client = Asked()
+        client = RecordingClient()
         reconfig.leave(client, 3, THREE_OF_TWO)  # type: ignore[arg-type]
         ((_, _, text, version),) = client.asked
         assert version == 0x100000000
         assert parse_members(text, "asked", 0).same_servers(THREE_OF_TWO.without(3).at_version(0))
 
     def test_of_a_majority_one_alone(self) -> None:
-        client = Asked()
+        client = RecordingClient()
         reconfig.leave(client, 3, members((1, 2, 3), version=9))  # type: ignore[arg-type]
         assert client.asked == [(None, "3", None, 9)]
 
@@ -237,7 +225,7 @@ class TestWhatIsAsked:
         ids=["two", "another's group", "another's weight", "nobody"],
     )
     def test_one_server_differs_and_no_other(self, after: Members) -> None:
-        client = Asked()
+        client = RecordingClient()
         with pytest.raises(ValueError):
             reconfig.replace(client, THREE_OF_TWO, after, 3)  # type: ignore[arg-type]
         assert client.asked == []

@@ -17,7 +17,6 @@ from zkprov.checks.health import Condition
 from zkprov.checks.incidents import Shape
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble import watch
-from zkprov.ensemble.clock import SYSTEM_CLOCK
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.watch import Watcher
 from zkprov.model.disk_facts import History
@@ -113,15 +112,32 @@ def test_a_snapshot_of_what_was_written_meanwhile_is_no_doubt() -> None:
     assert down.health(earlier=before.survey).suspected
 
 
+class SteppedClock:
+    """Its time passes only when the test or the watcher sleeps."""
+
+    def __init__(self) -> None:
+        self._now = 0.0
+
+    def monotonic(self) -> float:
+        return self._now
+
+    def sleep(self, seconds: float) -> None:
+        self._now += seconds
+
+    def wait(self, stop: object, seconds: float) -> bool:
+        self.sleep(seconds)
+        return False
+
+
 class FakeWorld:
     """Shows one survey after the other; the last for ever."""
 
     has_credentials = True
-    clock = SYSTEM_CLOCK
 
     def __init__(self, *made: FakeSurvey, opens: bool | None = True) -> None:
         self._surveys = [m.survey for m in made]
         self.opens, self.asked = opens, 0
+        self.clock = SteppedClock()
 
     def survey(self, **_: object) -> Survey:
         # each survey is another object: the same one again is not compared with itself
@@ -163,14 +179,13 @@ class TestAWatch:
         look.once()
         assert look.once().incidents == ()
 
-    def test_asks_a_leader_that_writes_nothing_for_a_session(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(watch, "STILL_S", 0.0)
+    def test_asks_a_leader_that_writes_nothing_for_a_session(self) -> None:
         world = FakeWorld(healthy(3), opens=False)
         look = watcher(world)
         assert look.once().incidents == () and world.asked == 0, "nothing to compare with yet"
-        monkeypatch.setattr(stuck_leader, "SHUT_S", 60.0)
+        world.clock.sleep(watch.STILL_S)
         assert look.once().incidents == (), "a machine under load is slow as well"
-        monkeypatch.setattr(stuck_leader, "SHUT_S", 0.0)
+        world.clock.sleep(stuck_leader.SHUT_S)
         (incident,) = look.once().incidents
         assert world.asked == 2 and incident.shape is Shape.CANNOT_COMMIT
         world.opens = True
@@ -178,15 +193,14 @@ class TestAWatch:
         world.opens = None
         assert look.once().incidents == (), "what went wrong otherwise proves nothing"
 
-    def test_a_leader_that_waits_for_frozen_followers_is_not_to_blame(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(watch, "STILL_S", 0.0)
-        monkeypatch.setattr(stuck_leader, "SHUT_S", 0.0)
-        frozen = healthy(3).paused(1, 2)
-        look = watcher(FakeWorld(frozen, opens=False))
-        assert look.once().incidents == look.once().incidents == ()
-        look = watcher(FakeWorld(healthy(3).paused(1), opens=False))
-        look.once()
-        assert [i.shape for i in look.once().incidents] == [Shape.CANNOT_COMMIT], "the other two are a quorum"
+    @pytest.mark.parametrize(("frozen", "shapes"), [((1, 2), []), ((1,), [Shape.CANNOT_COMMIT])])
+    def test_a_leader_is_to_blame_only_if_a_quorum_answers(self, frozen: tuple[int, ...], shapes: list[Shape]) -> None:
+        world = FakeWorld(healthy(3).paused(*frozen), opens=False)
+        look = watcher(world)
+        for seconds in (watch.STILL_S, stuck_leader.SHUT_S):
+            assert look.once().incidents == ()
+            world.clock.sleep(seconds)
+        assert [incident.shape for incident in look.once().incidents] == shapes
 
     def test_asks_none_that_writes(self, monkeypatch: pytest.MonkeyPatch) -> None:
         world = FakeWorld(*(healthy(3).reading(3, zxid=ZXID + n) for n in range(5)), opens=False)
@@ -195,8 +209,7 @@ class TestAWatch:
             assert look.once().incidents == ()
         assert world.asked == 0
 
-    def test_looks_again_at_what_is_suspected(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(watch, "AGAIN_S", 0.0)
+    def test_looks_again_at_what_is_suspected(self) -> None:
         loop = with_history(healthy(3).looking(1), 1, accepted=9)
         assert [i.shape for i in watcher(FakeWorld(loop)).watch_until_clear().incidents] == [Shape.EPOCH_LOOP]
         assert watcher(FakeWorld(loop, healthy(3))).watch_until_clear().condition is Condition.SAFE

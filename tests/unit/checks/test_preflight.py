@@ -7,21 +7,19 @@ import socket
 import subprocess
 import sys
 from contextlib import ExitStack
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
+from tests.unit import facts_made
+from tests.unit.fake_ensemble import fake_ensemble, inventory_of
 from zkprov.checks.preflight import preflight
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.reachability import members_on_hosts
-from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.facts import Reach
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.server import Server, ServerAddress
-from zkprov.operations.add_node import request as add_request
 from zkprov.operations.add_node.request import hosts_to_add
 from zkprov.resources import program
 
@@ -100,23 +98,12 @@ ADDRESSES = {"zk1.example": "10.0.0.1", "zk3.example": "10.0.0.3", "alias": "10.
         ("10.0.0.1", "nowhere", 2888, False),
     ],
 )
-def test_a_member_is_found_by_name_or_address(
-    address: str, line: str, port: int, known: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def resolve(name: str, *_: object, **__: object) -> list[Any]:
-        if name in ADDRESSES or name[0].isdigit():
-            return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (ADDRESSES.get(name, name), 0))]
-        raise socket.gaierror(-2, "Name or service not known")
-
-    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+def test_a_member_is_found_by_name_or_address(address: str, line: str, port: int, known: bool) -> None:
     hosts = (InventoryHost("zk1", address), InventoryHost("zk4", "10.0.0.9"))
-    inventory = Inventory("zk", "i.yml", hosts, "")
-    ensemble = cast(Ensemble, SimpleNamespace(inventory=inventory, machines=RealMachines(inventory)))
     live = Members((Server(1, (ServerAddress(line, port, 3888),)),))
+    ensemble = fake_ensemble(inventory_of(*hosts), facts_made.ensemble(live, 1).survey, dns=ADDRESSES)
     found = members_on_hosts(ensemble, "zk4", live)
     assert [(host.name, server.id) for host, server in found] == ([("zk1", 1)] if known else [])
-    monkeypatch.setattr(add_request, "topology_of", lambda _: SimpleNamespace(live=live))
-    ensemble.survey = lambda: None  # type: ignore[method-assign]
     assert hosts_to_add(ensemble) == (("zk4",) if known else ("zk1", "zk4"))
 
 

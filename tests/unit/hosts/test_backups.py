@@ -10,7 +10,6 @@ import json
 import stat
 from collections.abc import Mapping
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -20,7 +19,7 @@ from tests.unit.another_user import AnotherUser
 from tests.unit.backups_made import ABOUT, LATER, NAME, SNAPSHOT, Server, contents, either, host, made, place, server
 from zkprov.hosts import backups
 from zkprov.hosts.ansible.host import AnsibleHost
-from zkprov.hosts.ansible.playbooks import Plays
+from zkprov.hosts.ansible.playbooks import PlayResult, Plays
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BusyError, NotHealthyError
@@ -199,7 +198,7 @@ def test_what_the_playbook_gets(host: InventoryHost, tmp_path: Path, monkeypatch
 
     def played(self: Plays, name: str, on: str, extra: Mapping[str, Any], *_: Any, **__: Any) -> Any:
         given.append({"playbook": name, "host": on, **extra})
-        return SimpleNamespace(facts={"size": 7, "zxid": 5, "snapshot": 3})
+        return PlayResult(1, facts={"size": 7, "zxid": 5, "snapshot": 3})
 
     monkeypatch.setattr(Plays, "play", played)
     remote = AnsibleHost(host, Here(), Plays(str(tmp_path / "inventory"), artifacts=tmp_path / "artifacts"))

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from tests.unit.facts_made import facts, members
+from tests.unit.recording_client import RecordingClient
 from zkprov.checks.rendered_config import check_rendered_files, joiner_list
 from zkprov.checks.server_reports import is_at, member_at
 from zkprov.checks.topology import ServerStanding, topology_of
@@ -181,21 +181,10 @@ def test_a_host_of_another_place_is_not_believed_by_its_id_alone() -> None:
 # -- the whole list anew
 
 
-class Asked:
-    """A client that takes down what it is asked; whether ZooKeeper takes it is tested on real servers."""
-
-    def __init__(self) -> None:
-        self.asked: list[tuple[Any, ...]] = []
-
-    def reconfig_async(self, *asked: Any) -> Any:
-        self.asked.append(asked)
-        return SimpleNamespace(ready=lambda: True, get=lambda block: None)
-
-
 def test_a_server_without_a_client_part_comes_in_by_the_whole_list() -> None:
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=0x500000002)
     joining = secure_server(4, None).with_role(Role.OBSERVER)
-    client = Asked()
+    client = RecordingClient()
     assert reconfig.join(client, joining, live).answer is reconfig.Answer.APPLIED
     lines = "\n".join(s.line for s in (*live.servers, joining))
     assert client.asked == [(None, None, lines, 0x500000002)]
@@ -206,7 +195,7 @@ def test_a_server_without_a_client_part_comes_in_by_the_whole_list() -> None:
 )
 def test_one_server_differs_and_no_other(joining: Server, version: int) -> None:
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=version)
-    client = Asked()
+    client = RecordingClient()
     with pytest.raises(ValueError):
         reconfig.join(client, joining, live)
     assert client.asked == []

@@ -1,21 +1,35 @@
 """An archive on this machine is compared with its checksum while planning."""
 
 import hashlib
-from types import SimpleNamespace
 
+import msgspec
 import pytest
 
+from tests.unit.fake_ensemble import FixedServers, inventory_of
+from tests.unit.plans_made import plan
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.real_machines import RealMachines
+from zkprov.model.facts import Fact, Outcome
 from zkprov.model.installed import Installed
-from zkprov.model.inventory import Inventory, InventoryHost, ReleaseSource
+from zkprov.model.inventory import InventoryHost, ReleaseSource
 from zkprov.operations import local_archives
 from zkprov.plan.plan import Refusal
-from zkprov.plan.step import StepKind
+from zkprov.plan.step import Step, StepKind
 
 RIGHT, WRONG = hashlib.sha512(b"jars").hexdigest(), "0" * 128
-INSTALL = SimpleNamespace(kind=StepKind.LAY_OUT, hosts=("zk1",), release="3.8.6")
-START = SimpleNamespace(kind=StepKind.START, host="zk1", release="")
-RESTART = SimpleNamespace(kind=StepKind.RESTART, host="zk1", release="")
+BASE = plan().base
+INSTALL = Step(1, StepKind.LAY_OUT, 0, "", BASE, BASE, 0, hosts=("zk1",), release="3.8.6")
+START = Step(1, StepKind.START, 1, "zk1", BASE, BASE, 0)
+RESTART = Step(1, StepKind.RESTART, 1, "zk1", BASE, BASE, 0)
+
+
+class MachinesWithReleases(RealMachines):
+    """Archives are real files. No host is asked: each has `releases`."""
+
+    releases: tuple[str, ...] = ()
+
+    def installed(self, hosts, seal):
+        return {host.name: Fact("installed", Outcome.OK, Installed({}, releases=self.releases)) for host in hosts}
 
 
 @pytest.mark.parametrize(
@@ -29,16 +43,15 @@ RESTART = SimpleNamespace(kind=StepKind.RESTART, host="zk1", release="")
         (RESTART, "zk.tar.gz", WRONG, (), False),
     ],
 )
-def test_only_a_wrong_archive_that_is_needed_is_refused(tmp_path, monkeypatch, step, file, sha512, installed, refused):
+def test_only_a_wrong_archive_that_is_needed_is_refused(tmp_path, step, file, sha512, installed, refused):
     (tmp_path / "zk.tar.gz").write_bytes(b"jars")
     source = ReleaseSource(archive=str(tmp_path / file), sha512=sha512)
-    host = InventoryHost("zk1", "zk1", release="3.8.6", releases={"3.8.6": source})
-    inventory = Inventory("kafka", "hosts.yml", (host,), "")
-    ensemble = SimpleNamespace(inventory=inventory, machines=RealMachines(inventory))
-    there = {"zk1": SimpleNamespace(value=Installed({}, releases=installed))}
-    monkeypatch.setattr(local_archives, "read_installed", lambda *_: there)
+    inventory = inventory_of(InventoryHost("zk1", "zk1", release="3.8.6", releases={"3.8.6": source}))
+    machines = MachinesWithReleases(inventory)
+    machines.releases = installed
+    ensemble = Ensemble(inventory, machines=machines, servers=FixedServers())
 
-    found = local_archives.check_archives(ensemble, SimpleNamespace(steps=(step,)))
+    found = local_archives.check_archives(ensemble, msgspec.structs.replace(plan(), steps=(step,)))
 
     assert isinstance(found, Refusal) is refused
     if step is START:

@@ -1,10 +1,10 @@
 """A plan names what it changes on hosts. `tests/hosts/years.py` compares that with real hosts."""
 
-from types import SimpleNamespace
-
 import msgspec
 import pytest
 
+from tests.unit.facts_made import disk_of, healthy
+from tests.unit.fake_ensemble import inventory_of
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.inventory import InventoryHost
 from zkprov.plan.host_changes import with_host_changes
@@ -20,9 +20,11 @@ def changes(*, connection="ssh", pointer="", kind=StepKind.RESTART, without_unit
     steps = (Step(1, kind, 1, "zk1", MEMBERS, MEMBERS, 0, **step),)
     plan = Plan("a1", ROLLING, "kafka", 0.0, "ops", "1", MEMBERS, 2, "", (), steps, Options())
     plan = msgspec.structs.replace(plan, restarted=(Restarted("zk1", MEMBERS.get(1), True),))
-    inventory = SimpleNamespace(host=lambda name: InventoryHost(name, name, connection=connection))
-    survey = SimpleNamespace(disk=lambda _: SimpleNamespace(settings={"dynamicConfigFile": pointer}))
-    return list(host_changes_text(with_host_changes(plan, inventory, survey, without_unit)))
+    inventory = inventory_of(*(InventoryHost(name, name, connection=connection) for name in ("zk1", "zk2")))
+    made = healthy(2)
+    for server_id in (1, 2):
+        made = made.having(server_id, disk=disk_of(server_id, MEMBERS, settings={"dynamicConfigFile": pointer}))
+    return list(host_changes_text(with_host_changes(plan, inventory, made.survey, without_unit)))
 
 
 def test_a_restart_names_its_unit_on_its_own_host_only():

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-from typing import Any
-
 import msgspec
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, healthy, inventory
+from tests.unit.fake_ensemble import fake_ensemble
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory import Access
 from zkprov.operations.add_node.request import host_to_add
@@ -26,7 +24,7 @@ LINE = "{ansible_host: ADDRESS}"
 )
 def test_a_host_that_is_not_in_the_inventory(hosts: int, survey: FakeSurvey, name: str, remedy: str) -> None:
     """A member is never proposed, because it cannot be added."""
-    world: Any = SimpleNamespace(inventory=inventory(hosts), survey=lambda: survey.survey)
+    world = fake_ensemble(inventory(hosts), survey.survey)
     with pytest.raises(BadInput, match=f"no host '{name}'") as unknown:
         host_to_add(world, name)
     assert unknown.value.remedy == remedy
@@ -40,7 +38,7 @@ def test_the_example_looks_like_the_other_hosts(path: str, by_name: bool, line: 
     known = inventory(3)
     hosts = tuple(msgspec.structs.replace(h, address=h.name) if by_name else h for h in known.hosts)
     found = msgspec.structs.replace(known, path=path, hosts=hosts)
-    world: Any = SimpleNamespace(inventory=found, survey=lambda: healthy(3).down(1, 2, 3).survey)
+    world = fake_ensemble(found, healthy(3).down(1, 2, 3).survey)
     with pytest.raises(BadInput) as unknown:
         host_to_add(world, "zk4")
     assert unknown.value.remedy == f"add zk4 to {path}: {line}"
@@ -50,7 +48,7 @@ def test_the_line_has_both_addresses_if_the_other_hosts_have_both() -> None:
     known = inventory(3)
     hosts = tuple(msgspec.structs.replace(h, address=h.name, access=Access(h.address)) for h in known.hosts)
     found = msgspec.structs.replace(known, hosts=hosts)
-    world: Any = SimpleNamespace(inventory=found, survey=lambda: healthy(3).down(1, 2, 3).survey)
+    world = fake_ensemble(found, healthy(3).down(1, 2, 3).survey)
     with pytest.raises(BadInput) as unknown:
         host_to_add(world, "zk4")
     assert unknown.value.remedy.endswith("zk4: {ansible_host: ADDRESS, zkprov_address: zk4}")

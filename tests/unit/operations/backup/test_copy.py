@@ -4,18 +4,27 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
 from tests.pace import in_time, patient
-from zkprov.ensemble.ensemble import Ensemble
+from tests.unit.fake_ensemble import fake_ensemble, inventory_of
 from zkprov.model.errors import InterruptedRun, NotHealthyError
+from zkprov.model.inventory import InventoryHost
 from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE, at_once, copy_disks
 
 SAVED = {"size": 1, "zxid": 0, "snapshot": 0}
+
+
+@dataclass
+class CopyingHost:
+    name: str
+    host: InventoryHost
+    backup: Callable[..., Any]
 
 
 class Hosts(dict[str, Any]):
@@ -26,18 +35,11 @@ class Hosts(dict[str, Any]):
 
     def __init__(self, count: int, *, meet: int = 1, failing: tuple[str, ...] = (), connection: str = "ssh") -> None:
         self.log: list[tuple[str, str]] = []
-        self.failing, self.barrier, self.lock = failing, threading.Barrier(meet), threading.Lock()
+        self.failing, self.lock = failing, threading.Lock()
         self.under_way = self.most = 0
-        super().__init__(
-            {
-                name: SimpleNamespace(
-                    name=name,
-                    host=SimpleNamespace(connection=connection),
-                    backup=partial(self.copy, name),
-                )
-                for name in (f"zk{i}" for i in range(1, count + 1))
-            }
-        )
+        self.while_copying: Callable[[], object] = partial(threading.Barrier(meet).wait, patient(20))
+        for name in (f"zk{i}" for i in range(1, count + 1)):
+            self[name] = CopyingHost(name, InventoryHost(name, name, connection=connection), partial(self.copy, name))
 
     def copy(self, host: str, act: str, /, **given: Any) -> dict[str, int]:
         assert act == "copy" and given["data"]
@@ -46,7 +48,7 @@ class Hosts(dict[str, Any]):
             self.under_way += 1
             self.most = max(self.most, self.under_way)
         try:
-            self.barrier.wait(patient(20))
+            self.while_copying()
             if host in self.failing:
                 raise NotHealthyError("no room", place=host)
         finally:
@@ -88,7 +90,7 @@ def test_of_several_that_fail_the_first_is_told() -> None:
 
 def test_stopped_none_is_begun_any_more() -> None:
     stop, hosts = threading.Event(), Hosts(6)
-    hosts.barrier = SimpleNamespace(wait=lambda _: stop.set())  # type: ignore[assignment]
+    hosts.while_copying = stop.set
     with pytest.raises(InterruptedRun, match="stopped by a signal"):
         copy(hosts, 1, stop)
     assert hosts.of("began") == ["zk1"]
@@ -96,7 +98,7 @@ def test_stopped_none_is_begun_any_more() -> None:
 
 def test_what_nobody_foresaw_is_not_taken_for_a_copy() -> None:
     hosts = Hosts(3)
-    hosts.barrier = SimpleNamespace(wait=lambda _: 1 / 0)  # type: ignore[assignment]
+    hosts.while_copying = lambda: 1 / 0
     with pytest.raises(ZeroDivisionError):
         copy(hosts, 1)
     assert hosts.of("began") == ["zk1"]
@@ -108,7 +110,7 @@ def test_the_thread_that_waits_hears_of_signals() -> None:
     import signal
 
     stop, hosts = threading.Event(), Hosts(2)
-    hosts.barrier = SimpleNamespace(wait=lambda _: stop.wait(patient(20)))  # type: ignore[assignment]
+    hosts.while_copying = lambda: stop.wait(patient(20))
     before = signal.signal(signal.SIGUSR1, lambda *_: stop.set())
     try:
         threading.Timer(0.1, lambda: os.kill(os.getpid(), signal.SIGUSR1)).start()
@@ -122,7 +124,7 @@ def test_the_thread_that_waits_hears_of_signals() -> None:
 
 def test_how_many_at_a_time() -> None:
     def of(hosts: Hosts, hooks: tuple[str, ...] = ()) -> int:
-        return at_once(cast("Ensemble", SimpleNamespace(has_hook=lambda name: name in hooks)), hosts)
+        return at_once(fake_ensemble(inventory_of(), hooks=hooks), hosts)
 
     assert of(Hosts(7)) == PLAYS_AT_ONCE == 4 and of(Hosts(2)) == 2
     assert of(Hosts(7, connection="local")) == 7

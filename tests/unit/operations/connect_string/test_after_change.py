@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from types import SimpleNamespace
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -11,8 +11,10 @@ import pytest
 
 from tests.pace import patient
 from tests.unit.facts_made import healthy, members
+from tests.unit.fake_ensemble import FakeMachines, FixedServers, inventory_of
 from tests.unit.plans_made import plan
-from zkprov.ensemble.tasks import THREADS
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.servers import Questions
 from zkprov.model.clients import UNEVEN, Clients, ServerSessions, client_lines, is_uneven
 from zkprov.model.facts import ClientSession, Fact, Outcome, Survey
 from zkprov.model.server import ClientAddress, HostPort, Role
@@ -56,17 +58,18 @@ def test_unchanged_members_get_no_string() -> None:
     assert client_lines(clients) == [("clients", "no sessions")]
 
 
-def after(take_survey: Any, limit_s: float = patient(30)) -> list[str]:
-    reached = SimpleNamespace(survey=take_survey)
-    inventory = SimpleNamespace(hosts=(), ensemble="kafka")
-    ensemble: Any = SimpleNamespace(
-        last=SURVEY,
-        inventory=inventory,
-        tls=False,
-        servers=reached,
-        tasks=THREADS,
-        timeout_s=limit_s / after_change.ALL_PART,
-    )
+class ScriptedServers(FixedServers):
+    def __init__(self, take_survey: Callable[[], Any]) -> None:
+        self._take_survey = take_survey
+
+    def survey(self, questions: Questions, timeout_s: float) -> Survey:
+        return self._take_survey()
+
+
+def after(take_survey: Callable[[], Any], limit_s: float = patient(30)) -> list[str]:
+    servers, timeout_s = ScriptedServers(take_survey), limit_s / after_change.ALL_PART
+    ensemble = Ensemble(inventory_of(), timeout_s=timeout_s, servers=servers, machines=FakeMachines())
+    ensemble.last = SURVEY
     return [text for _, text in client_lines(after_change.clients_after(ensemble, plan()))]
 
 
@@ -77,7 +80,7 @@ def test_counts_sessions_and_says_which_are_unknown() -> None:
         Fact("cons", Outcome.CLOSED, detail="cons is not in 4lw.commands.whitelist"),
     ]
 
-    def take_survey(*_: object, **__: object) -> Survey:
+    def take_survey() -> Survey:
         asked = zip(SURVEY.servers, answers, strict=True)
         return msgspec.structs.replace(SURVEY, servers=tuple(msgspec.structs.replace(f, cons=c) for f, c in asked))
 
@@ -88,7 +91,7 @@ def test_counts_sessions_and_says_which_are_unknown() -> None:
 
 
 def test_failure_does_not_raise_and_keeps_the_string() -> None:
-    def take_survey(*_: object, **__: object) -> Survey:
+    def take_survey() -> Survey:
         raise OSError("too many open files")
 
     unknown, string, _ = after(take_survey)
@@ -98,7 +101,7 @@ def test_failure_does_not_raise_and_keeps_the_string() -> None:
 def test_does_not_wait_for_servers_that_hang() -> None:
     released = threading.Event()
     try:
-        lines = after(lambda *_, **__: released.wait(), limit_s=0.1)
+        lines = after(released.wait, limit_s=0.1)
     finally:
         released.set()
     assert lines[0] == "sessions unknown: no answer within 0.1 s (--timeout)"

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from tests.unit.facts_made import healthy, server
+from tests.unit.fake_ensemble import FakeMachines, FixedServers, inventory_of
 from tests.unit.operations.discover.test_plan import ACCESS, setup
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.facts import Reach
+from zkprov.model.inventory import InventoryHost
 from zkprov.model.server import HostPort
 from zkprov.model.server_setup import HostSetup, ServerSetup
 from zkprov.operations.discover import host_reader
@@ -46,22 +49,26 @@ def test_two_matching_processes_are_refused() -> None:
         only_server("zk1", host, LINE, None)
 
 
+class MachinesWithOwnDns(FakeMachines):
+    """The hosts know zkN as 10.0.0.N."""
+
+    def reachability(self, asked: Any, names: list[str]) -> list[Reach]:
+        return [Reach(host.name, names={name: (f"10.0.0.{name[-1]}",) for name in names}) for host, _ in asked]
+
+
 def reader(monkeypatch: pytest.MonkeyPatch, reachable: set[str], resolves: dict[str, str]) -> HostReader:
-    """SSH reaches only `reachable`. Other hosts know zkN as 10.0.0.N, this machine only `resolves`."""
+    """SSH reaches only `reachable`. This machine resolves only `resolves`. Neither has a seam in `Machines`."""
 
     def read_hosts(_ensemble: Any, wanted: Any) -> dict[str, HostSetup]:
         return {host.name: HostSetup(problem="" if host.name in reachable else "no route") for host, _ in wanted}
-
-    def reachability(_hosts: Any, names: list[str]) -> list[Any]:
-        return [SimpleNamespace(names={name: [f"10.0.0.{name[-1]}"] for name in names})]
 
     def addresses(name: str) -> set[str]:
         return {name} if name.startswith("10.") else {resolves[name]} if name in resolves else set()
 
     monkeypatch.setattr(host_reader, "read_hosts", read_hosts)
     monkeypatch.setattr(host_reader, "addresses_of", addresses)
-    monkeypatch.setattr(host_reader, "_ssh_hosts", lambda names, _: [SimpleNamespace(name=name) for name in names])
-    ensemble: Any = SimpleNamespace(machines=SimpleNamespace(reachability=reachability))
+    monkeypatch.setattr(host_reader, "_ssh_hosts", lambda names, _: [InventoryHost(name, name) for name in names])
+    ensemble = Ensemble(inventory_of(), machines=MachinesWithOwnDns(), servers=FixedServers())
     return HostReader(ensemble, ACCESS)
 
 

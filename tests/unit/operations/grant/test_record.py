@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
+from typing import Any, NoReturn
 
+import msgspec
 import pytest
+from kazoo.exceptions import NoAuthError
 
 from tests.unit.facts_made import healthy
+from tests.unit.fake_ensemble import fake_ensemble
 from zkprov.engine.journal import Journal
 from zkprov.engine.journal_search import find_runs
 from zkprov.model.acls import parse_identity
@@ -75,6 +77,11 @@ def test_one_that_was_cut_off_is_nothing_to_resume_and_over_with_the_next(journa
     assert journal.exit_code(next(r.id for r in journal.runs() if r.id != cut_off.id)) == 7
 
 
+class ClientWithoutRights:
+    def get_acls_async(self, path: str) -> NoReturn:
+        raise NoAuthError
+
+
 @pytest.mark.parametrize(
     ("to", "typed"),
     [
@@ -83,11 +90,12 @@ def test_one_that_was_cut_off_is_nothing_to_resume_and_over_with_the_next(journa
         (None, ""),
     ],
 )
-def test_a_grant_is_repeated_for_the_same_user(to: str | None, typed: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.ensemble.acls.may_write", lambda *_: False)
-    monkeypatch.setattr("zkprov.operations.grant.grant.identities_of", lambda _: (parse_identity("sasl:zkprov"),))
-    ensemble: Any = SimpleNamespace(last=healthy(3).survey, inventory=INVENTORY)
-    client: Any = None
+def test_a_grant_is_repeated_for_the_same_user(to: str | None, typed: str, tmp_path: Path) -> None:
+    auth = tmp_path / "auth"
+    auth.touch(0o600)
+    auth.write_text("digest:zkprov:secret")
+    ensemble = fake_ensemble(msgspec.structs.replace(INVENTORY, auth_file=str(auth)), healthy(3).survey)
+    client: Any = ClientWithoutRights()
     with pytest.raises(NotHealthyError) as refused:
         GrantRun(ensemble, client).plan_changes(parse_identity(to) if to else None)
     assert refused.value.remedy.endswith(f": ZKPROV_SUPER_PASSWORD=… zkprov grant{typed}")

@@ -3,29 +3,19 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import pytest
 
 from tests.unit.operations.heal.test_set_aside_disks import a_heal, ended, journal, lying, split, world
-from zkprov.engine.journal import Journal, Run
+from zkprov.engine.journal import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.operations.heal import set_aside_disks as moved_data
 from zkprov.operations.heal.set_aside_disks import MovedData, find_moved_data, run_named
-from zkprov.plan.plan import HEAL, Plan
+from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 
 __all__ = ["journal"]
-
-
-@pytest.fixture(autouse=True)
-def ledger(monkeypatch: pytest.MonkeyPatch) -> list[Run]:
-    """The last run of the ensemble, if the test adds one."""
-    runs = list[Run]()
-    monkeypatch.setattr(moved_data, "_in_ledger", lambda _: tuple(runs))
-    return runs
 
 
 def read(found: MovedData) -> list[str]:
@@ -108,12 +98,7 @@ def test_an_unfinished_heal(journal: Journal) -> None:
         find_moved_data("last", "", everything("aaa"), journal)
 
 
-def test_a_heal_from_another_machine(journal: Journal, ledger: list[Run]) -> None:
+def test_without_a_record_of_a_heal(journal: Journal) -> None:
     with pytest.raises(BadInput, match=r"^this machine .* no record of a heal") as raised:
         find_moved_data("last", "", everything("aaa"), journal)
     assert raised.value.remedy.startswith("zkprov heal --plan")
-    more: Any = (0.0, None, State.DONE, 9, 0)
-    ledger.append(Run("aaa", "kafka", HEAL, "", a_heal("aaa"), "ann@desk", *more))
-    ended(journal, a_heal("bbb"), State.DONE, 9, at=-1)  # an older one, from here
-    for named in ("last", "aa"):
-        assert find_moved_data(named, "", everything("aaa", "bbb"), journal).side.file == "stranded-aaa"

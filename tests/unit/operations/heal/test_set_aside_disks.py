@@ -3,23 +3,22 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 import pytest
 
-from tests.unit.facts_made import inventory, outage
+from tests.unit.facts_made import healthy, inventory, outage
+from tests.unit.fake_ensemble import fake_ensemble
 from tests.unit.operations.heal.test_steps import planned
 from zkprov.engine.events import Event
 from zkprov.engine.journal import Journal
 from zkprov.engine.result import Result
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.errors import NotHealthyError, UnreachableError
-from zkprov.model.inventory import Inventory
 from zkprov.model.split_brain import Split
 from zkprov.operations.heal.set_aside_disks import (
     LostSide,
@@ -50,29 +49,28 @@ def split(plan: Plan, **more: Any) -> Split:
     return msgspec.structs.replace(plan.split, **more)
 
 
-class There:
-    """A world of hosts, and what lies on each: (host, folder). `silent`: those that cannot be asked."""
+@dataclass
+class HostWithFolders:
+    """`lies`: each host and folder that has data. `silent`: the hosts that do not answer."""
 
-    def __init__(self, lies: set[tuple[str, str]], silent: frozenset[str] = frozenset(), count: int = 9) -> None:
-        self.inventory: Inventory = inventory(count)
-        self.machines = RealMachines(self.inventory)
-        self._lies, self._silent = lies, silent
+    name: str
+    lies: tuple[tuple[str, str], ...]
+    silent: frozenset[str]
 
-    def host(self, name: str) -> Any:
-        return SimpleNamespace(name=name, backup=lambda act, **given: self._told(name, act, given))
-
-    def _told(self, name: str, act: str, given: Mapping[str, Any]) -> Any:
-        if name in self._silent:
-            raise UnreachableError("no answer", outcome="timeout", place=name)
+    def backup(self, act: str, **given: Any) -> Any:
+        if self.name in self.silent:
+            raise UnreachableError("no answer", outcome="timeout", place=self.name)
         if act == "list":
             return []
-        if (name, given["data"]) not in self._lies:
-            raise NotHealthyError("neither a snapshot nor a log", place=name)
+        if (self.name, given["data"]) not in self.lies:
+            raise NotHealthyError("neither a snapshot nor a log", place=self.name)
         return [{"path": f"{given['data']}/version-2/log.1", "size": 1}]
 
 
 def world(*lies: tuple[str, str], silent: frozenset[str] = frozenset(), count: int = 9) -> Ensemble:
-    return cast("Ensemble", There(set(lies), silent, count))
+    """No server serves, so the ledger cannot be read."""
+    all_down = healthy(3).down(1, 2, 3).survey
+    return fake_ensemble(inventory(count), all_down, make_host=lambda host: HostWithFolders(host.name, lies, silent))
 
 
 def lying(ident: str, *ids: int) -> list[tuple[str, str]]:

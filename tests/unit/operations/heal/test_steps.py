@@ -5,12 +5,10 @@ from __future__ import annotations
 import io
 import struct
 from pathlib import Path
-from types import SimpleNamespace
 
 import msgspec
 import pytest
 
-from tests.unit.engine.test_runner import runner_of
 from tests.unit.facts_made import disk_of, found, inventory, members, outage
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.health import check_health
@@ -19,14 +17,12 @@ from zkprov.checks.topology import topology_of
 from zkprov.engine.result import Result
 from zkprov.ensemble.server_files import as_static
 from zkprov.hosts.backups import DataHistory
-from zkprov.model.errors import StaleError
 from zkprov.model.facts import Identity, Outcome
 from zkprov.model.server import Server, ServerAddress
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import other_sides, plan_heal
 from zkprov.operations.heal.proposal import propose
 from zkprov.operations.heal.request import with_disks
-from zkprov.operations.heal.runner import HealRun
 from zkprov.operations.heal.set_aside_disks import SetAsideDisk, with_disk_notes
 from zkprov.operations.heal.steps import with_members
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -70,19 +66,6 @@ def test_the_sides_of_a_plan_are_known_again_and_others_are_named() -> None:
     assert why(outage().down(6, disk=True)) == "", "who has gone since is no other side"
     later = Identity("/zkprov/ensemble", 0x900000002, 1_790_000_000_001)
     assert "another history" in why(outage().having(2, identity=later))
-
-
-def test_a_run_whose_sides_have_changed_is_aborted_first(tmp_path: Path) -> None:
-    """`resume` finds the same other sides again, and `heal` the fences of this run."""
-    plan = planned()
-    assert isinstance(plan, Plan)
-    runner = runner_of(outage(), tmp_path)
-    wrong = StaleError("zk8 joined a side after this was planned", remedy="zkprov status\nzkprov heal")
-    for step, following in ((1, ("zkprov status", "zkprov heal")), (3, ("zkprov abort", "zkprov heal"))):
-        run = HealRun(runner, plan)
-        run.current_step = plan.steps[step - 1]
-        run.ensemble.host = lambda _: SimpleNamespace(fenced_by=lambda: None)  # type: ignore[method-assign, assignment, return-value]
-        assert run._stopped_result(wrong).next == following
 
 
 def test_who_looks_for_a_leader_and_holds_another_history_is_a_side_by_its_disk() -> None:

@@ -13,6 +13,7 @@ from zkprov.model.facts import Outcome
 from zkprov.model.recovery import Recovery
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import BACKUPS, RECOVER, plan_recovery
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 FIVE = members(range(1, 6))
@@ -203,3 +204,6 @@ def test_the_epoch_of_a_partly_wiped_disk_does_not_count() -> None:
     made = lost(1, 2).having(2, disk=disk_of(2, FIVE, active=False, wiped=True))
     found = planned(made, {1: FARTHER, 2: DataExtent(8, 8, 0x700000001, 0, 0)}, ALL_DEAD)
     assert isinstance(found, Recovery) and found.host == "zk1" and "zk2 has older data" in found.notes[1]
+
+
+BEGUN = UnfinishedRecovery(planned(lost(1, 2), {1: FAR, 2: FAR}, ALL_DEAD), "20260301T000000Z-recover-4f1c00", "you")

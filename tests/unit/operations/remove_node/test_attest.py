@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, cast
 
 import msgspec
@@ -12,11 +11,12 @@ import pytest
 
 from tests.unit.acted_on import either, host, put, remote
 from tests.unit.facts_made import disk_of, ensemble, facts, found, members
+from tests.unit.fake_ensemble import fake_ensemble, inventory_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.facts import Survey
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory import Access, InventoryHost
 from zkprov.model.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node.attest import _look_for_data
 
@@ -28,8 +28,16 @@ LABEL = "retired-1-ab12cd"
 
 
 def world(host: Host, survey: Survey | None = None, *others: InventoryHost) -> Ensemble:
-    inventory = SimpleNamespace(host={"zk1": host.host}.get, hosts=(host.host, *others))
-    return cast(Ensemble, SimpleNamespace(inventory=inventory, last=survey, host=lambda _: host))
+    listed = msgspec.structs.replace(host.host, access=Access(host.host.address))
+    return fake_ensemble(inventory_of(listed, *others), survey, make_host=lambda _: host)
+
+
+class SilentHost:
+    def __init__(self, host: InventoryHost) -> None:
+        self.host, self.name = host, host.name
+
+    def backup(self, act: str, **given: object) -> None:
+        raise UnreachableError("connection refused", outcome="refused", place=self.name)
 
 
 def removed(of: InventoryHost, **more: Any) -> Retired:
@@ -54,10 +62,7 @@ def test_it_says_that_it_believes_the_operator(either: Host) -> None:
     unlisted = _look_for_data(world(either), removed(either.host, host="zk9"), AGAIN)
     assert unlisted == "not checked: zk9 is not in the inventory, so zkprov believes you"
 
-    def backup(*_: object, **__: object) -> None:
-        raise UnreachableError("connection refused", outcome="refused", place="zk1")
-
-    silent = cast(Host, SimpleNamespace(host=either.host, name="zk1", backup=backup))
+    silent = cast(Host, SilentHost(either.host))
     assert "so zkprov believes you: zk1: connection refused" in _look_for_data(
         world(silent), removed(either.host), AGAIN
     )

@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.facts_made import OTHERS, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage, serving
 from tests.unit.operations.recover import test_plan as recover_tests
-from tests.unit.operations.recover.test_unfinished import BEGUN
+from tests.unit.operations.recover.test_plan import BEGUN
 from zkprov.model.backup import Backup, BackupContent
 from zkprov.model.disk_facts import History
 from zkprov.model.errors import BadInput

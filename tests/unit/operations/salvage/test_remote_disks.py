@@ -6,8 +6,7 @@ import json
 import shutil
 import stat
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import pytest
 from click.testing import CliRunner, Result
@@ -15,6 +14,7 @@ from click.testing import CliRunner, Result
 from tests.unit import zookeeper_files as zk
 from tests.unit.acted_on import Here
 from tests.unit.backups_made import Server, log
+from tests.unit.fake_ensemble import fake_ensemble, inventory_of
 from tests.unit.operations.salvage.test_extract import COMMON, KEPT, LOST, ROOT
 from zkprov.cli.salvage import salvage
 from zkprov.ensemble.ensemble import Ensemble
@@ -22,7 +22,7 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory import Access, InventoryHost
 from zkprov.observe.host.data_dir import find
 from zkprov.operations.salvage.salvage import HostDisk, copies_beside, fetch_disks, find_disks, on_host
 
@@ -38,10 +38,9 @@ def server(tmp_path: Path) -> Server:
 @pytest.fixture
 def world(tmp_path: Path) -> Ensemble:
     """With zk4 over SSH, for which this machine stands."""
-    zk4 = InventoryHost(name="zk4", address="127.0.0.1", data_dir=str(tmp_path / "none"))
+    zk4 = InventoryHost(name="zk4", address="127.0.0.1", access=Access("127.0.0.1"), data_dir=str(tmp_path / "none"))
     host = AnsibleHost(zk4, Here(), Plays(str(tmp_path / "inventory"), artifacts=tmp_path / "artifacts"))
-    inventory = SimpleNamespace(host={"zk4": zk4}.get)
-    return cast(Ensemble, SimpleNamespace(inventory=inventory, host={"zk4": host}.__getitem__))
+    return fake_ensemble(inventory_of(zk4), make_host=lambda _: host)
 
 
 def of(server: Server) -> HostDisk:
@@ -121,7 +120,8 @@ def test_what_cannot_be_copied(
 
 
 def test_no_room(server: Server, world: Ensemble, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=10))
+    nearly_full = shutil.disk_usage(tmp_path)._replace(free=10)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: nearly_full)
     with pytest.raises(BadInput, match="not enough disk space for a copy"):
         fetch_disks(world, [of(server)], tmp_path / "lost.disks", lambda _: None)
 

@@ -2,26 +2,33 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from collections import namedtuple
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from kazoo import exceptions
 
+from tests.simulation.process import Process, SimulatedClock
+from tests.simulation.scene import Scene
+from tests.simulation.test_client import Operator
+from tests.simulation.world.world import World
+from tests.unit.facts_made import FakeSurvey, healthy, outage
 from tests.unit.operations.salvage.test_dead_letter_file import READ_ONLY, letter, made
 from zkprov.checks.health import Condition
 from zkprov.engine.write_access import not_paused
-from zkprov.ensemble import acls, znode_writes
-from zkprov.ensemble.clock import SystemClock
+from zkprov.ensemble import acls
+from zkprov.ensemble.znode_writes import CreateOfAnyKind
 from zkprov.model.acls import ALL, ANYONE, READ, Acl, Right
 from zkprov.model.dead_letter import Fate, KeptZnode, Kind, Outcome, Why
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Unsafe
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
-from zkprov.operations.salvage.replay import ReplayedLetter, Replayer, safe_to_write
+from zkprov.operations.salvage.replay import LOOK_AGAIN_S, ReplayedLetter, Replayer, safe_to_write
 from zkprov.storage.data_tree import sum_of
 
 pytestmark = pytest.mark.slow
@@ -34,87 +41,120 @@ class Power(BaseException):
     """The machine goes down."""
 
 
-class Ensemble:
-    """Znodes with versions, in place of `ensemble.znode_writes` and `ensemble.acls`; goes down before or after the `dies_at`th write."""
+class Answer:
+    """kazoo's result of a request."""
+
+    def __init__(self, value: Any = None) -> None:
+        self.value = value
+
+    def get(self, timeout: float) -> Any:
+        return self.value
+
+
+@dataclass
+class Znode:
+    data: bytes
+    czxid: int
+    mzxid: int
+    acl: Acl
+    version: int = 0
+    aversion: int = 0
+    created_children: int = 0
+
+
+class FakeClient:
+    """The znodes that the letters below know, behind kazoo's interface.
+
+    `dies_at`: the number of the write at which it raises `dies_by`, and whether after that write
+    `loses_creates`: whether no create is ever answered
+    """
 
     def __init__(self) -> None:
-        self.zxid = 10
-        self.nodes: dict[str, list[Any]] = {"/": [b"", 0, 0, 0, 0, (), 0]}
-        self.writes = 0
+        self.handler = self
+        self.zxid, self.writes = 10, 0
+        self.nodes = {"/": Znode(b"", 0, 0, ())}
         self.dies_at: tuple[int, bool] | None = None
         self.dies_by: type[BaseException] = Power
+        self.loses_creates = False
+        for path in ("/s", "/t", "/gone", "/both"):
+            self.put(path, b"1")
 
     def put(self, path: str, data: bytes, acl: Acl = EVERYBODY) -> None:
         self.zxid += 1
-        self.nodes[path] = [data, self.zxid, 0, 0, 0, acl, self.zxid]
-        self.nodes[path.rpartition("/")[0] or "/"][4] += 1
-
-    def _effect(self, work: Callable[[], None]) -> None:
-        self.writes += 1
-        number, after = self.dies_at or (-1, False)
-        if self.writes == number and not after:
-            raise self.dies_by
-        work()
-        if self.writes == number:
-            raise self.dies_by
-
-    def get(self, _: object, path: str) -> tuple[bytes, Stat] | None:
-        if path not in self.nodes:
-            return None
-        data, mzxid, version, aversion, made, _, czxid = self.nodes[path]
-        below = sum(p.rpartition("/")[0] == path.rstrip("/") and p != "/" for p in self.nodes)
-        return data, Stat(czxid, mzxid, version, aversion, 2 * made - below, below, 0)
-
-    def create(self, _: object, path: str, data: bytes | None, acl: Acl, owner: int = 0) -> None:
-        if path in self.nodes:
-            raise exceptions.NodeExistsError
-        self._effect(lambda: self.put(path, data or b"", acl))
-
-    def set_data(self, _: object, path: str, data: bytes | None, version: int) -> None:
-        node = self.nodes[path]
-        if node[2] != version:
-            raise exceptions.BadVersionError
-
-        def work() -> None:
-            self.zxid += 1
-            node[0], node[1], node[2] = data or b"", self.zxid, version + 1
-
-        self._effect(work)
-
-    def delete(self, _: object, path: str, version: int) -> None:
-        if any(p.startswith(f"{path}/") for p in self.nodes):
-            raise exceptions.NotEmptyError
-        self._effect(lambda: self.nodes.pop(path))
-
-    def read(self, _: object, path: str) -> tuple[Acl, int]:
-        return self.nodes[path][5], self.nodes[path][3]
-
-    def write(self, _: object, path: str, acl: Acl, version: int) -> None:
-        def work() -> None:
-            self.nodes[path][5], self.nodes[path][3] = acl, version + 1
-
-        self._effect(work)
+        self.nodes[path] = Znode(data, self.zxid, self.zxid, acl)
+        self.nodes[path.rpartition("/")[0] or "/"].created_children += 1
 
     def state(self) -> dict[str, Any]:
-        return {path: (node[0], node[2], node[3], node[5]) for path, node in self.nodes.items()}
+        return {path: (node.data, node.version, node.aversion, node.acl) for path, node in self.nodes.items()}
+
+    @contextmanager
+    def _writing(self) -> Iterator[None]:
+        self.writes += 1
+        if self.dies_at == (self.writes, False):
+            raise self.dies_by
+        yield
+        if self.dies_at == (self.writes, True):
+            raise self.dies_by
+
+    def _stat(self, path: str) -> Stat:
+        if path not in self.nodes:
+            raise exceptions.NoNodeError
+        node = self.nodes[path]
+        children = sum(p.rpartition("/")[0] == path.rstrip("/") and p != "/" for p in self.nodes)
+        cversion = 2 * node.created_children - children
+        return Stat(node.czxid, node.mzxid, node.version, node.aversion, cversion, children, 0)
+
+    def async_result(self) -> Answer:
+        return Answer()
+
+    def sync_async(self, path: str) -> Answer:
+        return Answer()
+
+    def get_async(self, path: str) -> Answer:
+        stat = self._stat(path)
+        return Answer((self.nodes[path].data, stat))
+
+    def get_acls_async(self, path: str) -> Answer:
+        stat = self._stat(path)
+        return Answer((acls.kazoo_acls(self.nodes[path].acl), stat))
+
+    def _call(self, create: CreateOfAnyKind, result: Answer) -> None:
+        if self.loses_creates:
+            raise exceptions.ConnectionLoss
+        if create.path in self.nodes:
+            raise exceptions.NodeExistsError
+        with self._writing():
+            self.put(create.path, create.data or b"", acls.acl_of(create.acl))
+
+    def set_async(self, path: str, data: bytes | None, version: int) -> Answer:
+        node = self.nodes[path]
+        if node.version != version:
+            raise exceptions.BadVersionError
+        with self._writing():
+            self.zxid += 1
+            node.data, node.mzxid, node.version = data or b"", self.zxid, version + 1
+        return Answer()
+
+    def delete_async(self, path: str, version: int) -> Answer:
+        if self._stat(path).numChildren:
+            raise exceptions.NotEmptyError
+        with self._writing():
+            del self.nodes[path]
+        return Answer()
+
+    def set_acls_async(self, path: str, entries: list[Any], version: int) -> Answer:
+        with self._writing():
+            self.nodes[path].acl, self.nodes[path].aversion = acls.acl_of(entries), version + 1
+        return Answer()
 
 
 @pytest.fixture
-def ensemble(monkeypatch: pytest.MonkeyPatch) -> Ensemble:
-    return installed(monkeypatch)
+def client() -> FakeClient:
+    return FakeClient()
 
 
-def installed(monkeypatch: pytest.MonkeyPatch) -> Ensemble:
-    """With /s, /t and /gone as the letters below know them."""
-    made = Ensemble()
-    for name in ("get", "create", "set_data", "delete"):
-        monkeypatch.setattr(znode_writes, name, getattr(made, name))
-    monkeypatch.setattr(znode_writes, "catch_up", lambda _: None)
-    monkeypatch.setattr(acls, "read", made.read)
-    monkeypatch.setattr(acls, "write", made.write)
-    for path in ("/s", "/t", "/gone", "/both"):
-        made.put(path, b"1")
-    return made
+def simulated_clock() -> SimulatedClock:
+    return Process(World(0)).clock
 
 
 S, T, GONE = KeptZnode(11, 0, 0), KeptZnode(12, 0, 0), KeptZnode(13, 0, 0)
@@ -132,23 +172,22 @@ STORY = [
 ]
 
 
-def apply(file: Path, only: Sequence[str] = ("/",), *, dry_run: bool = False) -> dict[int, Outcome]:
+def apply(client: Any, file: Path, only: Sequence[str] = ("/",), *, dry_run: bool = False) -> dict[int, Outcome]:
     heard: list[ReplayedLetter] = []
     with DeadLetterFile(file, to_apply=True) as letters:
-        client: Any = None
-        replayer = Replayer(letters, client, SystemClock(), threading.Event(), lambda: None, dry_run=dry_run)
+        replayer = Replayer(letters, client, simulated_clock(), threading.Event(), lambda: None, dry_run=dry_run)
         replayer.carry_out(list(only), heard.append)
     return {done.letter.number: done.outcome for done in heard}
 
 
-def test_letters_are_replayed_once_and_conflicts_set_aside(tmp_path: Path, ensemble: Ensemble) -> None:
+def test_letters_are_replayed_once_and_conflicts_set_aside(tmp_path: Path, client: FakeClient) -> None:
     file = made(tmp_path / "f", STORY)
-    dry = {n: o.fate for n, o in apply(file, dry_run=True).items()}
-    assert ensemble.writes == 0
-    found = apply(file)
+    dry = {n: o.fate for n, o in apply(client, file, dry_run=True).items()}
+    assert client.writes == 0
+    found = apply(client, file)
     assert {n: o.fate for n, o in found.items()} == dry
     assert [n for n, o in found.items() if o.fate is Fate.CONFLICT] == [8] and found[9].fate is Fate.NEVER
-    state = ensemble.state()
+    state = client.state()
     assert (state["/s"][:2], state["/n/x"][:2], state["/both"][0], "/gone" in state) == (
         (b"3", 2),
         (b"2", 1),
@@ -156,138 +195,128 @@ def test_letters_are_replayed_once_and_conflicts_set_aside(tmp_path: Path, ensem
         False,
     )
     assert state["/t"][3] == (Right(ANYONE, READ),) and "/e" not in state
-    writes = ensemble.writes
-    assert set(apply(file)) == {8, 9} and (ensemble.writes, ensemble.state()) == (writes, state)
+    writes = client.writes
+    assert set(apply(client, file)) == {8, 9} and (client.writes, client.state()) == (writes, state)
     again = made(tmp_path / "again", STORY)  # the same letters, whose fates are forgotten
-    assert Fate.REPLAYED not in {o.fate for o in apply(again).values()}
-    assert (ensemble.writes, ensemble.state()) == (writes, state)
+    assert Fate.REPLAYED not in {o.fate for o in apply(client, again).values()}
+    assert (client.writes, client.state()) == (writes, state)
 
 
-def test_a_crash_at_any_write_and_the_rest_afterwards_is_as_if_nothing_had_happened(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    whole = installed(monkeypatch)
-    apply(made(tmp_path / "whole", STORY))
+def test_a_crash_at_any_write_and_the_rest_afterwards_is_as_if_nothing_had_happened(tmp_path: Path) -> None:
+    whole = FakeClient()
+    apply(whole, made(tmp_path / "whole", STORY))
     for number in range(1, whole.writes + 1):
         for after in (False, True):
-            ensemble = installed(monkeypatch)
-            ensemble.dies_at = (number, after)
+            client = FakeClient()
+            client.dies_at = (number, after)
             file = made(tmp_path / f"{number}-{after}", STORY)
             with pytest.raises(Power):
-                apply(file)
-            ensemble.dies_at = None
-            apply(file)
-            assert ensemble.state() == whole.state(), (number, after)
+                apply(client, file)
+            client.dies_at = None
+            apply(client, file)
+            assert client.state() == whole.state(), (number, after)
             with DeadLetterFile(file) as found:
                 assert Fate.BEGUN not in {o.fate for _, o in found.letters()}
 
 
-def test_only_what_is_asked_for(tmp_path: Path, ensemble: Ensemble) -> None:
+def test_only_what_is_asked_for(tmp_path: Path, client: FakeClient) -> None:
     file = made(tmp_path / "f", STORY)
-    assert set(apply(file, ["/n/x"])) == {3, 5} and "/n" not in ensemble.nodes
-    assert {o.said for o in apply(file, ["/n/x"]).values()} == {
+    assert set(apply(client, file, ["/n/x"])) == {3, 5} and "/n" not in client.nodes
+    assert {o.said for o in apply(client, file, ["/n/x"]).values()} == {
         "its parent does not exist: replay that first", "an earlier write to this znode was not replayed",
     }  # fmt: skip
-    apply(file, ["/n"])
-    assert ensemble.nodes["/n/x"][0] == b"2" and ensemble.nodes["/s"][0] == b"1"
+    apply(client, file, ["/n"])
+    assert client.nodes["/n/x"].data == b"2" and client.nodes["/s"].data == b"1"
 
 
-def test_what_somebody_changes_in_between_is_not_overwritten(tmp_path: Path, ensemble: Ensemble) -> None:
-    ensemble.nodes["/s"][:3] = [b"mine", 99, 5]
-    found = apply(made(tmp_path / "f", STORY), ["/s"])
-    assert {o.fate for o in found.values()} == {Fate.CONFLICT} and ensemble.nodes["/s"][0] == b"mine"
-    ensemble.put("/gone/child", b"")
-    assert apply(made(tmp_path / "g", STORY), ["/gone"])[7].said == "it has children on the kept side"
+def test_what_somebody_changes_in_between_is_not_overwritten(tmp_path: Path, client: FakeClient) -> None:
+    client.nodes["/s"] = replace(client.nodes["/s"], data=b"mine", mzxid=99, version=5)
+    found = apply(client, made(tmp_path / "f", STORY), ["/s"])
+    assert {o.fate for o in found.values()} == {Fate.CONFLICT} and client.nodes["/s"].data == b"mine"
+    client.put("/gone/child", b"")
+    assert apply(client, made(tmp_path / "g", STORY), ["/gone"])[7].said == "it has children on the kept side"
 
 
 def test_a_full_disk_stops_before_anything_is_done(
-    tmp_path: Path, ensemble: Ensemble, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, client: FakeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object) -> None:
         raise NotHealthyError("cannot be recorded")
 
     monkeypatch.setattr(DeadLetterFile, "record", full)
     with pytest.raises(NotHealthyError):
-        apply(made(tmp_path / "f", STORY))
-    assert ensemble.writes == 0
+        apply(client, made(tmp_path / "f", STORY))
+    assert client.writes == 0
 
 
 @pytest.mark.parametrize("after", [False, True])
-def test_an_answer_that_is_lost_is_looked_for_and_nothing_is_written_twice(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, after: bool
-) -> None:
-    whole = installed(monkeypatch)
-    apply(made(tmp_path / "whole", STORY))
+def test_an_answer_that_is_lost_is_looked_for_and_nothing_is_written_twice(tmp_path: Path, after: bool) -> None:
+    whole = FakeClient()
+    apply(whole, made(tmp_path / "whole", STORY))
     for number in range(1, whole.writes + 1):
-        ensemble = installed(monkeypatch)
-        ensemble.dies_at, ensemble.dies_by = (number, after), exceptions.ConnectionLoss
-        found = apply(made(tmp_path / f"{number}", STORY))
-        assert ensemble.state() == whole.state() and ensemble.writes == whole.writes + (not after)
+        client = FakeClient()
+        client.dies_at, client.dies_by = (number, after), exceptions.ConnectionLoss
+        found = apply(client, made(tmp_path / f"{number}", STORY))
+        assert client.state() == whole.state() and client.writes == whole.writes + (not after)
         assert [o.said for o in found.values()].count("it was replayed already") == after
 
 
-def test_an_ensemble_that_does_not_answer_ends_it_with_something_begun(
-    tmp_path: Path, ensemble: Ensemble, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def lost(*_: object) -> None:
-        raise exceptions.ConnectionLoss
-
-    monkeypatch.setattr("zkprov.operations.salvage.replay.PATIENCE_S", 0.2)
-    monkeypatch.setattr(znode_writes, "create", lost)
+def test_an_ensemble_that_does_not_answer_ends_it_with_something_begun(tmp_path: Path, client: FakeClient) -> None:
+    client.loses_creates = True
     file = made(tmp_path / "f", STORY)
     with pytest.raises(InterruptedRun, match="write 2 may have been replayed") as told:
-        apply(file)
+        apply(client, file)
     assert "repeat the same command" in told.value.remedy
     with DeadLetterFile(file) as found:
         assert [o.fate for _, o in found.letters()][:3] == [Fate.REPLAYED, Fate.BEGUN, Fate.OPEN]
 
 
-def test_a_signal_ends_it_before_the_next_letter(tmp_path: Path, ensemble: Ensemble) -> None:
+def test_a_signal_ends_it_before_the_next_letter(tmp_path: Path, client: FakeClient) -> None:
     stop = threading.Event()
     stop.set()
-    client: Any = None
     with (
         DeadLetterFile(made(tmp_path / "f", STORY), to_apply=True) as letters,
         pytest.raises(InterruptedRun, match="stopped by a signal"),
     ):
-        Replayer(letters, client, SystemClock(), stop, lambda: None).carry_out(["/"], lambda _: None)
-    assert ensemble.writes == 0
+        Replayer(letters, client, simulated_clock(), stop, lambda: None).carry_out(["/"], lambda _: None)
+    assert client.writes == 0
 
 
-def test_it_is_looked_again_whether_the_ensemble_is_safe(
-    tmp_path: Path, ensemble: Ensemble, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_it_is_looked_again_whether_the_ensemble_is_safe(tmp_path: Path, client: FakeClient) -> None:
     def look() -> None:
         raise Unsafe("two leaders")
 
-    monkeypatch.setattr("zkprov.operations.salvage.replay.LOOK_AGAIN_S", -1.0)
-    client: Any = None
+    clock = simulated_clock()
     with DeadLetterFile(made(tmp_path / "f", STORY), to_apply=True) as letters, pytest.raises(Unsafe):
-        Replayer(letters, client, SystemClock(), threading.Event(), look).carry_out(["/"], lambda _: None)
-    assert ensemble.writes == 0
+        replayer = Replayer(letters, client, clock, threading.Event(), look)
+        replayer.carry_out(["/"], lambda _: clock.sleep(LOOK_AGAIN_S + 1))
+    assert client.writes == 1
 
 
 @pytest.mark.parametrize(
-    ("condition", "problem"),
-    [("safe", None), ("degraded", NotHealthyError), ("unsafe", Unsafe), ("unknown", NotHealthyError)],
+    ("found", "condition", "problem"),
+    [
+        (healthy(3), "safe", None),
+        (healthy(3).down(1, disk=True), "degraded", NotHealthyError),
+        (outage(), "unsafe", Unsafe),
+        (healthy(3).paused(1, 2, 3), "unknown", NotHealthyError),
+    ],
 )
 def test_nothing_is_written_to_an_ensemble_that_check_does_not_find_safe(
-    condition: str, problem: type[Exception] | None
+    found: FakeSurvey, condition: str, problem: type[Exception] | None
 ) -> None:
-    survey = SimpleNamespace(ensemble="e")
-    health: Any = SimpleNamespace(
-        condition=Condition(condition), headline="why", topology=SimpleNamespace(survey=survey)
-    )
+    health = found.health()
+    assert health.condition is Condition(condition)
     if problem is None:
         safe_to_write(health)
     else:
-        with pytest.raises(problem, match=f"e: {condition}: why"):
+        with pytest.raises(problem, match=re.escape(f"{found.survey.ensemble}: {condition}: {health.headline}")):
             safe_to_write(health)
 
 
 def test_a_pause_holds_it_up() -> None:
-    paused: Any = SimpleNamespace(paused=lambda: "hands off")
-    with pytest.raises(BusyError, match="paused: hands off"):
-        not_paused(paused)
-    free: Any = SimpleNamespace(paused=lambda: None)
-    not_paused(free)
+    scene = Scene("healthy 3")
+    not_paused(Operator(scene.world, "zk1").ledger)
+    scene.play("zkprov pause --reason 'hands off'")
+    with pytest.raises(BusyError, match=r"paused: .*hands off"):
+        not_paused(Operator(scene.world, "zk1").ledger)

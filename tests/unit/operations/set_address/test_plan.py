@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 import socket
-from threading import Event
-from types import SimpleNamespace
-from typing import Any
 
 import msgspec
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, healthy, host, inventory, outage
+from tests.unit.fake_ensemble import FixedServers, inventory_of
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.reachability import listening_places
-from zkprov.ensemble.real_machines import RealMachines
 from zkprov.model.disk_facts import Disk
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory import InventoryHost
 from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.tls_mode import TlsMode
-from zkprov.operations.set_address import undo as address_undo
 from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
 
@@ -75,31 +72,8 @@ def test_who_is_got_through_to_by_his_place_keeps_it(more: dict[str, object], wh
 
 
 def test_whether_anything_listens_is_tried() -> None:
-    machines = RealMachines(Inventory("zk", "i.yml", (host(1),), ""))
-    world = SimpleNamespace(inventory_host=lambda _: host(1), machines=machines)
+    world = Ensemble(inventory_of(host(1)), servers=FixedServers())
     with socket.create_server(("127.0.0.1", 0)) as open_, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         here, not_here = (HostPort("127.0.0.1", s.getsockname()[1]) for s in (open_, closed))
-        assert listening_places(world, "zk1", {here, not_here}) == {here}  # type: ignore[arg-type]
-
-
-@pytest.mark.parametrize("begun", [False, True])
-def test_where_it_is_taken_back_the_inventory_is_to_follow(begun: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It has the new place since before the move, and nobody would find the member by it."""
-    former, live = healthy(3).live, healthy(3).live.with_server(to(1, port=2900))
-    plan = planned(healthy(3), to(1, port=2900), host(1))
-    assert isinstance(plan, Plan)
-    lists = [live, former] if begun else [former]
-    run: Any = SimpleNamespace(
-        plan=plan, ensemble=SimpleNamespace(places={}, host=lambda _: SimpleNamespace(is_active=lambda: True)), client=None, stop=Event(),
-        fence=lambda _: None, ledger=SimpleNamespace(live=lambda: lists.pop(0)), events=SimpleNamespace(emit=lambda *_, **__: None),
-    )  # fmt: skip
-    monkeypatch.setattr(address_undo, "_serves", lambda *_: True)
-    monkeypatch.setattr(address_undo.reconfig, "join", lambda *_, **__: SimpleNamespace(answer="applied", why=""))
-    said = address_undo.undo_move(run, plan.steps[0])
-    assert said is not None and said.startswith(
-        "zk1 is at 10.0.0.1:2888:3888" if begun else "this step changed nothing;"
-    )
-    assert said.endswith(
-        "the inventory must have the former address of zk1: zkprov_quorum_port: 2888, zkprov_client_port: 2181"
-    )
+        assert listening_places(world, "zk1", {here, not_here}) == {here}

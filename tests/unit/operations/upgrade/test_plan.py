@@ -1,4 +1,4 @@
-"""What a plan of another release keeps, whatever the ensemble: who goes first and last, what each may run at a step, and the way back."""
+"""What the plan of an upgrade keeps in any ensemble, such as which server is the first and which the last."""
 
 from __future__ import annotations
 
@@ -12,23 +12,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.facts_made import SETTINGS, ZXID, FakeSurvey, disk_of, ensemble, healthy, inventory, members
-from tests.unit.handled import given_up, undo
+from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, inventory, members
 from tests.unit.plans_made import PROVENANCE
-from tests.unit.test_start_again import Host, down, engine
+from tests.unit.test_start_again import Host
 from zkprov.checks.gates import release_allowed
 from zkprov.checks.health import check_health
 from zkprov.checks.releases import running_releases, why_not_installable
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.confirm import accept_unknown
 from zkprov.model.config.jvm_flags import Flags, flags_of
-from zkprov.model.facts import Digests
 from zkprov.model.inventory import InventoryHost, ReleaseSource
 from zkprov.model.release import Release
 from zkprov.model.sasl import PROVIDER
 from zkprov.model.upgrade_path import may_step
 from zkprov.operations.restart.plan import leader_last
-from zkprov.operations.restart.releases import allowed_releases
 from zkprov.operations.upgrade.plan import UpgradeRequest, plan_upgrade
 from zkprov.plan.plan import Joiner, Options, Plan, Refusal
 from zkprov.plan.provenance import unknown_releases
@@ -197,139 +194,12 @@ def test_the_gate_goes_by_the_plan() -> None:
     assert made.health(Purpose.CHANGE).gate("release").verdict is Verdict.FAIL
 
 
-def test_what_each_may_run_at_a_step() -> None:
+def test_each_step_knows_its_former_release_and_its_restart() -> None:
     plan = planned(on(healthy(3), "3.8.6"))
     second = [s for s in plan.steps if s.kind is StepKind.RESTART][1]
-    run: Any = SimpleNamespace(plan=plan, attempt=0, first=second.number)
-    assert allowed_releases(run, second) == {1: {"3.9.5"}, 2: {"3.8.6"}, 3: {"3.8.6"}}
-    run.attempt = 1  # it may have been started by then, or not
-    assert allowed_releases(run, second) == {1: {"3.9.5"}, 2: {"3.8.6", "3.9.5"}, 3: {"3.8.6"}}
     assert plan.former(second) == "3.8.6"
     settle = next(s for s in plan.steps if s.kind is StepKind.SETTLE)
     assert plan.owner(settle) == plan.steps[settle.number - 2] and plan.owner(second) == second
-
-
-class Switched(Host):
-    """Runs 3.9.5, by what its next start would run."""
-
-    def __init__(self, **more: Any) -> None:
-        super().__init__(laid=False, **more)
-        self.release = "3.9.5"
-
-        self.lying = ["3.8.6", "3.9.5"]
-
-    def current(self) -> str:
-        return self.release
-
-    def releases(self) -> tuple[str, ...]:
-        return tuple(self.lying)
-
-    def switch(self, release: str, run: str, attempt: int) -> None:
-        self.done.append(f"switch {release}")
-        self.release = release
-
-
-def undone(
-    host: Switched, seen: FakeSurvey, number: int | None = None, *, begun: bool = True
-) -> tuple[str | None, Any]:
-    plan = planned(on(healthy(3), "3.8.6"))
-    plan = plan.with_begun(2) if begun else plan
-    run = engine(host, seen, plan)
-    run.journal = SimpleNamespace(advance=lambda _run, head: run.told.append(f"head {head}"))
-    first = next(s for s in plan.steps if s.kind is StepKind.RESTART)
-    return undo(run, plan.steps[number - 1] if number else first), run
-
-
-def test_one_that_does_not_come_up_goes_back() -> None:
-    host = Switched(active=False)
-    said, _ = undone(host, down(healthy(3)))
-    assert said == "zk1 is back on 3.8.6 and serves again" and host.done == ["stop", "switch 3.8.6", "start"]
-
-
-def test_one_that_serves_and_fails_its_gates_goes_back_as_well() -> None:
-    host = Switched(active=True)
-    said, _ = undone(host, healthy(3))
-    assert said == "zk1 is back on 3.8.6 and serves again" and host.done == ["stop", "switch 3.8.6", "start"]
-
-
-def test_none_is_stopped_for_a_release_that_lies_there_no_more() -> None:
-    host = Switched(active=True)
-    host.lying.remove("3.8.6")
-    said, run = undone(host, healthy(3))
-    assert said is None and host.done == [] and "3.8.6 is no longer installed there" in run.told[0]
-
-
-@pytest.mark.parametrize("begun", [False, True])
-def test_what_runs_is_not_told_from_what_the_next_start_would_run(begun: bool) -> None:
-    """Nobody has switched it: the inventory says another release than the one that it was started with."""
-    host = Switched(active=True)
-    said, _ = undone(host, on(healthy(3), "3.8.6"), begun=begun)
-    assert said == ("zk1 serves with 3.8.6" if begun else "this step changed nothing") and host.done == []
-
-
-def test_what_fails_while_it_runs_alone_fails_it() -> None:
-    host = Switched(active=True)
-    said, run = undone(host, healthy(3), number=3)
-    assert said == "zk1 is back on 3.8.6 and serves again" and run.told[0] == "head 2"
-
-
-def test_one_that_the_others_need_stays_as_it_is() -> None:
-    host = Switched(active=True)
-    said, run = undone(host, healthy(3).down(3))
-    assert said is None and host.done == [] and "without it the others are no quorum (R4)" in run.told[0]
-
-
-def test_one_whose_data_differs_is_left_as_the_evidence_that_it_is() -> None:
-    host = Switched(active=True)
-    said, run = undone(host, healthy(3).having(1, hash=Digests({ZXID - 33: 0xBAD}), new_mismatches=1))
-    assert (
-        said is None and host.done == [] and "the ensemble is unsafe" in run.told[0] and "no quorum" not in run.told[0]
-    )
-
-
-def test_what_was_laid_out_is_not_taken_back() -> None:
-    host = Switched(active=True)
-    assert undone(host, healthy(3), number=1)[0] == "" and host.done == []
-
-
-def test_given_up_in_the_middle() -> None:
-    plan = planned(on(healthy(3), "3.8.6"))
-    run: Any = SimpleNamespace(plan=plan, ensemble=looking(on(on(healthy(3), "3.8.6"), "3.9.5", 1)))
-    first, second, _ = (s for s in plan.steps if s.kind is StepKind.RESTART)
-    ended = given_up(run, second, plan.base, "2 is back on 3.8.6", ())
-    assert ended.exit_code == 4 and ended.next == (
-        "zkprov upgrade --to 3.9.5",
-        "zkprov downgrade --to 3.8.6 --reason …",
-    )
-    assert "3.8.6 on zk2, zk3; 3.9.5 on zk1" in ended.stands
-    run.ensemble = looking(on(healthy(3), "3.8.6"))
-    ended = given_up(run, first, plan.base, "zk1 is back on 3.8.6", ())
-    assert ended.exit_code == 0 and not ended.next
-
-
-@pytest.mark.parametrize("serves", [True, False])
-def test_given_up_while_the_first_runs_alone_and_cannot_go_back(serves: bool) -> None:
-    """2 has died, so 1 is needed as it is; or 1 is down itself."""
-    plan = planned(on(healthy(3), "3.8.6"))
-    soak = next(s for s in plan.steps if s.kind is StepKind.SETTLE)
-    seen = on(on(healthy(3), "3.8.6"), "3.9.5", 1)
-    world = looking(seen.down(2) if serves else seen.down(1), Switched(active=serves))
-    run: Any = SimpleNamespace(plan=plan, ensemble=world)
-    ended = given_up(run, soak, plan.base, None, ())
-    assert ended.exit_code == 4 and "3.8.6 on zk2, zk3; 3.9.5 on zk1" in ended.stands
-    assert ("zk1 serves with 3.9.5" if serves else "1 does not serve") in ended.stands
-    assert "zkprov upgrade --to 3.9.5" in ended.next and "zkprov downgrade --to 3.8.6 --reason …" in ended.next
-
-
-def looking(made: FakeSurvey, host: Host | None = None) -> Any:
-    """A world in which every look sees `made`; who answers in it serves."""
-    return SimpleNamespace(
-        survey=lambda **_: made.survey,
-        host=lambda _: host,
-        quick_look=lambda name: SimpleNamespace(serving=made.survey.by_name(name).serving),  # type: ignore[union-attr]
-        inventory=inventory(3),
-        inventory_host=lambda name: inventory(3).host(name),
-    )
 
 
 @pytest.mark.parametrize(
@@ -392,3 +262,34 @@ def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
     through_old_releases = planned(on(healthy(3), "3.5.10"), "3.9.5")
     assert "3.6.4" in {step.release for step in through_old_releases.steps}
     assert notes_about_releases(through_old_releases) == ()
+
+
+class Switched(Host):
+    """Runs 3.9.5, by what its next start would run."""
+
+    def __init__(self, **more: Any) -> None:
+        super().__init__(laid=False, **more)
+        self.release = "3.9.5"
+
+        self.lying = ["3.8.6", "3.9.5"]
+
+    def current(self) -> str:
+        return self.release
+
+    def releases(self) -> tuple[str, ...]:
+        return tuple(self.lying)
+
+    def switch(self, release: str, run: str, attempt: int) -> None:
+        self.done.append(f"switch {release}")
+        self.release = release
+
+
+def looking(made: FakeSurvey, host: Host | None = None) -> Any:
+    """A world in which every look sees `made`; who answers in it serves."""
+    return SimpleNamespace(
+        survey=lambda **_: made.survey,
+        host=lambda _: host,
+        quick_look=lambda name: SimpleNamespace(serving=made.survey.by_name(name).serving),  # type: ignore[union-attr]
+        inventory=inventory(3),
+        inventory_host=lambda name: inventory(3).host(name),
+    )

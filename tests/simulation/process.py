@@ -71,7 +71,7 @@ class SimulatedClock:
         self._seen = 0
 
     def now(self) -> float:
-        return self._world.now
+        return self._world.now + self._world.own_clock_ahead_s
 
     def monotonic(self) -> float:
         return self._world.now - 1_000_000_000
@@ -89,7 +89,7 @@ class SimulatedClock:
     def _lengthened(self, seconds: float) -> float:
         seen, self._seen = self._seen, self._world.changes
         self._idle_waits = self._idle_waits + 1 if seen == self._seen else 0
-        if self._idle_waits <= IDLE_WAITS:
+        if self._idle_waits <= IDLE_WAITS or self._world.is_punctual:
             return seconds
         late_s = min(LATEST_S, max(0.05, seconds) * LATE_FACTOR ** min(self._idle_waits - IDLE_WAITS, 20))
         return max(seconds, min(late_s, self._world.next_event_at - self._world.now))

@@ -230,6 +230,9 @@ class CheckedStage(SimulatedStage):
         if said := _MEMBERS.match(result.stands):
             _require(said[1] == str(config), f"it prints the members {said[1]}, but they are {config}")
         held = [m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and m.answers]
+        if "--ledger-only" in outcome.words:
+            return
+        held = [name for name in held if name not in world.unlisted]
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
 
 

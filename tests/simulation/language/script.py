@@ -77,6 +77,7 @@ FAULTS = {
     "new port": "SERVERS",
     "new address": "SERVERS",
     "renumber": "SERVERS",
+    "unlist": "SERVERS",
     "overwrite": "SERVERS",
     "own unit": "SERVERS",
     "new setting": "",

@@ -43,6 +43,7 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "new port": faults.new_port,
     "new address": faults.new_address,
     "renumber": faults.renumber,
+    "unlist": faults.unlist,
     "overwrite": faults.overwrite,
     "own unit": faults.own_unit,
 }

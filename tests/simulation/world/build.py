@@ -46,8 +46,8 @@ def inventory_host(number: int, release: str = RELEASE, role: Role = Role.PARTIC
 
 
 def inventory_of(world: World) -> Inventory:
-    """The inventory with all machines. Its digest changes with them."""
-    hosts = tuple(machine.host for machine in world.machines.values())
+    """The inventory with all machines that are listed. Its digest changes with them."""
+    hosts = tuple(machine.host for machine in world.machines.values() if machine.name not in world.unlisted)
     digest = "-".join(f"{h.name}.{h.id}.{h.address}.{h.quorum_port}.{h.release}.{len(h.settings)}" for h in hosts)
     return Inventory(ENSEMBLE, "hosts.yml", hosts, digest)
 

@@ -225,6 +225,12 @@ def renumber(world: World, machine: Machine) -> None:
     machine.host = replace(machine.host, address=f"198.51.100.{machine.host.id}")
 
 
+def unlist(world: World, machine: Machine) -> None:
+    """No fault: the operator takes the host out of the inventory."""
+    world.unlisted.add(machine.name)
+    world.react()
+
+
 def new_setting(world: World) -> None:
     """No fault: the operator adds a setting for all hosts to the inventory."""
     for machine in world.machines.values():

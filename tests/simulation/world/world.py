@@ -40,6 +40,9 @@ class World:
     `writes_per_s`: of all clients together; 0 for an idle ensemble
     `cut`: pairs of machines that cannot reach each other
     `acknowledged`: the last committed transaction of each history. More than one means that writes were lost.
+    `own_clock_ahead_s`: of the wall clock on zkprov's machine
+    `is_punctual`: whether zkprov never wakes up late, for tests that measure time
+    `unlisted`: the machines that the inventory does not have
     `changes`: counts everything that a survey could see, except for writes
     `surveys`: counts the surveys in which zkprov has read disks
     """
@@ -56,6 +59,9 @@ class World:
         """The operator's hooks, such as `before-stop`. Each only takes time, between two points."""
         self.clocks_ahead_s: dict[str, float] = {}
         self.slow_answers_s = 0.0
+        self.own_clock_ahead_s = 0.0
+        self.is_punctual = False
+        self.unlisted: set[str] = set()
         self.changes = 0
         self.surveys = 0
         self._timers: list[tuple[float, Callable[[], object]]] = []

@@ -1,0 +1,145 @@
+"""What a run checks between its gates and an act, where a line of `scenarios/last_moment.txt` cannot show it."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.edges.host import SimulatedHost
+from tests.simulation.parts import Parts, evidence_of
+from tests.simulation.scene import Scene
+from tests.simulation.world import build, faults
+from tests.simulation.world.machine import Data
+from tests.simulation.world.server_files import initialize_path
+from tests.unit.facts_made import NOW_MS, OTHERS, FakeSurvey, healthy, inventory, server
+from tests.unit.plans_made import plan
+from zkprov.checks.newcomers import SEASON_S
+from zkprov.checks.verdict import Purpose, Verdict
+from zkprov.engine.gates import GateFailed
+from zkprov.operations.add_node import steps as add_steps
+from zkprov.operations.restart.handover import hand_over
+from zkprov.plan.plan import Options
+
+INTENTION = "write /zkprov/run #9"
+"""The last write before the promotion of zk4."""
+
+
+@pytest.fixture
+def scene() -> Scene:
+    return Scene("healthy 3", "spare zk4")
+
+
+@pytest.mark.parametrize(("write_s", "repeated"), [(0.1, 0), (9.0, 1)])
+def test_only_a_survey_that_has_become_old_is_repeated(scene, write_s, repeated):
+    counts: list[int] = []
+
+    def count() -> None:
+        counts.append(scene.world.surveys)
+
+    at = {f"before {INTENTION}": count, "before reconfig #2": count}
+    scene.play("add zk4", f"at after {INTENTION}: wait {write_s}s", at=at)
+    assert counts[1] - counts[0] == repeated
+
+
+def test_after_an_election_during_the_write_the_gates_begin_again(scene):
+    outcome = scene.play("add zk4", f"at after {INTENTION}: bounce zk3; wait 4s")
+    (late,) = (gate for gate in evidence_of(outcome.events, "gate") if gate["gate"] == "fresh look")
+    assert "in epoch 2, and was zk3 in epoch 1" in late["summary"]
+    assert len(evidence_of(outcome.events, "sample")) >= 6
+
+
+@pytest.mark.parametrize("found", ["initialize", "data", "configuration"])
+def test_a_file_that_came_after_the_plan_stops_the_start(scene, found):
+    joiner = scene["zk4"]
+
+    def write() -> None:
+        if found == "initialize":
+            joiner.files[initialize_path(joiner)] = ""
+        elif found == "data":
+            joiner.data = Data()
+        else:
+            build.install(joiner, build.config_of(scene.world.machines.values()))
+        scene.world.advance(1)
+
+    outcome = scene.play("add zk4", at={"event step.begun": write})
+    assert "R5" in outcome.failed_step.evidence["why"]
+    assert not any("zk4" in point and "fence" not in point for point in scene.stage.points)
+
+
+def test_resume_leaves_data_alone_on_a_host_that_the_run_never_had(scene):
+    scene.play("add zk4", "at before fence zk4: kill", "wait 10s")
+    scene["zk4"].data = data = Data()
+    outcome = scene.play("resume")
+    assert "R5" in outcome.failed_step.evidence["why"]
+    assert scene["zk4"].data is data
+    assert not scene.fenced
+
+
+def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion(scene):
+    def restart_with_longer_limit() -> None:
+        scene["zk1"].server.settings["initLimit"] = "600"
+
+    outcome = scene.play("add zk4", at={"before write /zkprov/clock": restart_with_longer_limit})
+    assert scene.summary == "failed at step 3: R2 newcomers; undone; members {1,2,3}"
+    assert "900 s is shorter than" in outcome.failed_step.evidence["why"]
+
+
+def check_promotion(made: FakeSurvey, season_s: float, *, lab: bool = False) -> None:
+    run = Parts(inventory=inventory(lab=lab)).run(plan(options=Options(season_s=season_s)))
+    add_steps._rules(run, made.health(Purpose.CHANGE), made.live, made.live.with_server(server(4)), server(4), NOW_MS)
+
+
+def test_only_a_lab_needs_no_digests_for_a_short_newcomer_period():
+    made = healthy(3, observers=(4,)).ledger((1, 2, 3)).having(2, hash=None).having(3, hash=None).having(4, hash=None)
+    check_promotion(made, 60, lab=True)
+    with pytest.raises(GateFailed, match="needs equal digests"):
+        check_promotion(made, 60)
+
+
+def test_without_a_ledger_no_server_is_promoted():
+    with pytest.raises(GateFailed) as failed:
+        check_promotion(healthy(3, observers=(4,), identity=OTHERS), SEASON_S)
+    assert (failed.value.gate.gate, failed.value.gate.verdict) == ("R2 newcomers", Verdict.UNKNOWN)
+
+
+class WatchingHost(SimulatedHost):
+    """The leader's host, which is ready after `ready_s`. `has_stopped`: whether it reports that it has stopped it."""
+
+    ready_s, has_stopped = 0.0, False
+
+    def stop_observer(self, *_: object) -> bool:
+        self._world.advance(self.ready_s)
+        return self.has_stopped
+
+
+def hand_over_with(parts: Parts, *, ready_s: float = 0.0, has_stopped: bool = False, dead: str = "") -> None:
+    """`dead`: a follower that dies after the last survey."""
+    run = parts.run(parts.scene.play("zkprov plan restart --only zk3").plan)
+    health = run.gates.wait_until_passed()
+    host = WatchingHost(parts.process, parts.scene["zk3"].host)
+    host.ready_s, host.has_stopped = ready_s, has_stopped
+    if dead:
+        parts.world.stop(parts.scene[dead])
+    faults.lose_request(parts.world)
+    live = health.topology.live
+    hand_over(run, host, run.plan.steps[0], live, live.get(3), health)
+
+
+def test_a_leader_whose_host_is_ready_late_hands_over_after_another_survey():
+    parts = Parts()
+    hand_over_with(parts, ready_s=5.0)
+    assert parts.acts_on("zk3") == ["stop"]
+
+
+def test_it_does_not_hand_over_if_a_follower_has_died_meanwhile():
+    parts = Parts()
+    with pytest.raises(GateFailed, match="cannot hand over leadership"):
+        hand_over_with(parts, ready_s=5.0, dead="zk2")
+    assert parts.process.points == ["before journal begin", "after journal begin"]
+
+
+def test_a_leader_that_its_host_has_stopped_had_handed_over():
+    """The answer is lost, and the others are no quorum. Yet nothing is left to refuse or to stop."""
+    parts = Parts()
+    hand_over_with(parts, has_stopped=True, dead="zk2")
+    assert "after reconfig" in parts.process.points
+    assert parts.acts_on("zk3") == []

@@ -1,0 +1,232 @@
+"""Time limits grow with the data and with visible progress, and end when there is none."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from tests.simulation.edges.host import SimulatedHost
+from tests.simulation.parts import ChosenMachines, Parts, ScriptedServers
+from tests.unit.clients_made import look, state, system
+from tests.unit.facts_made import disk_of, facts, healthy
+from tests.unit.plan.test_watching import PLAN
+from tests.unit.plans_made import plan
+from zkprov.checks.data_size import DataSize
+from zkprov.engine import server_start
+from zkprov.engine.client_watch import ClientWatch
+from zkprov.engine.gates import GateFailed
+from zkprov.engine.time_limit import TimeLimit
+from zkprov.ensemble import reconfig
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.client_look import ClientLook
+from zkprov.model.dependents import Watch
+from zkprov.model.disk_facts import ProcessFacts
+from zkprov.model.errors import InterruptedRun
+from zkprov.model.facts import Outcome
+from zkprov.model.server_failure import FailureKind, ServerFailure
+from zkprov.plan.plan import Options
+from zkprov.plan.step import Step, StepKind
+
+MB = 1_000_000
+SMALL = DataSize(znodes=20, bytes=2000)
+LARGE = DataSize(znodes=1_000_000, bytes=400 * MB)
+
+# -- a server that starts
+
+Course = Callable[[float], tuple[Outcome, int | None]]
+"""Seconds since the start → the outcome of `srvr`, and the bytes that the process has read."""
+
+
+class LargeEnsemble(Ensemble):
+    """The world has no large data, so the size and the course of a start are given."""
+
+    size: DataSize = SMALL
+    now: Callable[[], tuple[Outcome, int | None]]
+
+    def quick_look(self, name):
+        outcome, _ = self.now()
+        return healthy(3).servers[0] if outcome is Outcome.OK else facts(name, None, srvr=outcome)
+
+    def disk_of(self, name):
+        return disk_of(1, healthy(3).live, process=ProcessFacts("7@9", self.now()[1]))
+
+
+class LoggingMachines(ChosenMachines):
+    failure: ServerFailure | None = None
+
+    def first_failure(self, *_):
+        return self.failure
+
+
+class Start(Parts):
+    def __init__(self, size: DataSize, course: Course) -> None:
+        super().__init__(ensemble=LargeEnsemble, machines=LoggingMachines)
+        self.ensemble.size, self.ensemble.now = size, lambda: course(self.elapsed_s)
+
+    def wait(self) -> None:
+        run = self.run(plan(options=Options(step_timeout_s=60.0)))
+        step = Step(1, StepKind.RESTART, 1, "zk1", run.plan.base, run.plan.base, 1)
+        server_start.await_serving(run, self.ensemble.host("zk1"), step)
+
+
+def test_only_large_data_adds_to_the_limit():
+    clock = Parts().clock
+    small, large = TimeLimit(clock, 60.0, SMALL), TimeLimit(clock, 60.0, LARGE)
+    assert (small.seconds, str(small)) == (60.0, "the time limit ended this step: --step-timeout is 60 s")
+    assert large.seconds > 90.0
+    assert "for the size of the data" in str(large)
+
+
+def test_a_server_may_load_and_receive_for_longer_than_the_limit():
+    def course(time_s):
+        outcome = Outcome.TIMEOUT if time_s < 188 else Outcome.NOT_SERVING if time_s < 376 else Outcome.OK
+        return outcome, int(time_s * 2.5 * MB)
+
+    start = Start(LARGE, course)
+    start.wait()
+    phases = dict.fromkeys(event.evidence["phase"] for event in start.events)
+    assert list(phases) == ["loading its snapshot", "joining the leader", "receiving the snapshot"]
+    last = start.events[-1].evidence
+    assert (last["total"], last["unit"]) == (LARGE.snapshot_bytes, "bytes")
+    assert 0.9 < last["done"] / last["total"] <= 1
+    assert last["elapsed_s"] < last["limit_s"]
+
+
+@pytest.mark.parametrize("bytes_read", [5 * MB, None])
+def test_without_progress_the_limit_ends_the_wait(bytes_read):
+    with pytest.raises(GateFailed, match=r"zk1 does not serve after 6\d s: it is still joining the leader") as failed:
+        Start(SMALL, lambda _: (Outcome.NOT_SERVING, bytes_read)).wait()
+    assert failed.value.more_time_helps
+    assert failed.value.limit.longer_option == "--step-timeout 5m"
+
+
+@pytest.mark.parametrize("bytes_per_s", [100 * MB, 50_000])
+@pytest.mark.parametrize(
+    "outcome",
+    [Outcome.NOT_SERVING, Outcome.TIMEOUT, Outcome.REFUSED],
+    ids=["its sync fails again and again", "it follows behind a firewall", "it follows at another port"],
+)
+def test_a_server_that_never_stops_reading_is_not_awaited_for_ever(outcome, bytes_per_s):
+    start = Start(LARGE, lambda time_s: (outcome, int(time_s * bytes_per_s)))
+    with pytest.raises(GateFailed, match="does not serve after"):
+        start.wait()
+    assert start.elapsed_s < TimeLimit(start.clock, 60.0, LARGE).seconds + 30
+
+
+def test_a_sync_that_can_never_succeed_is_not_awaited():
+    """Each attempt reads a part of the snapshot, which looks like progress."""
+    start = Start(SMALL, lambda time_s: (Outcome.NOT_SERVING, int(time_s * 2 * MB)))
+    said = "Unreasonable length = 3000000"
+    start.machines.failure = ServerFailure(said, FailureKind.TOO_LARGE, times=3, is_recent=True)
+    with pytest.raises(GateFailed, match="zk1 runs, but cannot serve") as failed:
+        start.wait()
+    assert start.elapsed_s < 10
+    assert failed.value.limit is None
+    assert "-Djute.maxbuffer" in failed.value.gate.remedy
+
+
+class CountingHost(SimulatedHost):
+    questions = 0
+
+    def is_active(self) -> bool:
+        self.questions += 1
+        return super().is_active()
+
+
+def test_a_host_is_asked_only_now_and_then_whether_its_server_runs():
+    parts = Parts()
+    host = CountingHost(parts.process, parts.scene["zk1"].host)
+    parts.world.after(3.0, lambda: parts.world.stop(parts.scene["zk1"]))
+    process = server_start.Process(host, parts.clock)
+    while not process.ended():
+        parts.world.advance(0.02)
+    assert host.questions == 2
+    assert 3.0 <= parts.elapsed_s < 3.0 + server_start.ALIVE_S
+
+
+def test_a_host_that_does_not_answer_is_no_sign_that_its_server_has_exited():
+    parts = Parts()
+    process = server_start.Process(parts.ensemble.host("zk1"), parts.clock)
+    parts.scene.play("crash zk1", "cut off zk1", "wait 3s")
+    assert not process.ended()
+    parts.scene.play("mend", "wait 1m")
+    assert process.ended()
+
+
+def test_an_unanswered_question_about_rights_is_no_crash():
+    parts = Parts()
+    client = parts.client
+    parts.scene.play("crash zk1, zk2, zk3")
+    assert reconfig.why_no_right(client) == "cannot check the right to reconfig: KazooTimeoutError"
+
+
+# -- the clients of a stopped server
+
+KAFKA = system("kafka", Watch.STOP)
+COMPLETE = look({1: "zk3"}, (KAFKA, state({"/brokers/ids/1": 1})))
+EMPTY = look({}, (KAFKA, state()))
+
+
+class ServersWithClients(ScriptedServers):
+    """The world's clients have no sessions, so they are given."""
+
+    clients: Callable[[], ClientLook]
+
+    def look_at_clients(self, *_):
+        return self.clients()
+
+
+class Stop(Parts):
+    """A run that has just stopped zk3. `later`: seconds since then → the look at the clients."""
+
+    def __init__(self, first: ClientLook, later: Callable[[float], ClientLook]) -> None:
+        super().__init__(servers=ServersWithClients)
+        self.watch = ClientWatch(self.run(PLAN))
+        self.servers.clients = lambda: first
+        self.watch.begin([dependent for dependent, _ in first.systems], ())
+        self.watch.confirm(stops_next=True)
+        self.watch.note_stop("zk3")
+        self.servers.clients = lambda: later(self.elapsed_s)
+
+    def waited_s(self) -> float:
+        self.watch.confirm(stops_next=False)
+        return self.elapsed_s
+
+
+def test_a_run_does_not_wait_for_clients_that_are_connected():
+    assert Stop(COMPLETE, lambda _: COMPLETE).waited_s() < 0.1
+
+
+def test_a_member_that_restarts_after_a_long_wait_has_the_whole_limit():
+    back = look({9: "zk1"}, (KAFKA, state({"/brokers/ids/1": 9})))
+    stop = Stop(COMPLETE, lambda time_s: EMPTY if time_s < 170 else back)
+    stop.world.advance(120)
+    assert stop.waited_s() == pytest.approx(170, abs=1)
+
+
+def test_a_member_that_stays_away_stops_the_run_at_the_limit():
+    stop = Stop(COMPLETE, lambda _: EMPTY)
+    with pytest.raises(InterruptedRun, match="/brokers/ids/1 is not registered"):
+        stop.waited_s()
+    assert stop.elapsed_s == pytest.approx(60, abs=1)
+
+
+def test_sessions_of_16_hours_that_cannot_be_seen_take_only_the_limit():
+    unseen = look({}, *COMPLETE.systems, unlisted={"zk1": "no cons"}, longest_session_s=60_000)
+    stop = Stop(unseen, lambda _: unseen)
+    assert stop.waited_s() == pytest.approx(60, abs=1)
+    assert any("maxSessionTimeout" in line for line in stop.watch.unchecked)
+
+
+def test_another_client_is_awaited_until_its_session_has_expired():
+    stop = Stop(look({1: "zk3"}), lambda time_s: look({}, expired=int(time_s > 18)))
+    assert stop.waited_s() == pytest.approx(22, abs=1)
+    assert len(stop.watch.warnings) == 1
+
+
+def test_a_run_that_ends_before_the_wait_says_so():
+    stop = Stop(COMPLETE, lambda _: COMPLETE)
+    assert "whether the clients of zk3 have reconnected" in stop.watch.not_confirmed[0]
+    stop.waited_s()
+    assert stop.watch.not_confirmed == ()

@@ -145,7 +145,9 @@ def test_a_signal_ends_the_wait():
 
 def test_the_joiner_of_a_living_run_is_left_to_that_run():
     living = Promotion(STUCK)
-    living.runner.begin(plan("4f1c00", ENSEMBLE, steps=(Step(1, StepKind.PROMOTE, 4, "zk4", BEFORE, AFTER, 1, ()),)), 1, 0)
+    living.runner.begin(
+        plan("4f1c00", ENSEMBLE, steps=(Step(1, StepKind.PROMOTE, 4, "zk4", BEFORE, AFTER, 1, ()),)), 1, 0
+    )
     other = Promotion(STUCK, scene=living.scene)
     with pytest.raises(BusyError, match="is in progress"):
         other.runner.resume()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -13,6 +12,37 @@ from tests.pace import patient
 from zkprov.ensemble.lock import _is_first, take
 
 OURS, OTHERS = "0a1b__lock__", "9c8d__lock__"
+
+
+class WaitingLock:
+    """kazoo's lock, which is acquired as soon as `asked` is set."""
+
+    prefix = OURS
+
+    def __init__(self) -> None:
+        self.asked = threading.Event()
+
+    def acquire(self, timeout: float) -> bool:
+        return self.asked.wait(patient(10))
+
+    def contenders(self) -> list[str]:
+        return []
+
+
+class LockClient:
+    """kazoo's client. `children`: the znodes of the lock; None if its server is down."""
+
+    def __init__(self, children: list[str] | None) -> None:
+        self._children, self.lock = children, WaitingLock()
+
+    def Lock(self, path: str, who: str) -> WaitingLock:  # noqa: N802 — kazoo's name
+        return self.lock
+
+    def get_children(self, path: str) -> list[str]:
+        self.lock.asked.set()
+        if self._children is None:
+            raise ConnectionLoss
+        return self._children
 
 
 @pytest.mark.parametrize(
@@ -26,9 +56,8 @@ OURS, OTHERS = "0a1b__lock__", "9c8d__lock__"
     ],
 )
 def test_which_lock_stands_first(standing: list[str], first: bool) -> None:
-    client: Any = SimpleNamespace(get_children=lambda _: standing)
-    lock: Any = SimpleNamespace(prefix=OURS)
-    assert _is_first(client, lock, "/zkprov/lock", threading.Event()) is first
+    client: Any = LockClient(standing)
+    assert _is_first(client, client.lock, "/zkprov/lock", threading.Event()) is first
 
 
 def test_the_server_that_is_asked_may_be_restarted_while_the_lock_is_waited_for(
@@ -36,13 +65,6 @@ def test_the_server_that_is_asked_may_be_restarted_while_the_lock_is_waited_for(
 ) -> None:
     """By the very run that has the lock: its holder is not told then, and the waiting goes on."""
     monkeypatch.setattr("zkprov.ensemble.lock.ASIDE_S", 0.01)
-    asked = threading.Event()
-
-    def children(_: str) -> list[str]:
-        asked.set()
-        raise ConnectionLoss
-
-    lock: Any = SimpleNamespace(prefix=OURS, acquire=lambda timeout: asked.wait(patient(10)), contenders=list)
-    client: Any = SimpleNamespace(Lock=lambda path, who: lock, get_children=children)
-    assert take(client, "/zkprov/lock", "you", 60, threading.Event()) is lock
-    assert asked.is_set()
+    client: Any = LockClient(None)
+    assert take(client, "/zkprov/lock", "you", 60, threading.Event()) is client.lock
+    assert client.lock.asked.is_set()

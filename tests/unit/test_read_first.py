@@ -2,26 +2,24 @@
 
 from __future__ import annotations
 
-import threading
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 import pytest
 
+from tests.simulation.parts import Parts
 from tests.unit.backed_up import room
 from tests.unit.backups_made import Server
 from tests.unit.facts_made import inventory, members, outage
 from tests.unit.operations.heal.test_steps import planned
-from zkprov.ensemble.tasks import THREADS
+from zkprov.engine.runner import Runner
 from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
-from zkprov.model.facts import Fact, Outcome, Survey
+from zkprov.model.facts import Survey
 from zkprov.model.recovery import Recovery, Survivor
 from zkprov.model.server import Server as Line
-from zkprov.model.start_facts import StartFacts
 from zkprov.operations.heal import steps as heal_steps
 from zkprov.operations.recover import steps as recover_steps
 from zkprov.plan.plan import Plan
@@ -42,11 +40,14 @@ class Hosts(dict[str, Any]):
             self[host.name] = here = LocalHost(msgspec.structs.replace(host, connection="local", **places))
             here.stop = lambda _, name=host.name: self.stopped.append(name)  # type: ignore[method-assign, misc]
 
-    def __call__(self, name: str) -> LocalHost:
-        return cast(LocalHost, self[name])
+
+def runner_on(hosts: Hosts, survey: Survey) -> Runner:
+    parts = Parts(inventory=inventory(9))
+    parts.machines.hosts, parts.servers.script = hosts, [survey]
+    return parts.runner
 
 
-def heal(hosts: Hosts, monkeypatch: pytest.MonkeyPatch) -> heal_steps.HealSteps:
+def heal(hosts: Hosts) -> heal_steps.HealSteps:
     """Of a kept side that is to have another list in its files."""
     plan = planned()
     assert isinstance(plan, Plan)
@@ -55,21 +56,7 @@ def heal(hosts: Hosts, monkeypatch: pytest.MonkeyPatch) -> heal_steps.HealSteps:
         for s in plan.steps
     )
     plan = msgspec.structs.replace(plan, steps=steps, base=members((1, 2)))
-    monkeypatch.setattr(heal_steps, "prove_new_lists", lambda *_: SimpleNamespace(safe=True))
-    world = SimpleNamespace(
-        tasks=THREADS,
-        host=hosts,
-        survey=lambda **_: outage().survey,
-        inventory=inventory(9),
-        has_hook=lambda _: False,
-        dependents=(),
-    )
-    world.next_start_of = lambda _: Fact("next start", Outcome.OK, StartFacts())
-    silent = SimpleNamespace(advance=lambda *_: None, now=lambda: 0.0, monotonic=lambda: 0.0)
-    context: Any = SimpleNamespace(
-        ensemble=world, journal=silent, clock=silent, stop=threading.Event(), who="op", readers=[]
-    )
-    return heal_steps.HealSteps(plan, context)
+    return heal_steps.HealSteps(plan, runner_on(hosts, outage().survey))
 
 
 def step(made: heal_steps.HealSteps, kind: StepKind) -> Any:
@@ -80,7 +67,7 @@ def test_nobody_of_the_kept_side_is_stopped_for_a_list_that_cannot_be_laid(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hosts = Hosts(tmp_path, "zk1", "zk2", "zk3")
-    made = heal(hosts, monkeypatch)
+    made = heal(hosts)
     made._freeze(step(made, StepKind.FREEZE))
     (saved,) = Path(hosts["zk3"].host.backups).glob("*/config/zoo.cfg")
     text = saved.read_bytes()
@@ -97,18 +84,19 @@ def test_nobody_of_the_kept_side_is_stopped_for_a_list_that_cannot_be_laid(
     assert "server.3" not in Path(hosts["zk3"].host.config_dir, "zoo.cfg").read_text()
 
 
-def test_what_cannot_have_another_list_is_told_before_anybody_is_fenced(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_what_cannot_have_another_list_is_told_before_anybody_is_fenced(tmp_path: Path) -> None:
     hosts = Hosts(tmp_path, "zk1", "zk2", "zk3")
     with Path(hosts["zk2"].host.config_dir, "zoo.cfg").open("ab") as file:
         file.write("# für die Umstellung\n".encode("latin-1"))
-    made = heal(hosts, monkeypatch)
+    made = heal(hosts)
     with pytest.raises(NotHealthyError, match=r"zk2: its zoo\.cfg is not valid UTF-8"):
         made._freeze(step(made, StepKind.FREEZE))
 
 
-@pytest.mark.parametrize("wrong", ["damaged", "gone", "no files for the founder"])
+WHY = {"damaged": "is damaged", "gone": "recover-1", "no files for the founder": "no_such_variable"}
+
+
+@pytest.mark.parametrize("wrong", WHY)
 def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, wrong: str
 ) -> None:
@@ -126,24 +114,13 @@ def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
             (place / "manifest.json").unlink()
         return found
 
-    def render(*_: object) -> dict[str, str]:
-        raise NotHealthyError("a template that cannot be used")
-
     monkeypatch.setattr(backups, "seal", sealed)
-    monkeypatch.setattr(recover_steps, "render_first_server", render)
-    monkeypatch.setattr(recover_steps, "replace_host", lambda *_: None)
-    host = SimpleNamespace(release="3.9.5")
-    world = SimpleNamespace(
-        tasks=THREADS,
-        host=hosts,
-        inventory_host=lambda _: host,
-        survey=lambda: Survey("kafka", 1.8e9, 0.0, ()),
-    )
-    journal = SimpleNamespace(keep=lambda *_: None, drop=lambda *_: None)
-    clock = SimpleNamespace(now=lambda: 1.8e9, monotonic=lambda: 0.0)
-    runner = SimpleNamespace(ensemble=world, clock=clock, stop=threading.Event(), journal=journal, readers=[])
+    runner = runner_on(hosts, Survey("kafka", 1.8e9, 0.0, ()))
+    if wrong == "no files for the founder":
+        runner.ensemble.templates = tmp_path
+        (tmp_path / "zoo.cfg.j2").write_text("{{ no_such_variable }}")
     begun = recover_steps.UnfinishedRecovery(made, "20270115T080000Z-recover-1", "op")
-    with pytest.raises(ZkprovError) as stopped:
-        recover_steps.RecoverRun(cast(Any, runner), begun, lambda _: None).recover()
+    with pytest.raises(ZkprovError, match=WHY[wrong]) as stopped:
+        recover_steps.RecoverRun(runner, begun, lambda _: None).recover()
     assert not isinstance(stopped.value, StaleError)
     assert all(h.has_data() for h in hosts.values()), "each disk is where it was"

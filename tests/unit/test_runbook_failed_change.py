@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import msgspec
 import pytest
 from click.testing import CliRunner
@@ -14,6 +12,7 @@ from tests.unit.test_runbook_runs import PASS, START, WINDOW, outcomes, steps
 from tests.unit.test_runbook_taken_up import Stand, opens
 from zkprov.cli import zkprov as command
 from zkprov.model.errors import StaleError
+from zkprov.model.inventory import Inventory
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.record import Outcome, State
 from zkprov.runbooks.select_run import UnfinishedChange, digest_of
@@ -96,7 +95,7 @@ def test_the_timer_notifies_once_and_fails(stand, hook, tmp_path, monkeypatch):
     failed(stand, text)
     (tmp_path / "r.yml").write_text(text)
     stand.clock.at = opens(1)
-    read = SimpleNamespace(path="hosts", ensemble="kafka")
+    read = Inventory("kafka", "hosts", (), "")
     monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: read)
     monkeypatch.setattr("zkprov.cli.runbook_run.SystemClock", lambda: stand.clock)
     monkeypatch.setattr("signal.signal", lambda *_: None)

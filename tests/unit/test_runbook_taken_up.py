@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -15,6 +14,7 @@ from tests.unit.test_runbook_runs import FAIL, PASS, START, WINDOW, Scene, outco
 from zkprov.engine.events import Event
 from zkprov.engine.subprocesses import ProgramResult
 from zkprov.model.errors import BusyError, StaleError
+from zkprov.model.inventory import Inventory
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.record import Approval, Outcome, RunbookRecord, State
@@ -45,7 +45,7 @@ class Stand(Scene):
         return made
 
     def begin(self, runner: RunbookRunner, **more: Any) -> RunbookRecord | None:
-        read: Any = SimpleNamespace(ensemble="kafka", path="hosts")
+        read = Inventory("kafka", "hosts", (), "")
         return choose_run(runner, Path("r.yml"), read, Call(**more))
 
     def go(self, text: str, **more: Any) -> RunbookRecord | None:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
-from types import SimpleNamespace
 
 from click.testing import CliRunner
 
 from tests.unit.test_runbook_runs import PASS, WINDOW, steps
 from zkprov.cli import zkprov as command
+from zkprov.model.inventory import Inventory
 from zkprov.runbooks.schedule import cron, systemd, timer_environment
 
 
@@ -46,7 +46,7 @@ class TestTimer:
         }
         for name, value in secrets.items():
             monkeypatch.setenv(name, value)
-        book, read = tmp_path / "r.yml", SimpleNamespace(path="hosts", ensemble="kafka")
+        book, read = tmp_path / "r.yml", Inventory("kafka", "hosts", (), "")
         book.write_text(steps(PASS, top=WINDOW.replace(";COUNT=3", "")))
         monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: read)
         done = CliRunner().invoke(command, ["runbook", "schedule", str(book), "--print"])

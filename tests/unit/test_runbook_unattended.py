@@ -11,7 +11,6 @@ import sys
 import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -25,6 +24,7 @@ from zkprov.cli.runbook_verbs import verbs
 from zkprov.engine.notify.message import Level
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.errors import BadInput, StaleError
+from zkprov.model.inventory import Inventory
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.notify import REMIND_S, Scheduled
@@ -299,7 +299,7 @@ def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path,
     (tmp_path / "r.yml").write_text(steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n{window}"))
     before = stand.record(stand.book(steps("wait: {for: 1s}")))
     stand.records.keep(msgspec.structs.replace(before, state=State.RESTING, inventory="/hosts"))
-    read = SimpleNamespace(path="/hosts", ensemble="kafka")
+    read = Inventory("kafka", "/hosts", (), "")
     monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: read)
     monkeypatch.setattr("signal.signal", lambda *_: None)
     words = ["--journal", str(stand.records.journal.path), "runbook", "run", str(tmp_path / "r.yml"), "--scheduled"]

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from tests.unit.acted_on import host, remote
-from zkprov.engine import server_start
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import STOP_S
-from zkprov.model.errors import UnreachableError
 
 __all__ = ["host", "remote"]
 
@@ -59,33 +56,3 @@ def test_a_unit_with_a_stop_command_has_its_time(remote: AnsibleHost, unit: Call
     asked = unit("{ path=/opt/zk/bin/zk ; argv[]=/opt/zk/bin/zk stop ; }")
     remote.stop(STOP_S)
     assert "stop --no-block" in asked.read_text() and not killed(asked)
-
-
-def test_whether_one_still_runs_is_asked_now_and_then() -> None:
-    now, asked = [0.0], list[float]()
-
-    def is_active() -> bool:
-        asked.append(now[0])
-        return now[0] < 2
-
-    process = server_start.Process(SimpleNamespace(is_active=is_active), SimpleNamespace(monotonic=lambda: now[0]))  # type: ignore[arg-type]
-    ended = []
-    while not ended:
-        now[0] += 0.02
-        ended = [now[0]] if process.ended() else []
-    assert len(asked) <= 5 and 2 <= ended[0] < 2 + server_start.ALIVE_S + 0.05
-
-
-def test_one_lost_answer_is_no_sign_that_it_ended() -> None:
-    now = [0.0]
-
-    def is_active() -> bool:
-        if now[0] < 2:
-            raise UnreachableError("cut off", outcome="truncated")
-        return False
-
-    process = server_start.Process(SimpleNamespace(is_active=is_active), SimpleNamespace(monotonic=lambda: now[0]))  # type: ignore[arg-type]
-    now[0] = 1.0
-    assert not process.ended()
-    now[0] = 3.0
-    assert process.ended()

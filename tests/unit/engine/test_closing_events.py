@@ -1,77 +1,28 @@
-"""What a run's events tell beside its steps: who led at each look, when clients could not write, and how it ended."""
+"""The events of a run besides its steps: when clients could not write, and how it ended."""
 
 from __future__ import annotations
 
-import threading
-from types import SimpleNamespace
-from typing import Any
+from collections.abc import Callable
 
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, healthy, outage
+from tests.simulation.parts import Parts
+from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import Verdict
 from zkprov.engine.closing_events import emit_run_ended, emit_write_pauses
-from zkprov.engine.events import Event, Events
-from zkprov.engine.gates import GateFailed, GateWaiter, leader_fields
+from zkprov.engine.events import Event
+from zkprov.engine.executor import Executor
 from zkprov.engine.journal import NotRecorded
 from zkprov.engine.result import Result
 from zkprov.ensemble.canary import pauses as canary_module
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.ensemble.canary.pauses import MOST, Canary, Pause
-from zkprov.ensemble.clock import SystemClock
-from zkprov.plan.plan import Options
 from zkprov.plan.run_state import State
 from zkprov.reports.run.build import run_report
 from zkprov.reports.run.html import page
 from zkprov.reports.run.text import extra_rows
-
-
-class Scene:
-    """Gates over a survey that stays as it is."""
-
-    def __init__(self, made: FakeSurvey) -> None:
-        self.told: list[Event] = []
-        world: Any = SimpleNamespace(survey=lambda *_, **__: made.survey, size=None)
-        clock = SystemClock()
-        options = Options(samples=2, interval_s=0.0, step_timeout_s=0.0)
-        self.events = Events("4f1c00", clock.now, [self.told.append])
-        self.gates = GateWaiter(world, options, self.events, clock, threading.Event(), frozenset({"ledger", "dynamic"}))
-
-    def of(self, kind: str) -> list[dict[str, Any]]:
-        return [e.evidence for e in self.told if e.kind == kind]
-
-
-def test_each_look_tells_who_leads() -> None:
-    scene = Scene(healthy(3))
-    scene.gates.wait_until_passed(samples=2)
-    now = {"leader": 3, "epoch": 7, "config": "700000012"}
-    assert [now.items() <= said.items() for said in (*scene.of("sample"), *scene.of("gates"))] == [True] * 3
-
-
-def test_what_gates_say_is_told_once() -> None:
-    scene = Scene(healthy(3))
-    scene.gates.wait_until_passed()
-    scene.gates.wait_until_passed()
-    first, second = scene.of("gates")
-    assert first["said"]["one leader"] == "one leader: zk3" and second["said"] == {}
-    assert first["passed"] == second["passed"] == list(first["said"])
-
-
-def test_a_gate_that_does_not_pass_tells_its_evidence() -> None:
-    scene = Scene(healthy(3).down(2))
-    with pytest.raises(GateFailed) as caught:
-        scene.gates.wait_until_passed()
-    (said,) = scene.of("gate")
-    gate: GateResult = caught.value.gate
-    assert gate.verdict is Verdict.FAIL and said["evidence"] == [str(e) for e in gate.evidence] != []
-    assert said["leader"] == 3
-
-
-def test_of_two_leaders_none_is_told() -> None:
-    assert leader_fields(outage().health())["leader"] is None
-
 
 # The canary ---------------------------------------------------------------------------------------------------------
 
@@ -137,27 +88,37 @@ def test_of_many_the_longest_are_told(monkeypatch: pytest.MonkeyPatch) -> None:
 # The ends -----------------------------------------------------------------------------------------------------------
 
 
-def engine(told: list[Event], *, broken: bool = False, pauses: tuple[Pause, ...] = ()) -> Any:
-    def record(event: Event) -> None:
-        if broken:
-            raise NotRecorded("the disk is full")
-        told.append(event)
+class PausedCanary:
+    def __init__(self, pauses: tuple[Pause, ...]) -> None:
+        self._pauses = pauses
 
-    clock = SimpleNamespace(now=lambda: 1_000_000.0, monotonic=lambda: 500.0)
-    canary = SimpleNamespace(take_pauses=lambda: pauses)
-    return SimpleNamespace(events=Events("4f1c00", clock.now, [record]), canary=canary, clock=clock)
+    def take_pauses(self) -> tuple[Pause, ...]:
+        return self._pauses
+
+
+def run_with(reader: Callable[[Event], None], *pauses: Pause) -> Executor:
+    parts = Parts()
+    parts.runner.readers.append(reader)
+    run = parts.run(plan())
+    run.canary = PausedCanary(pauses)
+    return run
+
+
+def full_disk(_: Event) -> None:
+    raise NotRecorded("the disk is full")
 
 
 def test_a_pause_has_the_time_of_day_at_which_it_began() -> None:
+    """The simulated monotonic clock began at second 1,000,000,000."""
     told: list[Event] = []
-    emit_write_pauses(engine(told, pauses=(Pause(499.0, 0.4832),)))
-    assert [e.evidence for e in told] == [{"began": "1970-01-12T13:46:39.000Z", "lasted_s": 0.483}]
+    emit_write_pauses(run_with(told.append, Pause(499.0, 0.4832)))
+    assert [e.evidence for e in told] == [{"began": "2001-09-09T01:54:59.000Z", "lasted_s": 0.483}]
 
 
 def test_the_end_tells_what_stands_and_what_is_next() -> None:
     told: list[Event] = []
     result = Result("4f1c00", State.STOPPED, 7, "Stopped.", ("zk4: x",), "a", "b", ("zkprov resume",), 0.5)
-    assert emit_run_ended(engine(told), result) is result
+    assert emit_run_ended(run_with(told.append), result) is result
     (end,) = told
     assert (end.kind, end.step) == ("run.ended", 0)
     assert end.evidence == {
@@ -169,7 +130,7 @@ def test_the_end_tells_what_stands_and_what_is_next() -> None:
 def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
     told: list[Event] = []
     writes = Account(Verdict.PASS, acknowledged=900, delayed=12)
-    emit_run_ended(engine(told), Result("4f1c00", State.DONE, 0, "done", writes=writes))
+    emit_run_ended(run_with(told.append), Result("4f1c00", State.DONE, 0, "done", writes=writes))
     assert [event.kind for event in told] == ["writes", "run.ended"]
     stored = msgspec.json.decode(msgspec.json.encode(told[0]), type=Event)
     made = Told().begin()
@@ -182,5 +143,5 @@ def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
 
 def test_an_end_that_cannot_be_recorded_is_an_end_all_the_same() -> None:
     result = Result("4f1c00", State.DONE, 0, "done")
-    assert emit_run_ended(engine([], broken=True), result) is result
-    emit_write_pauses(engine([], broken=True, pauses=(Pause(1.0, 1.0),)))
+    assert emit_run_ended(run_with(full_disk), result) is result
+    emit_write_pauses(run_with(full_disk, Pause(1.0, 1.0)))

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-import threading
 import time
-from types import SimpleNamespace
 
 import pytest
 
+from tests.simulation.parts import Parts
 from zkprov.engine import dependents
+from zkprov.engine.active_run import BaseRun
 from zkprov.engine.dependents import _ask_command
 from zkprov.model.dependents import PRESETS, Dependent
 from zkprov.model.errors import InterruptedRun
 
-RUN = SimpleNamespace(stop=threading.Event(), checkpoint=lambda: None)
-
 
 def asked(command: str) -> None:
-    _ask_command(RUN, Dependent("billing", PRESETS["kafka"], command=command))
+    _ask_command(BaseRun(Parts().runner), Dependent("billing", PRESETS["kafka"], command=command))
 
 
 def test_it_allows_the_step() -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
+from contextlib import ExitStack
 
 import msgspec
 import pytest
 
 from tests.pace import paced
+from tests.simulation.parts import Parts
 from tests.unit.facts_made import healthy, inventory
 from tests.unit.observe.test_kafka import MIGRATING, broker, controller
 from tests.unit.peers import Stubs, stubs  # noqa: F401
@@ -15,28 +16,26 @@ from tests.unit.plan.test_brokers import removing
 from zkprov.checks.health import Condition
 from zkprov.checks.stop_or_remove import ok_to_remove
 from zkprov.checks.verdict import Verdict
-from zkprov.connect.tunnels import Tunnels
+from zkprov.engine.active_run import PlanRun
 from zkprov.engine.dependents import _ask_brokers
-from zkprov.engine.events import Events
 from zkprov.ensemble.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
-from zkprov.ensemble.network_servers import NetworkServers
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.inventory.dependents import dependents_of
 from zkprov.model.errors import BadInput, InterruptedRun
-from zkprov.observe.sessions import Sessions
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.step import StepKind
 
 
 @pytest.fixture
 def ensemble():
     """An ensemble whose inventory has this Kafka cluster; no server is asked."""
-    with Sessions() as sessions:
+    with ExitStack() as opened:
 
-        def make(**kafka: object) -> SimpleNamespace:
+        def make(**kafka: object) -> Ensemble:
             system = {"preset": "kafka", "chroot": "/kafka", **kafka}
             known = dependents_of("hosts.yml", {"zk1": {"zkprov_dependents": [system]}})
             named = msgspec.structs.replace(inventory(9), dependents=known)
-            servers = NetworkServers(sessions, None, Tunnels((), lambda: None))
-            return SimpleNamespace(inventory=named, last=None, servers=servers, sessions=sessions, timeout_s=paced(1.0))
+            return opened.enter_context(Ensemble(named, timeout_s=paced(1.0)))
 
         yield make
 
@@ -62,22 +61,20 @@ def test_a_password_that_others_can_read_is_not_used(ensemble, tmp_path) -> None
     assert "secret" not in str(wrong.value)
 
 
-def test_a_run_stops_before_it_strands_a_broker(ensemble, monkeypatch) -> None:
-    plan, now = removing(1), [0.0]
-    clock = SimpleNamespace(monotonic=lambda: now[0])
-    run = SimpleNamespace(
-        ensemble=SimpleNamespace(size=None), plan=plan, clock=clock, pause=lambda s: now.__setitem__(0, now[0] + s)
-    )
-    run.events = Events("4f1c", clock.monotonic, [])
-    ways = (("", "restart first: k1"), ("zkprov remove-node zk1", "again"))
-    for code, waited in ((3, False), (4, True)):
-        refusal = Refusal("R13", "too few.", ("k1",), ways, code)
-        monkeypatch.setattr("zkprov.engine.dependents.why_stranded", lambda *_, found=refusal: found)
-        now[0] = 0.0
-        with pytest.raises(InterruptedRun, match="too few; k1") as stopped:
-            _ask_brokers(run, plan.steps[0])
-        assert stopped.value.remedy == "restart first: k1\nzkprov resume"
-        assert (now[0] > plan.options.step_timeout_s) is waited
+@pytest.mark.parametrize("is_known", [True, False], ids=["it would be stranded", "it cannot be asked"])
+def test_a_run_stops_before_it_strands_a_broker(ensemble, stubs: Stubs, is_known: bool) -> None:  # noqa: F811
+    """The run waits only for a broker that cannot be asked, because that one may be restarting."""
+    at = stubs.listen(broker(connect="10.0.0.2,10.0.0.3/kafka"))
+    parts, plan = Parts(), removing(2)
+    parts.runner.ensemble = ensemble(brokers=[str(at) if is_known else "7"])
+    parts.runner.begin(plan, 1, 0)
+    removal = next(step for step in plan.steps if step.kind is StepKind.REMOVE)
+    with pytest.raises(InterruptedRun, match="fewer than two" if is_known else "cannot determine") as stopped:
+        _ask_brokers(PlanRun(plan, parts.runner), removal)
+    advice, command = stopped.value.remedy.splitlines()
+    assert ("restart" if is_known else "correct the brokers") in advice
+    assert command == "zkprov resume"
+    assert (parts.elapsed_s > plan.options.step_timeout_s) is not is_known
 
 
 def test_ok_to_remove_and_check_ask_the_brokers(ensemble, stubs: Stubs) -> None:  # noqa: F811

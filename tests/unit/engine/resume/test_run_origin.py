@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-import threading
-from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import msgspec
 import pytest
 
+from tests.simulation.parts import Parts
 from tests.unit.facts_made import disk_of, healthy, inventory, members
 from tests.unit.plans_made import plan, server
-from zkprov.engine.journal import Journal
 from zkprov.engine.resume.run_origin import same_change
 from zkprov.engine.runner import Runner
-from zkprov.ensemble.clock import SystemClock
 from zkprov.ensemble.ledger import RunDocument
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.operations.adopt.findings import OPENED, WHITELIST, known_settings
-from zkprov.operations.registry import HANDLERS
 from zkprov.operations.restart.plan import leader_last
 from zkprov.plan.bounds import misplaced_server
 from zkprov.plan.plan import ADOPTION, ROLLING, Options, Plan, Restarted
@@ -42,25 +37,28 @@ def found(made: Plan, head: int = 2, attempt: int = 0) -> RunDocument:
     return RunDocument(made.id, State.STOPPED, head, attempt, "op@there", made)
 
 
-class Told:
-    """A ledger of which only the protection is asked."""
+class GivenLedger:
+    """A ledger with this run. The simulation does not check ACLs, so its protection is given too."""
 
-    def __init__(self, protected: bool = False) -> None:
-        self.protected = protected
+    def __init__(self, run: RunDocument, *, protected: bool = False) -> None:
+        self._run, self._protected = run, protected
+
+    def read_run(self) -> RunDocument:
+        return self._run
 
     def is_protected(self, _: object) -> bool:
-        return self.protected
+        return self._protected
 
 
 @pytest.fixture
-def runner(tmp_path: Path) -> Runner:
-    world: Any = SimpleNamespace(inventory=HERE, identities=frozenset(), last=healthy(3).survey)
-    journal = Journal(tmp_path / "journal.db")
-    return Runner(world, journal, HANDLERS, who="you", clock=SystemClock(), stop=threading.Event(), readers=[])
+def runner() -> Runner:
+    parts = Parts(inventory=HERE)
+    parts.servers.script = [healthy(3).survey]
+    return parts.runner
 
 
 def accepted(runner: Runner, run: RunDocument, only: str = "", *, protected: bool = False) -> RunDocument:
-    return runner.acceptance.accept(run, Told(protected), only)  # type: ignore[arg-type]
+    return runner.acceptance.accept(run, GivenLedger(run, protected=protected), only)  # type: ignore[arg-type]
 
 
 def test_a_run_that_is_not_in_the_journal_is_confirmed_first(runner: Runner) -> None:
@@ -182,7 +180,7 @@ def test_a_client_cannot_say_that_a_run_of_this_machine_is_done(runner: Runner) 
     runner.journal.begin(ours, "hosts.yml", "you", 1.0, head=2)
     done = msgspec.structs.replace(found(ours), state=State.DONE)
     for protected, state in ((False, State.RUNNING), (True, State.DONE)):
-        ledger: Any = SimpleNamespace(read_run=lambda: done, is_protected=lambda _, p=protected: p)
+        ledger: Any = GivenLedger(done, protected=protected)
         standing = runner._unfinished_run(ledger)
         assert (standing is None) is protected
         recorded = runner.journal.get_run(ours.id)
@@ -192,7 +190,7 @@ def test_a_client_cannot_say_that_a_run_of_this_machine_is_done(runner: Runner) 
 def test_a_run_that_replaced_ours_does_not_end_ours(runner: Runner) -> None:
     ours = roll()
     runner.journal.begin(ours, "hosts.yml", "you", 1.0, head=2)
-    ledger: Any = SimpleNamespace(read_run=lambda: found(roll(ident="bad000")), is_protected=lambda _: False)
+    ledger: Any = GivenLedger(found(roll(ident="bad000")))
     assert runner._unfinished_run(ledger) is not None
     recorded = runner.journal.get_run(ours.id)
     assert recorded is not None and recorded.state is State.RUNNING

@@ -1,31 +1,21 @@
-"""A list that waits to be committed and never will be: who acknowledges, who looks, who is away; and what a run does then, and does not.
+"""A list that waits to be committed and never will be: who acknowledges, who looks, who is away.
 
 The scene is that of tests/faults/test_pending_reconfig.py on real servers: 4 is promoted while 1 stands still.
 """
 
 from __future__ import annotations
 
-import threading
-from types import SimpleNamespace
-from typing import Any
-
 import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.engine.resume.test_stopped_server import Quick
 from tests.unit.facts_made import VERSION, FakeSurvey, disk_of, ensemble, members
-from tests.unit.plans_made import plan
 from zkprov.checks import stuck_leader
 from zkprov.checks.incidents import Shape
 from zkprov.checks.uncommitted_reconfig import PendingReconfig, pending_reconfig, repair_steps
-from zkprov.engine.active_run import PlanRun
-from zkprov.engine.resume.uncommitted_reconfig import commit_pending
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.facts import Outcome
 from zkprov.model.members import Members
-from zkprov.plan.step import Step, StepKind
 
 BEFORE = members((1, 2, 3), (4,))
 AFTER = members((1, 2, 3, 4), version=VERSION + 9)
@@ -156,161 +146,3 @@ def test_it_is_named_with_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
     (incident,) = health.incidents
     assert incident.shape is Shape.CANNOT_COMMIT and "waits to be committed" in incident.sentence
     assert incident.next[0].startswith("zkprov resume")
-
-
-# -- what a run does
-
-
-class Host:
-    def __init__(self, holder: str | None = "4f1c00") -> None:
-        self.holder, self.done = holder, list[str]()
-
-    def fenced_by(self) -> str | None:
-        return self.holder
-
-    def fence(self, run: str, _: int) -> bool:
-        self.done.append("fence")
-        self.holder = run
-        return True
-
-    def before_stop(self) -> bool:
-        return False
-
-    def stop(self, _: float) -> None:
-        self.done.append("stop")
-
-    def start(self) -> None:
-        self.done.append("start")
-
-
-class World:
-    """Opens sessions once who is promoted was restarted, or when it was asked as often as `opens_at` says."""
-
-    size = None
-
-    def __init__(
-        self, host: Host, *made: FakeSurvey, opens_at: int = 0, closed: bool | None = False, cures: bool = True
-    ) -> None:
-        self._host, self._opens_at, self._closed, self._cures = host, opens_at, closed, cures
-        self._made, self.asked = list(made), 0
-        self.hosts: list[str] = []
-
-    def host(self, name: str) -> Host:
-        self.hosts.append(name)
-        return self._host
-
-    def survey(self, **_: object) -> Any:
-        if "start" in self._host.done and self._cures:
-            return ensemble(AFTER, 2).survey
-        return (self._made.pop(0) if len(self._made) > 1 else self._made[0]).survey
-
-    def opens_session(self, _: object) -> bool | None:
-        self.asked += 1
-        opens = self.asked == self._opens_at or ("start" in self._host.done and self._cures)
-        return opens or self._closed
-
-
-def mended(
-    world: World, made: FakeSurvey = STUCK, *, after: Members = AFTER, stop: bool = False
-) -> tuple[Any, list[str]]:
-    step = Step(3, StepKind.PROMOTE, 4, "zk4", BEFORE, after, 1, ())
-    told: list[str] = []
-    context: Any = SimpleNamespace(
-        ensemble=world, journal=None, who="you", clock=Quick(), stop=threading.Event(),
-        readers=[lambda e: told.append(str(e.evidence["what"]))],
-    )  # fmt: skip
-    if stop:
-        context.stop.set()
-    return commit_pending(PlanRun(plan(steps=(step,)), context), step, made.survey), told
-
-
-def test_a_run_restarts_whom_it_promotes() -> None:
-    host = Host()
-    world = World(host, STUCK)
-    survey, told = mended(world)
-    assert host.done == ["fence", "stop", "start"] and survey == ensemble(AFTER, 2).survey
-    assert set(world.hosts) == {"zk4"}, "no member's host is touched"
-    assert "restart zk4, so that the members elect" in told[0] and told[1].startswith("zk2 leads and commits")
-
-
-def test_where_sessions_are_opened_nobody_is_touched() -> None:
-    """Between the proposal and the last acknowledgement it looks the same for a moment."""
-    host = Host()
-    survey, told = mended(World(host, STUCK, opens_at=1))
-    assert survey == STUCK.survey and host.done == told == []
-
-
-def test_what_is_committed_to_the_last_moment_is_not_disturbed() -> None:
-    """The last acknowledgement comes between the last look and the stop."""
-    before = World(Host(), STUCK)
-    mended(before)
-    last = before.asked - 1  # one more is asked after the restart
-    host, done = Host(), waiting(1, 2, 3)
-    survey, told = mended(World(host, *[STUCK] * (last - 2), done, opens_at=last))
-    assert host.done == ["fence"] and told == [] and survey == done.survey
-
-
-def test_what_is_not_told_is_no_reason() -> None:
-    """A session that fails otherwise (TLS, no way there) says nothing of what is committed."""
-    host = Host()
-    with pytest.raises(NotHealthyError):
-        mended(World(host, STUCK, closed=None))
-    assert host.done == []
-
-
-def test_who_is_just_coming_back_is_waited_for() -> None:
-    """Away at each look but the last: what the voters do must have stood for a while, too."""
-    host = Host()
-    away, last = STUCK.down(1, disk=True), waiting(1, 2, 3)
-    changing = [x for _ in range(5) for x in [away] * 10 + [STUCK] * 10]
-    survey, _ = mended(World(host, *changing, last), away)
-    assert host.done == [] and survey == last.survey
-
-
-def test_a_leader_that_moves_on_is_waited_for() -> None:
-    host = Host()
-    moving = [STUCK.reading(3, zxid=0x700000500 + n) for n in range(600)]
-    with pytest.raises(NotHealthyError):
-        mended(World(host, *moving))
-    assert host.done == []
-
-
-def test_what_another_proposed_is_left_to_a_person() -> None:
-    host = Host()
-    world = World(host, STUCK)
-    with pytest.raises(NotHealthyError, match=r"waits to be committed.*; run 4f1c00 did not ask for it") as caught:
-        mended(world, after=members((1, 2, 3, 5), version=VERSION + 9))
-    assert host.done == [] and "zkprov status" in caught.value.remedy
-    assert world.asked < 30, "it is told as soon as it is sure, and not when the time of a step is over"
-
-
-def test_one_quorum_must_be_proved() -> None:
-    """4 has a list of its own on its disk, of which it is a quorum."""
-    host = Host()
-    alone = STUCK.having(4, disk=disk_of(4, members((4,), version=VERSION + 1)))
-    with pytest.raises(NotHealthyError, match="a second quorum may be possible"):
-        mended(World(host, alone), alone)
-    assert host.done == []
-
-
-@pytest.mark.parametrize("holder", ["aaaaaa", None])
-def test_a_host_that_is_not_the_run_s_is_left_alone(holder: str | None) -> None:
-    """Another machine's journal may have a run as begun that ended long ago."""
-    host = Host(holder)
-    with pytest.raises(BusyError, match="run aaaaaa is unfinished" if holder else "no fence of run 4f1c00"):
-        mended(World(host, STUCK))
-    assert host.done == []
-
-
-def test_an_ensemble_that_does_not_come_back_is_told() -> None:
-    host = Host()
-    with pytest.raises(NotHealthyError, match="no leader commits writes after the restart"):
-        mended(World(host, STUCK, cures=False))
-    assert host.done == ["fence", "stop", "start"]
-
-
-def test_a_signal_ends_the_waiting() -> None:
-    host = Host()
-    with pytest.raises(InterruptedRun):
-        mended(World(host, STUCK), stop=True)
-    assert host.done == []

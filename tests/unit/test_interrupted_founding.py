@@ -1,0 +1,27 @@
+"""A problem after the beginning of a founding is reported as an interruption."""
+
+from __future__ import annotations
+
+import pytest
+
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError
+from zkprov.operations.bootstrap.steps import AGAIN, resumable
+
+
+@pytest.mark.parametrize(
+    ("wrong", "remedy"),
+    [
+        (UnreachableError("not reached", outcome="timeout", place="zk2", remedy="look"), f"look; then: {AGAIN}"),
+        (NotHealthyError("not reached", place="zk2"), AGAIN),
+        (
+            NotHealthyError("not reached", place="zk2", remedy="zkprov bootstrap  checks the hosts again"),
+            "zkprov bootstrap  checks the hosts again",
+        ),
+    ],
+)
+def test_what_stops_it_once_it_is_begun_leaves_something_standing(wrong: NotHealthyError, remedy: str) -> None:
+    with pytest.raises(InterruptedRun) as stopped, resumable(AGAIN):
+        raise wrong
+    assert (str(stopped.value), stopped.value.remedy, stopped.value.exit_code) == ("zk2: not reached", remedy, 7)
+    with pytest.raises(BusyError), resumable(AGAIN):
+        raise BusyError("another has it")

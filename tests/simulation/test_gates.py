@@ -141,7 +141,7 @@ def test_the_wait_until_stable_begins_again_after_a_failure():
 
 
 def test_an_ensemble_that_is_never_stable_for_long_ends_the_wait():
-    scene = Scene("healthy 3")
+    scene = Scene("healthy 3", checked=False)
     scene.world.is_punctual = True
 
     def interrupt_zk2() -> None:

@@ -10,7 +10,6 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from types import SimpleNamespace
 
 import click
 import pytest
@@ -30,6 +29,7 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.debug_log import Exchange, Shown
 from zkprov.engine.events import Events
 from zkprov.engine.notify.attempt import deliver
+from zkprov.engine.notify.message import Message, Summary
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.engine.subprocesses import run
 from zkprov.engine.zkprov_process import Child, this_zkprov
@@ -37,6 +37,7 @@ from zkprov.ensemble import znode_writes
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays, _log_task
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import UnreachableError
+from zkprov.model.inventory import InventoryHost
 
 __all__ = ["connections", "hook_fixture", "keys", "sshds", "stubs"]  # fixtures
 
@@ -139,10 +140,14 @@ def test_a_closed_stderr_ends_nothing(monkeypatch: pytest.MonkeyPatch, tmp_path:
     assert not debug_log._unanswered
 
 
+class ConnectedHandler:
+    server = "zk1"
+
+
 def test_requests_of_a_kazoo_client_are_logged_without_their_data(log: Log) -> None:
     client = KazooClient()
     client._call = lambda _request, result: result.set_exception(BadVersionError(SECRET))
-    log_requests(client, SimpleNamespace(server="zk1"))
+    log_requests(client, ConnectedHandler())
     client.add_auth_async("digest", f"super:{SECRET}")
     client.set_async("/a", SECRET.encode(), version=3)
     transaction = client.transaction()
@@ -180,7 +185,7 @@ def test_a_program_on_a_host_is_logged_without_its_arguments(
 
 def test_a_notification_shows_no_part_of_its_webhook(log: Log, hook: Webhook) -> None:
     to = Receiver(webhook=f"http://user:{SECRET}@127.0.0.1:{hook.server_port}/{SECRET}?token={SECRET}")
-    assert deliver(to, SimpleNamespace(body=SECRET.encode()), threading.Event()) is None
+    assert deliver(to, Message(SECRET.encode(), Summary("")), threading.Event()) is None
     assert "the webhook  send a notification -> accepted" in log()
     assert "127.0.0.1" not in log()
     assert SECRET not in log()
@@ -191,7 +196,7 @@ def test_a_create_of_any_kind_is_called_create() -> None:
 
 
 def test_changes_on_a_local_host_are_logged(log: Log, tmp_path: Path) -> None:
-    host = LocalHost(SimpleNamespace(name="zk1", config_dir=str(tmp_path / "conf"), zoo_cfg="zoo.cfg"))
+    host = LocalHost(InventoryHost("zk1", "127.0.0.1", connection="local", config_dir=str(tmp_path / "conf")))
     host.fence("r1")
     host.disable()
     assert log().splitlines() == ["zk1  take the fence -> ok", "zk1  disable the server -> ok"]

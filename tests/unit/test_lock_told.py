@@ -35,7 +35,7 @@ class LockClient:
     def __init__(self, children: list[str] | None) -> None:
         self._children, self.lock = children, WaitingLock()
 
-    def Lock(self, path: str, who: str) -> WaitingLock:  # noqa: N802 — kazoo's name
+    def Lock(self, path: str, who: str) -> WaitingLock:
         return self.lock
 
     def get_children(self, path: str) -> list[str]:

@@ -11,7 +11,7 @@ import pytest
 from tests.simulation.parts import Parts
 from tests.unit.backed_up import room
 from tests.unit.backups_made import Server
-from tests.unit.facts_made import inventory, members, outage
+from tests.unit.facts_made import healthy, inventory, members
 from tests.unit.operations.heal.test_steps import planned
 from zkprov.engine.runner import Runner
 from zkprov.hosts import backups
@@ -56,7 +56,7 @@ def heal(hosts: Hosts) -> heal_steps.HealSteps:
         for s in plan.steps
     )
     plan = msgspec.structs.replace(plan, steps=steps, base=members((1, 2)))
-    return heal_steps.HealSteps(plan, runner_on(hosts, outage().survey))
+    return heal_steps.HealSteps(plan, runner_on(hosts, healthy(3).survey))
 
 
 def step(made: heal_steps.HealSteps, kind: StepKind) -> Any:
@@ -117,6 +117,9 @@ def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
     monkeypatch.setattr(backups, "seal", sealed)
     runner = runner_on(hosts, Survey("kafka", 1.8e9, 0.0, ()))
     if wrong == "no files for the founder":
+        recover_steps.replace_host(
+            runner.ensemble, msgspec.structs.replace(runner.ensemble.inventory_host("zk1"), release="3.9.5")
+        )
         runner.ensemble.templates = tmp_path
         (tmp_path / "zoo.cfg.j2").write_text("{{ no_such_variable }}")
     begun = recover_steps.UnfinishedRecovery(made, "20270115T080000Z-recover-1", "op")

@@ -18,6 +18,7 @@ from tests.simulation.language.script import (
     When,
     parse,
 )
+from tests.simulation.world.build import inventory_of
 
 
 def test_reads_the_set_up():
@@ -77,12 +78,15 @@ def test_adds_only_usual_options_that_the_command_has(typed, added):
     assert sorted(words) == sorted([*typed.split(), *added.split()])
 
 
+TWO_SERVERS = {"outage": "zk4, zk5", "clone": "zk1, zk4"}
+
+
 @pytest.mark.parametrize("verb", FAULTS)
 def test_the_simulation_causes_every_fault(verb):
-    arguments = FAULTS[verb].replace("SERVERS", "zk4, zk5" if verb == "outage" else "zk1").replace("DURATION", "9s")
+    arguments = FAULTS[verb].replace("SERVERS", TWO_SERVERS.get(verb, "zk1")).replace("DURATION", "9s")
     script = parse(["healthy 3", "spare zk4, zk5", "back up zk1", f"{verb} {arguments}"])
     stage = simulated_stage.SimulatedStage(script.setup)
-    before = stage.world.changes
+    before = stage.world.changes, inventory_of(stage.world)
     for fault in script.actions:
         stage.cause(fault)
-    assert stage.world.changes > before or stage.world.mishap or verb == "back up"
+    assert (stage.world.changes, inventory_of(stage.world)) != before or stage.world.mishap or verb == "back up"

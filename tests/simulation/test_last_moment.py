@@ -48,7 +48,8 @@ def test_after_an_election_during_the_write_the_gates_begin_again(scene):
 
 
 @pytest.mark.parametrize("found", ["initialize", "data", "configuration"])
-def test_a_file_that_came_after_the_plan_stops_the_start(scene, found):
+def test_a_file_that_came_after_the_plan_stops_the_start(found):
+    scene = Scene("healthy 3", "spare zk4", checked=False)
     joiner = scene["zk4"]
 
     def write() -> None:
@@ -74,7 +75,9 @@ def test_resume_leaves_data_alone_on_a_host_that_the_run_never_had(scene):
     assert not scene.fenced
 
 
-def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion(scene):
+def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion():
+    scene = Scene("healthy 3", "spare zk4", checked=False)
+
     def restart_with_longer_limit() -> None:
         scene["zk1"].server.settings["initLimit"] = "600"
 

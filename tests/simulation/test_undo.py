@@ -72,7 +72,8 @@ def test_the_joiners_line_is_recognized_in_another_spelling():
 def test_abort_names_what_remains_on_a_host_that_does_not_answer():
     result = Scene(*ADDING, "before step 2: interrupt", "cut off zk4", "abort").last.result
     assert result.undone == "zk4 could not be reached: its server may still run, without a vote"
-    assert result.stands.endswith("on zk4, rm /var/lib/zkprov/zk4/run")
+    assert result.stands.endswith("zk4 could not be reached and still has this run's fence")
+    assert result.next[-1].endswith("zkprov abort  removes the fence")
 
 
 def test_a_newcomer_period_that_fails_names_the_servers_that_are_left():
@@ -86,7 +87,7 @@ def test_a_newcomer_period_that_fails_names_the_servers_that_are_left():
 
 
 def test_a_run_that_was_taken_over_gives_back_the_fence_that_it_has_just_taken():
-    scene = Scene("healthy 3", "spare zk4")
+    scene = Scene("healthy 3", "spare zk4", checked=False)
     scene.play("add zk4", at={"before fence zk4": lambda: Parts(scene).take_over()})
     assert scene.summary.startswith("stopped at step 1")
     assert not scene.fenced

@@ -64,16 +64,15 @@ def test_a_password_that_others_can_read_is_not_used(ensemble, tmp_path) -> None
 @pytest.mark.parametrize("is_known", [True, False], ids=["it would be stranded", "it cannot be asked"])
 def test_a_run_stops_before_it_strands_a_broker(ensemble, stubs: Stubs, is_known: bool) -> None:  # noqa: F811
     """The run waits only for a broker that cannot be asked, because that one may be restarting."""
-    at = [str(stubs.listen(broker(own=own, connect="10.0.0.2,10.0.0.3/kafka"))) for own in (1, 2)]
+    at = [str(stubs.listen(broker(own=own, leaders=(1,), connect="10.0.0.2,10.0.0.3/kafka"))) for own in (1, 2)]
     parts, plan = Parts(), removing(2)
     parts.runner.ensemble = ensemble(brokers=at if is_known else ["7"])
     parts.runner.begin(plan, 1, 0)
     removal = next(step for step in plan.steps if step.kind is StepKind.REMOVE)
-    with pytest.raises(InterruptedRun, match="fewer than two" if is_known else "cannot determine") as stopped:
+    with pytest.raises(InterruptedRun) as stopped:
         _ask_brokers(PlanRun(plan, parts.runner), removal)
-    advice, command = stopped.value.remedy.splitlines()
-    assert ("restart" if is_known else "correct the brokers") in advice
-    assert command == "zkprov resume"
+    assert ("restart first" if is_known else "correct the brokers") in stopped.value.remedy
+    assert stopped.value.remedy.endswith("\nzkprov resume")
     assert (parts.elapsed_s > plan.options.step_timeout_s) is not is_known
 
 

@@ -12,7 +12,10 @@ FILES = (
     SCENARIOS,
     "tests/cases/test_prove_cases.py",
     "tests/unit/checks/test_newcomers.py",
-    "tests/unit/ensemble/test_reconfig.py",
+    "tests/simulation/test_gates.py",
+    "tests/simulation/test_last_moment.py",
+    "tests/simulation/test_time_limits.py",
+    "tests/simulation/test_undo.py",
     "tests/unit/proof",
 )
 MARKS = "not (slow or hypothesis or real)"

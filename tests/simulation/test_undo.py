@@ -73,7 +73,7 @@ def test_abort_names_what_remains_on_a_host_that_does_not_answer():
     result = Scene(*ADDING, "before step 2: interrupt", "cut off zk4", "abort").last.result
     assert result.undone == "zk4 could not be reached: its server may still run, without a vote"
     assert result.stands.endswith("zk4 could not be reached and still has this run's fence")
-    assert result.next[-1].endswith("zkprov abort  removes the fence")
+    assert result.next[-1].endswith("zkprov abort  cleans up there")
 
 
 def test_a_newcomer_period_that_fails_names_the_servers_that_are_left():

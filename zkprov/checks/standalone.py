@@ -18,6 +18,17 @@ def lone_standalone(survey: Survey) -> ServerFacts | None:
     return in_use[0] if len(in_use) == 1 and is_standalone(in_use[0]) else None
 
 
+def stopped_standalone(survey: Survey) -> ServerFacts | None:
+    """The only server with data, if it is stopped and its zoo.cfg has no server lines."""
+    in_use = [facts for facts in survey.servers if facts.up or _has_server(facts)]
+    disk = in_use[0].disk.value if len(in_use) == 1 else None
+    if disk is None or disk.acting is None or disk.acting.members.servers or disk.active is not False:
+        return None
+    # a member whose zoo.cfg has lost its server lines must not be started
+    is_alone = len(survey.servers) == 1 and not disk.history.current
+    return in_use[0] if is_alone and not in_use[0].up else None
+
+
 def how_to_convert(facts: ServerFacts) -> str:
     """The next command for the server of `lone_standalone`."""
     if "inventory" in facts.known_as:

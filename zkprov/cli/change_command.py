@@ -165,7 +165,7 @@ def _with_open_run(ctx: click.Context, ensemble: Ensemble, refused: Refusal) -> 
     health = check_health(survey)
     if any(len(i.sides) > 1 and not (i.weak or i.foreign) for i in health.incidents):
         return refused
-    repairs = () if found.running else repairs_before_resume(health, runs_here(ctx, survey))
+    repairs = () if found.running else repairs_before_resume(health, runs_here(ctx, health))
     return name_open_run(refused, found, tuple(map(as_command, repairs)))
 
 

@@ -8,33 +8,39 @@ from typing import TYPE_CHECKING
 import click
 
 from zkprov.checks.newcomers import ledger_of
+from zkprov.checks.overall import Condition
 from zkprov.cli.run_command import open_journal
 from zkprov.model.errors import ZkprovError
+from zkprov.reports.repair_advice import UnfinishedRepair
 from zkprov.reports.run_advice import RunsHere, fence_holders
 
 if TYPE_CHECKING:
+    from zkprov.checks.health import Health
     from zkprov.engine.journal import Journal
     from zkprov.model.facts import Survey
 
 
-def runs_here(ctx: click.Context, survey: Survey) -> RunsHere:
+def runs_here(ctx: click.Context, health: Health) -> RunsHere:
     """Nothing if the journal cannot be used, or if the ensemble shows no sign of a run.
 
-    Without a member that serves, the ledger cannot show such a sign.
+    The ledger cannot show a run that began without a quorum, so every ensemble that is not safe may have one.
     """
+    survey = health.topology.survey
     ledger = ledger_of(survey)
     has_open_run = ledger is not None and ledger.open_run is not None
-    if has_open_run or fence_holders(survey) or not any(facts.serving for facts in survey.servers):
+    if has_open_run or fence_holders(survey) or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
             return _read(journal, survey)
     return RunsHere()
 
 
 def _read(journal: Journal, survey: Survey) -> RunsHere:
-    from zkprov.engine.open_run import begins_without_quorum, find_open_run
+    from zkprov.engine.open_run import find_open_run
     from zkprov.engine.resume.repair import can_repair, unneeded_members
     from zkprov.operations.registry import HANDLERS
 
+    if repair := _unfinished_recovery(journal, survey) or _unfinished_own_run(journal, survey):
+        return RunsHere(repair=repair)
     run = find_open_run(survey, journal, survey.ensemble, HANDLERS)
     if run is None:
         return RunsHere(fences=_remedies_of_fences(journal, survey))
@@ -42,9 +48,45 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
     if found is None or found[0].id != run.run:
         return RunsHere(run)
     record, step = found
-    if begins_without_quorum(record.kind, HANDLERS):
-        return RunsHere(run, repairs=True, unneeded=record.plan.base.ids | record.plan.final.ids)
     return RunsHere(run, can_repair(record.plan, step, survey), unneeded_members(record.plan, step))
+
+
+def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
+    from zkprov.operations.recover.abort import has_moved_data
+    from zkprov.operations.recover.steps import unfinished_recovery
+    from zkprov.plan.run_state import State
+
+    begun = unfinished_recovery(journal, survey.ensemble)
+    if begun is None:
+        return None
+    recovery, record = begun.recovery, journal.get_run(begun.id)
+    return UnfinishedRepair(
+        f"the {recovery.noun}",
+        recovery.command,
+        (recovery.host,) if begun.moved else recovery.hosts,
+        may_abort=not has_moved_data(begun, lambda: survey),
+        running=record is not None and journal.with_killed_stopped(record).state is State.RUNNING,
+    )
+
+
+def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
+    from zkprov.engine.open_run import find_own_run
+    from zkprov.operations.registry import HANDLERS
+    from zkprov.plan.plan import HEAL
+    from zkprov.plan.run_state import State
+    from zkprov.plan.step import SPLIT_STEPS
+
+    record = find_own_run(journal, survey.ensemble, HANDLERS)
+    if record is None:
+        return None
+    left = record.plan.steps[record.head - 1 :]
+    return UnfinishedRepair(
+        f"run {record.id} ({record.kind})",
+        "zkprov resume",
+        record.plan.hosts,
+        needs_leader=record.kind == HEAL and all(step.kind not in SPLIT_STEPS for step in left),
+        running=journal.with_killed_stopped(record).state is State.RUNNING,
+    )
 
 
 def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
@@ -57,6 +99,6 @@ def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
             remedies[name] = f"{remedy}: run {holder} is unfinished"
         elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
             remedies[name] = remedy_of_unknown_run(holder, name)
-        elif ledger_of(survey) is not None:
+        elif any(facts.serving for facts in survey.servers):
             remedies[name] = f"zkprov abort  cleans up on {name}, where run {holder} has left its fence"
     return remedies

@@ -170,7 +170,7 @@ def _print(
     from zkprov.cli.runs_here import runs_here
     from zkprov.reports.documents import status_document
 
-    document = status_document(health, trees, runs_here(click.get_current_context(), health.topology.survey))
+    document = status_document(health, trees, runs_here(click.get_current_context(), health))
     if (known := account()) is not None:
         known.judged(document)
     import msgspec

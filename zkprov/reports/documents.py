@@ -18,7 +18,7 @@ from zkprov.checks.overwritten import REPAIR
 from zkprov.checks.quorum_state import QuorumState
 from zkprov.checks.removed_servers import can_finish_removal
 from zkprov.checks.sides import Side
-from zkprov.checks.standalone import how_to_convert, lone_standalone
+from zkprov.checks.standalone import how_to_convert, lone_standalone, stopped_standalone
 from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.events import rfc3339
@@ -30,6 +30,7 @@ from zkprov.model.znode_stats import Compared
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import start_members
 from zkprov.reports.dependent_rows import DependentRow, dependent_rows
+from zkprov.reports.repair_advice import about_repair
 from zkprov.reports.run_advice import RunsHere, about_fences, about_unfinished_run
 from zkprov.reports.server_rows import ServerRow, is_rogue, server_row, unasked_row
 
@@ -288,12 +289,17 @@ def _open_work(left: Retired, topology: Topology) -> list[str]:
 
 
 def _next(health: Health, here: RunsHere) -> list[str]:
+    unfinished = about_repair(health, here.repair) if here.repair else []
     if health.incidents:
         steps = [step for i in health.incidents for step in i.next]
         beside = any(len(i.sides) > 1 for i in health.incidents)
-        return list(dict.fromkeys([*([BESIDE_US] if beside else []), *steps]))
+        return list(dict.fromkeys([*([BESIDE_US] if beside else []), *unfinished, *steps]))
+    if unfinished:
+        return unfinished
     if lone := lone_standalone(health.topology.survey):
         return [how_to_convert(lone)]
+    if stopped := stopped_standalone(health.topology.survey):
+        return [f"start the standalone server on {stopped.name} manually"]
     known = ledger_of(health.topology.survey)
     if health.condition is not Condition.UNSAFE and (first := about_unfinished_run(health, here)):
         return first  # until that run ends, every other change is refused
@@ -312,6 +318,8 @@ def _next(health: Health, here: RunsHere) -> list[str]:
     seen = health.topology.survey.servers
     following += [str(f.disk) for f in seen if f.disk.outcome is Outcome.ANOTHERS and not f.up][:3]
     following += about_fences(here)
+    if known is not None and known.founding and not here.fences:
+        following.append("zkprov bootstrap  continues the bootstrap, which is unfinished")
     owed = [r for r in (known.retired if known else ()) if r.fate == LEFT_BEHIND]
     following += [step for r in owed[:3] for step in _open_work(r, health.topology)]
     if seen and all(not f.up and f.disk.outcome is Outcome.ABSENT for f in seen):

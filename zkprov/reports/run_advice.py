@@ -11,6 +11,7 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.topology import how_to_bring_back
 from zkprov.model.facts import Survey
 from zkprov.model.ledger_entries import OpenRun
+from zkprov.reports.repair_advice import UnfinishedRepair, steps_before
 
 REBUILDS = ("zkprov recover", "zkprov backup restore")
 
@@ -22,12 +23,14 @@ class RunsHere(NamedTuple):
     `repairs`: whether `resume` can continue it while the ensemble has no leader
     `unneeded`: the members that need not serve before `resume`; None if the journal lacks the plan
     `fences`: host → what to do about the fence that another run has there
+    `repair`: an unfinished run that began without a quorum; then the other values are not set
     """
 
     unfinished: OpenRun | None = None
     repairs: bool = False
     unneeded: frozenset[int] | None = None
     fences: Mapping[str, str] = {}
+    repair: UnfinishedRepair | None = None
 
 
 def fence_holders(survey: Survey) -> dict[str, str]:
@@ -59,6 +62,8 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
 
 
 def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
+    if here.repair is not None:
+        return steps_before(health, here.repair)
     return _repairs_around_resume(health, here)[0] if health.topology.live is not None else []
 
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from zkprov.engine.events import Events
 from zkprov.engine.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
+from zkprov.model.facts import Survey
 from zkprov.operations.recover.progress import hosts_moved_aside
 from zkprov.operations.recover.steps import RecoverRun
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
@@ -27,7 +30,7 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     record = runner.journal.get_run(begun.id)
     if record is not None:
         runner.take_process_lock(record.id, record.attempt)
-    if _has_moved_data(runner, begun):
+    if has_moved_data(begun, lambda: runner.ensemble.survey(clients=False)):
         if begun.recovery.restore:
             go_on += "\nzkprov backup list    shows other backups; a restore of one replaces it"
         raise BusyError(f"its {noun} has moved data aside, and cannot be aborted", place=name, remedy=go_on)
@@ -44,7 +47,8 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     )
 
 
-def _has_moved_data(runner: Runner, begun: UnfinishedRecovery) -> bool:
+def has_moved_data(begun: UnfinishedRecovery, look: Callable[[], Survey]) -> bool:
+    """Whether it is too late for `abort`."""
     if begun.recovery.restore:
         return begun.moving
-    return begun.restored or bool(hosts_moved_aside(begun.recovery, runner.ensemble.survey(clients=False)))
+    return begun.restored or bool(hosts_moved_aside(begun.recovery, look()))

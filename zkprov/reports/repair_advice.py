@@ -1,0 +1,54 @@
+"""What `status` advises while this machine has an unfinished run that the ledger may not know.
+
+Such a run is a heal, a start, a repair, a conversion, a recovery or a restore. Every other change is refused until it
+has ended, so this advice replaces all other commands.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from zkprov.checks.health import Health
+from zkprov.checks.topology import how_to_bring_back
+from zkprov.model.facts import Outcome, Survey
+
+
+class UnfinishedRepair(NamedTuple):
+    """`name`: such as `run 4f1c2a (heal)`. `command`: continues it. `hosts`: those that the command needs.
+
+    `needs_leader`: whether the command can only continue while the ensemble has a leader
+    `may_abort`: whether `abort` can still end it
+    `running`: whether a process of this machine is at work on it
+    """
+
+    name: str
+    command: str
+    hosts: tuple[str, ...]
+    needs_leader: bool = False
+    may_abort: bool = True
+    running: bool = False
+
+
+def about_repair(health: Health, repair: UnfinishedRepair) -> list[str]:
+    """What the command needs comes first."""
+    if repair.running:
+        return [f"zkprov status  again in 10 s: {repair.name} is running"]
+    first = steps_before(health, repair)
+    then = "then " if first else ""
+    abort = ["zkprov abort  ends it instead"] if repair.may_abort else []
+    return [*first, f"{repair.command}  {then}continues {repair.name}, which is unfinished", *abort]
+
+
+def steps_before(health: Health, repair: UnfinishedRepair) -> list[str]:
+    """What the operator must do before the run can continue."""
+    if unread := _unread_hosts(health.topology.survey, repair.hosts):
+        return [f"make {', '.join(unread)} reachable for zkprov"]
+    if repair.needs_leader and not health.leaders:
+        return [how_to_bring_back(health.topology)]
+    return []
+
+
+def _unread_hosts(survey: Survey, names: Sequence[str]) -> list[str]:
+    read = (Outcome.OK, Outcome.ABSENT, Outcome.NOT_ASKED)
+    return [facts.name for facts in survey.servers if facts.name in names and facts.disk.outcome not in read]

@@ -15,7 +15,7 @@ from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, StepHandler, only_without_leader
 from zkprov.engine.journal import Run
 from zkprov.engine.result import Result
-from zkprov.engine.run_texts import stop_text
+from zkprov.engine.run_texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
 from zkprov.engine.staleness import check_same_sources
 from zkprov.engine.step_tools import confirm_on_disks, live_of
@@ -72,12 +72,14 @@ class HealRun(HealSteps):
         return self._run_from(record.head)
 
     def abort(self, record: Run) -> Result:
-        """End the run and release the hosts. Fenced servers stay fenced, and their data stays where it is."""
+        """End the run and release the hosts. A server that the run has stopped stays fenced, with its data aside."""
         self.runner.take_process_lock(record.id, record.attempt)
         plan, self.attempt = self.plan, record.attempt + 1
         self.runner.begin(plan, record.head, self.attempt)
         self.current_step = plan.steps[min(max(record.head, 1), len(plan.steps)) - 1]
         stays_in_ledger = self.current_step.kind not in SPLIT_STEPS and not self._end_in_ledger(record)
+        with contextlib.suppress(ZkprovError):  # then `stands` says that the server may be disabled
+            self.complete_fence()
         left = self._unfence()
         self.journal.finish(plan.id, State.ABORTED, self.clock.now())
         stands = self.stands + "".join(f"; {name} could not be reached and still has this run's fence" for name in left)
@@ -94,7 +96,9 @@ class HealRun(HealSteps):
             )
             return msgspec.structs.replace(result, evidence=(remains, *evidence), next=following)
         if self.touched:
-            return msgspec.structs.replace(result, next=("zkprov heal", "zkprov status"))
+            # `heal` needs a leader, and a member that was fenced may be all that is left to repair
+            following = ("zkprov status    shows what is left to repair", "zkprov heal    if there is still a split")
+            return msgspec.structs.replace(result, next=following)
         return msgspec.structs.replace(result, exit_code=0, undone="no server was stopped")
 
     def _end_in_ledger(self, record: Run) -> bool:
@@ -135,13 +139,13 @@ class HealRun(HealSteps):
         plan, step = self.plan, self.current_step
         gate = wrong.gate if isinstance(wrong, GateFailed) else None
         why = gate.summary if gate else str(wrong)
-        remedy = wrong.gate.remedy if isinstance(wrong, GateFailed) else wrong.remedy
+        remedy, self.events.step = remedy_of(wrong), step.number
         self.events.try_emit("step.failed", step=step.name, why=why, gate=gate.gate if gate else "")
         headline, evidence = stop_text(plan, step, gate or why)
         if isinstance(wrong, GateFailed) and wrong.limit is not None:
             evidence = (*evidence, str(wrong.limit))
         interrupted = isinstance(wrong, InterruptedRun) or self.stop.is_set()
-        state, code, stands, following = State.STOPPED, 7, self.stands, [remedy, "zkprov resume"]
+        state, code, stands, following = State.STOPPED, 7, self.stands, [remedy, "zkprov resume", "zkprov abort"]
         if isinstance(wrong, StaleError):
             # the sides are others now, so this plan cannot continue
             following = ["zkprov abort", "zkprov heal"]

@@ -80,9 +80,14 @@ class HealSteps(PlanRun):
     def stands(self) -> str:
         """The fenced servers, and those that are not fenced yet, in words."""
         fences = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
-        done = ", ".join(s.host for s in fences if s.number < self.current_step.number)
-        left = ", ".join(s.host for s in fences if s.number >= self.current_step.number)
-        return "; ".join(filter(None, (f"fenced: {done}" * bool(done), f"not yet: {left}" * bool(left))))
+        step, parts = self.current_step, []
+        if done := ", ".join(s.host for s in fences if s.number < step.number):
+            parts.append(f"fenced: {done}")
+        if left := ", ".join(s.host for s in fences if s.number >= step.number):
+            parts.append(f"not yet: {left}" if done else f"not fenced yet: {left}")
+        if step.kind is StepKind.FENCE and self.touched:
+            parts.append(f"{step.host} may be stopped and disabled")
+        return "; ".join(parts)
 
     @property
     def touched(self) -> bool:
@@ -139,9 +144,30 @@ class HealSteps(PlanRun):
             what = f"{step.host} still runs a server after its stop"
             remedy = f"find out which server runs on {step.host}"
             raise GateFailed(GateResult("stopped", Verdict.FAIL, what, remedy=remedy))
+        return f"stopped and disabled; its data was moved to {self._move_aside(host)}"
+
+    def _move_aside(self, host: Host) -> str:
         where = host.set_aside(self.split.label)
-        self.events.emit("act", what=f"{step.host}: its data was moved to {where}", host=step.host, where=where)
-        return f"stopped and disabled; its data was moved to {where}"
+        self.events.emit("act", what=f"{host.name}: its data was moved to {where}", host=host.name, where=where)
+        return where
+
+    def complete_fence(self) -> None:
+        """If the interrupted step has stopped a server, move its data aside too.
+
+        Otherwise it would stay disabled with the data of the other side, which no command may start or replace.
+        """
+        step = self.current_step
+        acts = (e for e in self.journal.events(self.plan.id) if e.kind == "act" and e.step == step.number)
+        if step.kind is not StepKind.FENCE or not any(acts):
+            return
+        host = self.ensemble.host(step.host)
+        if host.fenced_by() != self.plan.id or host.is_active():
+            return
+        self.events.step = step.number
+        host.fence(self.plan.id, self.attempt)
+        host.disable()
+        self._move_aside(host)
+        self.current_step = self.plan.steps[step.number]
 
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""

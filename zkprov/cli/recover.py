@@ -11,9 +11,11 @@ import click
 from zkprov.cli.founding_command import show_and_found
 from zkprov.cli.options import founding_options, is_placeholder, lost_server_options, real_reason, season_option
 from zkprov.cli.run_command import open_journal
+from zkprov.cli.suggested import typed_target
 from zkprov.cli.target_options import ensemble_of, target_options
 from zkprov.cli.unfinished_run import check_journal
 from zkprov.model.errors import BadInput
+from zkprov.model.shell import shell_command
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -60,9 +62,18 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
             check_journal(ctx, ensemble)
             with working("checking the hosts"):
                 made = look(ensemble, attested)
-        nothing = "a quorum serves; nothing to recover"
+        nothing = "a quorum serves; nothing to recover" + (_how_to_add_emptied(ensemble) if made is None else "")
         show = partial(_show, wait=given["wait"])
         show_and_found(ctx, ensemble, given, made, nothing=nothing, show=show, carry_out=carry_out)
+
+
+def _how_to_add_emptied(ensemble: Ensemble) -> str:
+    """A `next` line for the voters that an interrupted recovery has not added again; empty if there are none."""
+    from zkprov.operations.recover.progress import emptied_voters
+
+    names = emptied_voters(ensemble.recent_survey(), ensemble.inventory)
+    command = shell_command("zkprov add-node {} --wait", names)
+    return f"\nnext   {command}{typed_target()}  # adds the hosts whose disks were emptied" if names else ""
 
 
 def attested_by(given: dict[str, Any]) -> Attested:

@@ -47,7 +47,7 @@ from zkprov.ensemble.moved_members import look_where_it_is, look_where_they_are
 from zkprov.ensemble.reconfig_rights import rights_remedy
 from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.tasks import at_once
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.ledger_entries import OpenRun
 from zkprov.model.server import HostPort
 from zkprov.plan.options import check_options
@@ -194,7 +194,11 @@ class Runner:
         inventory or the templates have changed since the plan was made.
         """
         if own := find_own_run(self.journal, self.ensemble.inventory.ensemble, self.handlers):
-            return self._own_run(own).resume(own, only)
+            try:
+                return self._own_run(own).resume(own, only)
+            except UnreachableError as problem:
+                problem.remedy = remedy_before(problem, "zkprov resume", "zkprov abort    ends the run instead")
+                raise
         with acting_on(self, repair_leftovers(self, only)) as (client, ledger, endpoints):
             standing = self._unfinished_run(ledger)
             if standing is None:

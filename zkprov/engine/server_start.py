@@ -149,6 +149,13 @@ class StartWatch:
             raise GateFailed(self._failed(f"{self._name}: the server exited after its start", self._cause(), gate))
         if not facts.serving and (failure := self._hopeless_failure()):
             raise GateFailed(self._failed(f"{self._name} runs, but cannot serve", failure, gate))
+        if self.limit.is_over and self._process.is_unreachable and not facts.up:
+            # the silence of a host is no sign that its server loads a snapshot
+            summary, remedy = (
+                f"{self._name} does not answer, nor does its host",
+                f"make {self._name} reachable for zkprov",
+            )
+            raise GateFailed(GateResult(self._gate, Verdict.FAIL, summary, remedy=remedy), self.limit)
         if self.limit.is_over:
             summary = gate.summary if gate else self._meter.why_not_serving(facts)
             failed = self._failed(summary, self._cause(), gate)
@@ -183,14 +190,18 @@ class Process:
 
     def __init__(self, host: Host, clock: Clock) -> None:
         self._host, self._clock, self._next = host, clock, clock.monotonic() + ALIVE_S
+        self.is_unreachable = False
+        """Whether the host did not answer the last check."""
 
     def ended(self) -> bool:
         began = self._clock.monotonic()
         if began < self._next:
             return False
+        self.is_unreachable = False
         try:
             return not self._host.is_active()
         except UnreachableError:
+            self.is_unreachable = True
             return False  # a host that does not answer does not prove that the server has exited (R9)
         finally:
             ended = self._clock.monotonic()

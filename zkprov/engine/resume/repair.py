@@ -12,7 +12,7 @@ from zkprov.checks.topology import topology_of
 from zkprov.engine.active_run import PlanRun, RunContext
 from zkprov.engine.journal import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
-from zkprov.engine.resume.stopped_server import start_stopped
+from zkprov.engine.resume.stopped_server import can_start, start_stopped
 from zkprov.engine.resume.uncommitted_reconfig import commit_pending, start_joiner
 from zkprov.engine.time_limit import NewLimits
 from zkprov.ensemble.endpoints import endpoints_of
@@ -47,7 +47,7 @@ def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
         return False
     if adds_second_voter(step):
         return isinstance(awaited_vote(topology_of(survey), step.before, step.after, step.host), AwaitedVote)
-    return plan.rolls and step.kind is StepKind.RESTART
+    return plan.rolls and step.kind is StepKind.RESTART and can_start(plan, step, survey)
 
 
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:

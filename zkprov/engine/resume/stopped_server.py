@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import contextlib
 
+from zkprov.checks.lost_quorum import ways_to_quorum
 from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.topology import topology_of
+from zkprov.checks.topology import how_to_bring_back, topology_of
 from zkprov.engine.active_run import PlanRun
 from zkprov.engine.former_release import next_start_differs, restore_next_start
 from zkprov.engine.other_release import report_other_release
@@ -32,6 +33,15 @@ def _maybe_stopped(plan: Plan, step: Step) -> list[Restarted]:
     # a plan with such a step fences all hosts at once, so only a restart that has begun counts
     turns = [s for s in plan.steps if s.kind is StepKind.RESTART and (s.begun or s.number < step.number)]
     return [m for m in plan.restarted if any(s.server == m.server.id for s in turns)]
+
+
+def can_start(plan: Plan, step: Step, survey: Survey) -> bool:
+    """Whether the survey shows a server that `start_stopped` would start."""
+    for member in _maybe_stopped(plan, step):
+        disk = survey.disk(member.host)
+        if disk is not None and disk.fence == plan.id and not disk.active and not why_not_start(disk, member.server):
+            return True
+    return False
 
 
 def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
@@ -84,8 +94,10 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     done = "; ".join(results) or f"run {run.plan.id} has stopped no server that is still down"
     with contextlib.suppress(ZkprovError):
         run.events.emit("mend", what=done)
+    topology = topology_of(run.ensemble.survey(clients=False))
+    ways = [f"{command}  {purpose}".strip() for command, purpose in ways_to_quorum(topology)]
     raise NotHealthyError(
         f"no member of the ensemble could be read; {done}",
         place=run.ensemble.inventory.path,
-        remedy="start the members that are down, then: zkprov status",
+        remedy="\n".join((*(ways or [how_to_bring_back(topology)]), "zkprov status")),
     )

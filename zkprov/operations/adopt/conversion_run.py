@@ -14,7 +14,7 @@ from zkprov.engine.handler import Handler
 from zkprov.engine.journal import Run
 from zkprov.engine.open_run import unfinished
 from zkprov.engine.result import Result
-from zkprov.engine.run_texts import stop_text
+from zkprov.engine.run_texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
 from zkprov.engine.staleness import check_same_sources
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -152,15 +152,13 @@ class ConversionRun(ConversionSteps):
         if isinstance(wrong, GateFailed):
             headline, evidence = stop_text(self.plan, step, wrong.gate)
             evidence += (str(wrong.limit),) if wrong.limit is not None else ()
-            remedy = wrong.gate.remedy
         else:
             headline, evidence = stop_text(self.plan, step, str(wrong))
-            remedy = wrong.remedy
         with contextlib.suppress(ZkprovError):
             self.journal.finish(self.plan.id, state, self.clock.now())
         is_untouched = state is State.ABORTED or not self.plan.begun_step(self.restart.number)
         stands = self._unchanged if is_untouched else f"the conversion of {self.name} is unfinished; it may be down"
-        ways = tuple(dict.fromkeys((*remedy.splitlines(), *following)))
+        ways = tuple(dict.fromkeys((*remedy_of(wrong).splitlines(), *following)))
         evidence += (more,) if more else ()
         result = Result(self.plan.id, state, code, headline, evidence, undone, stands, ways)
         return emit_run_ended(self, result, step=step.number)

@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.configuration_gates import reverted
 from zkprov.checks.health import Health
 from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import reported_release
+from zkprov.checks.server_reports import is_standalone, reported_release
 from zkprov.checks.topology import Topology
 from zkprov.model.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, OPENED, WHITELIST
 from zkprov.model.config.dynamic_config import is_list_key
@@ -160,7 +160,8 @@ def find_gaps(
         admin = (
             host.admin_port is not None and facts.zabstate.value is None and _has_admin(disk, reported_release(facts))
         )
-        if admin and facts.serving:  # no line in zoo.cfg can fix this
+        # no line in zoo.cfg can fix this; a standalone server never answers that command
+        if admin and facts.serving and not is_standalone(facts):
             what = f"its AdminServer does not answer ({facts.zabstate})"
             notes.append(f"{host.name}: {what}; check zkprov_admin_port and zkprov_admin_address")
     notes += _overridden_flags(members, disks)

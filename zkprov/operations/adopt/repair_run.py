@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 
 import msgspec
 
@@ -13,7 +14,7 @@ from zkprov.engine.gates import GateFailed
 from zkprov.engine.journal import Run
 from zkprov.engine.open_run import unfinished
 from zkprov.engine.result import Result
-from zkprov.engine.run_texts import stop_text
+from zkprov.engine.run_texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
 from zkprov.engine.staleness import check_same_sources
 from zkprov.engine.write_access import paused
@@ -83,10 +84,12 @@ class RepairRun(RepairSteps):
                 self.act(step)
             except (GateFailed, ZkprovError) as wrong:
                 evidence.append(f"the members were not restarted: {wrong}")
-        evidence += [f"{name} could not be reached and still has this run's fence" for name in self._release_hosts()]
+        left = self._release_hosts()
+        evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
         self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
         headline, stands = f"Aborted run {self.plan.id}.", "the repair may be incomplete; restart no server"
-        result = Result(self.plan.id, State.ABORTED, 4, headline, tuple(evidence), stands=stands, next=(COMMAND,))
+        following = (_how_to_reach(left), COMMAND) if left else (COMMAND,)
+        result = Result(self.plan.id, State.ABORTED, 4, headline, tuple(evidence), stands=stands, next=following)
         return emit_run_ended(self, result)
 
     def _run_from(self, first: int) -> Result:
@@ -100,7 +103,8 @@ class RepairRun(RepairSteps):
                 self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=plan.made_by)
             self.take_steps(first, len(plan.steps))
             if left := self._release_hosts():
-                raise InterruptedRun(f"{', '.join(left)} could not be reached and still has this run's fence")
+                what = f"{', '.join(left)} could not be reached and still has this run's fence"
+                raise InterruptedRun(what, remedy=_how_to_reach(left))
         except (GateFailed, ZkprovError) as wrong:
             return self._stopped_result(wrong)
         except Exception:
@@ -115,12 +119,11 @@ class RepairRun(RepairSteps):
     def _stopped_result(self, wrong: GateFailed | ZkprovError) -> Result:
         step = self.current_step or self.plan.steps[0]
         why = wrong.gate if isinstance(wrong, GateFailed) else str(wrong)
-        remedy = wrong.gate.remedy if isinstance(wrong, GateFailed) else wrong.remedy
         self.events.try_emit("step.failed", step=step.name, why=str(wrong), gate="")
         headline, evidence = stop_text(self.plan, step, why)
-        following = ["zkprov abort", COMMAND] if isinstance(wrong, StaleError) else remedy.splitlines()
+        following = ["zkprov abort", COMMAND] if isinstance(wrong, StaleError) else remedy_of(wrong).splitlines()
         if not any(way.startswith(("zkprov resume", "zkprov abort")) for way in following):
-            following.append("zkprov resume")
+            following += ["zkprov resume", "zkprov abort"]
         self._record_stop()
         stands = "the repair is incomplete; restart no server"
         result = Result(self.plan.id, State.STOPPED, 7, headline, evidence, stands=stands, next=tuple(following))
@@ -143,6 +146,10 @@ class RepairRun(RepairSteps):
             except ZkprovError:
                 left.append(name)
         return left
+
+
+def _how_to_reach(names: Sequence[str]) -> str:
+    return f"make {', '.join(names)} reachable for zkprov"
 
 
 def _acts_of(plan: Plan) -> bytes:

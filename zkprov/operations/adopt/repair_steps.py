@@ -9,11 +9,12 @@ from collections.abc import Callable, Sequence
 from functools import cached_property
 
 from zkprov.checks.health import check_health
+from zkprov.checks.lost_quorum import not_serving
 from zkprov.checks.next_start import GATE as NEXT_START
 from zkprov.checks.next_start import why_next_start_fails
 from zkprov.checks.overwritten import other_danger, second_side, started_static
 from zkprov.checks.server_reports import has_list_on_disk, leads
-from zkprov.checks.topology import topology_of
+from zkprov.checks.topology import how_to_bring_back, topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.active_run import LOOK_S, PlanRun, RunContext
 from zkprov.engine.gates import GateFailed
@@ -183,7 +184,8 @@ class RepairSteps(PlanRun):
             if member.server.id in self.plan.lacks:
                 # ZooKeeper may have replaced the file, with permissions by its umask
                 self._hosts[member.host].edit_zoo_cfg(self._settings_of(member.host), self.plan.id, self.attempt)
-        return agreement(topology_of(survey).live or self.plan.base)
+        topology = topology_of(survey)
+        return agreement(topology.live or self.plan.base, len(not_serving(topology)))
 
     def _check_will_start(self, survey: Survey, names: Sequence[str]) -> None:
         """Raises `GateFailed` if one of these servers would not start again, or not as planned. Reports another release."""
@@ -269,17 +271,23 @@ def _serves(survey: Survey, name: str) -> bool:
 def _why_not_whole(survey: Survey, names: Sequence[str]) -> GateResult | None:
     """The failed gate, unless these members serve under one leader, with one dynamic configuration in memory and on disk."""
     topology = topology_of(survey)
-    live, wrong = topology.live, list[str]()
+    live, wrong, ways = topology.live, list[str](), list[str]()
+    # `resume` would only check again, so another plan must restart a server or write its file
+    plan_again = ["zkprov abort", f"{COMMAND}  plans the rest of the repair"]
     for name in names:
         facts = survey.by_name(name)
         if facts is None or live is None or not facts.serving:
             wrong.append(f"{name} does not serve")
+            ways += [how_to_bring_back(topology), "zkprov resume", *plan_again]
         elif started_static(facts):
             wrong.append(f"{name} runs with a static configuration")
+            ways += plan_again
         elif not has_list_on_disk(facts, live) or not live.version:
             wrong.append(f"the zoo.cfg of {name} does not name {live.config_text}")
+            ways[:0] = ["stop what else writes zoo.cfg (R10)", *plan_again]
     if not wrong and sum(leads(f) for f in topology.members) != 1:
         wrong.append("there is not exactly one leader")
     if not wrong:
         return None
-    return GateResult("same config", Verdict.FAIL, "; ".join(wrong), remedy="stop what else writes zoo.cfg (R10)")
+    remedy = "\n".join(dict.fromkeys(ways)) or "zkprov status"
+    return GateResult("same config", Verdict.FAIL, "; ".join(wrong), remedy=remedy)

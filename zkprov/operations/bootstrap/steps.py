@@ -18,6 +18,7 @@ from zkprov.checks.topology import Topology, topology_of
 from zkprov.engine.active_run import BaseRun
 from zkprov.engine.gates import GateFailed
 from zkprov.engine.result import Result
+from zkprov.engine.run_texts import remedy_of
 from zkprov.engine.runner import Runner
 from zkprov.engine.server_start import GLANCE_S, StartWatch
 from zkprov.engine.time_limit import TimeLimit
@@ -209,8 +210,8 @@ def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result
 
 def _continued_by_bootstrap(result: Result) -> Result:
     """Suggest `bootstrap` instead of `resume` or `add-node`, which would not complete the bootstrap."""
-    kept = (step for step in result.next if not step.startswith(("zkprov resume", "zkprov add-node")))
-    return msgspec.structs.replace(result, next=(*kept, AGAIN))
+    ways = (AGAIN if way.startswith(("zkprov resume", "zkprov add-node")) else way for way in result.next)
+    return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*ways, AGAIN))))
 
 
 @contextlib.contextmanager
@@ -219,6 +220,7 @@ def resumable(again: str) -> Iterator[None]:
     try:
         yield
     except NotHealthyError as error:
-        named = again.partition("  ")[0] in error.remedy
-        remedy = error.remedy if named else f"{error.remedy}; then: {again}" if error.remedy else again
+        remedy = remedy_of(error) or again
+        if again.partition("  ")[0] not in remedy:
+            remedy += f"; then: {again}"
         raise InterruptedRun(error.problem, place=error.place, remedy=remedy) from None

@@ -1,14 +1,18 @@
-"""What a survey shows about a recovery that has not restored its first server yet."""
+"""What a survey shows about a recovery that has not ended."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.own_disk import is_blank
+from zkprov.checks.topology import topology_of
 from zkprov.model.backup import DataExtent
 from zkprov.model.facts import Outcome, Survey
+from zkprov.model.inventory import Inventory
 from zkprov.model.members import Members
 from zkprov.model.recovery import Recovery, Survivor
+from zkprov.model.server import Role
 
 
 def has_unfinished_copy(recovery: Recovery, survey: Survey) -> bool:
@@ -34,6 +38,16 @@ def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
         return is_copy or (name in with_data and not is_whole)
 
     return tuple(filter(was_moved, recovery.hosts))
+
+
+def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:
+    """The inventory's voters that are no members, and whose disks the ledger lists as wiped."""
+    ledger, live = ledger_of(survey), topology_of(survey).live
+    if ledger is None or live is None:
+        return []
+    wiped = {retired.host for retired in ledger.retired if retired.fate == "wiped"}
+    voters = (host for host in inventory.hosts if host.role is Role.PARTICIPANT and host.name in wiped)
+    return [host.name for host in voters if not any(map(host.is_server, live.servers))]
 
 
 def why_outdated(recovery: Recovery, survey: Survey, reached: Mapping[str, DataExtent]) -> str:

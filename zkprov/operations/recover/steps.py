@@ -308,6 +308,6 @@ def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan
         plan = check_capacity(ensemble, plan)
     if isinstance(plan, Refusal):
         what = f"rebuilt, but {', '.join(names)} could not be added: {plan} ({'; '.join(plan.evidence)})"
-        remedy = next((c for c, _ in plan.next if c), "zkprov status")
+        remedy = "\n".join(f"{command}  {what}".strip() for command, what in plan.next) or "zkprov status"
         raise InterruptedRun(what, place=ensemble.inventory.ensemble, remedy=remedy)
     return plan

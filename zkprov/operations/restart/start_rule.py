@@ -160,6 +160,9 @@ def _newer_stays_down(start: Start) -> Refusal | None:
     ways = [(accepting, "if it cannot start; what only it has is then lost")]
     if newer <= ids_with(start.parts, Part.STARTABLE):
         ways.insert(0, (start_command(topology, newer | start.wanted), "starts the newest data first"))
+    else:
+        unfit = topology.names_of(newer - ids_with(start.parts, Part.STARTABLE))
+        ways.insert(0, ("", f"bring {unfit} back; if a server hangs, stop it; then: zkprov status"))
     evidence = start.extent_lines((start.together & start.live.voters) | newer)
     return Refusal("R5", f"newer data is on {topology.names_of(newer)}, which would stay down.", evidence, tuple(ways))
 

@@ -23,7 +23,7 @@ from zkprov.engine.journal import Run
 from zkprov.engine.left_fences import holder_after_release
 from zkprov.engine.open_run import idle_run_on, unfinished
 from zkprov.engine.result import Result
-from zkprov.engine.run_texts import stop_text
+from zkprov.engine.run_texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
 from zkprov.engine.server_start import StartWatch
 from zkprov.engine.staleness import check_same_sources
@@ -151,7 +151,7 @@ class StartRun(PlanRun):
         rest = Start(topology, live, later | {step.server}, read_extents(self.ensemble, topology))
         if refusal := why_step_could_lose_data(rest, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)
-            remedy = f"{command_of(plan)}    plans the start again"
+            remedy = "\n".join(f"{command}    {what}".strip() for command, what in refusal.next)
             raise GateFailed(GateResult(DATA_GATE, Verdict.FAIL, refusal.headline.rstrip("."), evidence, remedy=remedy))
 
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
@@ -176,7 +176,7 @@ class StartRun(PlanRun):
             remedy, code = wrong.gate.remedy, 3 if wrong.gate.unsafe else 4
         else:
             headline, evidence = stop_text(self.plan, step, str(wrong))
-            remedy, code = wrong.remedy, wrong.exit_code
+            remedy, code = remedy_of(wrong), wrong.exit_code
         state = State.STOPPED if isinstance(wrong, InterruptedRun) else State.ABORTED
         following = remedy.splitlines()
         is_about_others = isinstance(wrong, GateFailed) and wrong.gate.gate == DATA_GATE

@@ -347,4 +347,6 @@ class RestartHandler(RollingHandler):
             return ()
         until, turns = run.plan.owner(step).number, [s for s in run.plan.steps if s.kind is StepKind.RESTART]
         left = [s.host for s in turns if s.number >= until and s.host not in down]
-        return "zkprov abort", *((f"zkprov restart --only {','.join(left)}",) if left else ())
+        options = run.plan.options
+        same_change = " --config" * options.configure + " --reboot" * options.reboot
+        return "zkprov abort", *((f"zkprov restart --only {','.join(left)}{same_change}",) if left else ())

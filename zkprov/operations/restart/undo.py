@@ -13,8 +13,8 @@ from zkprov.engine.other_release import report_other_release
 from zkprov.engine.run_texts import NOTHING_CHANGED
 from zkprov.engine.server_start import serves_in_time
 from zkprov.engine.undo import config_line_of, give_vote_back
-from zkprov.hosts.host import STOP_S
-from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
+from zkprov.hosts.host import STOP_S, Host
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.facts import Survey
 from zkprov.operations.restart.reboot import cannot_be_taken_back
 from zkprov.plan.plan import SWITCHING
@@ -96,10 +96,23 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
             _not_undone(run, step, f"{why} (R5)")
             return None
         report_other_release(run, step.host, run.plan.runs(step.number).get(step.server, ""))
-        host.start()
+        if not _try_start(run, host, step, asked=asked):
+            return None
     if not serves_in_time(run, host, step.host):
         return None
     return _with_its_vote(run, step, f"{step.host} " + " and ".join((*said, "serves again")))
+
+
+def _try_start(run: ActiveRun, host: Host, step: Step, *, asked: bool) -> bool:
+    """Returns whether the server was started. One that cannot be must not keep an operator from ending the run."""
+    try:
+        host.start()
+    except NotHealthyError as problem:
+        if not asked:
+            raise
+        _not_undone(run, step, problem.problem)
+        return False
+    return True
 
 
 def _why_it_runs_on(run: ActiveRun, step: Step, survey: Survey, *, written: bool) -> str:

@@ -54,6 +54,12 @@ CHANGES = (
         "zkprov adopt",
         "zk1 zk2 zk3",
     ),
+    _change(
+        "repair-most",
+        "healthy 3; overwrite zk1, zk2; crash zk1, zk2, zk3; start zk1, zk2; wait 5s; start zk3; wait 5s",
+        "zkprov adopt",
+        "zk1 zk2 zk3",
+    ),
     _change("heal-data", "healthy 3; diverge zk1; wait 5s", "zkprov heal --keep zk3", "zk1 zk2 zk3"),
     _change(
         "heal",

@@ -17,6 +17,7 @@ from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Vi
 from tests.simulation.language.script import Fault
 from tests.simulation.outcome import Outcome
 from tests.simulation.world.oracle import is_healthy, live_config
+from zkprov.checks.incidents import BESIDE_US, TREES
 from zkprov.cli import LOOKING, SECTIONS
 
 READING_S = 15.0
@@ -25,7 +26,9 @@ MOST_COMMANDS = 14
 STATUS = ("status",)
 RECOVER = ("recover",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
-HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address"})
+HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap"})
+_NOT_FOLLOWED = (BESIDE_US, TREES, "zkprov salvage")
+"""A warning, and commands that only read znodes or logs, whose content the simulation does not have."""
 _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
 
 Words = tuple[str, ...]
@@ -80,9 +83,11 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
 
 def _advice(outcome: Outcome) -> list[Words | None]:
     """The suggestions in their order; None for a manual step."""
-    # `salvage` does nothing for the ensemble, and simulated logs have no bytes that it could read
+    plan = outcome.plan
+    if "--plan" in outcome.words and plan is not None and plan.split is not None:
+        return [("heal", "--keep", plan.split.keep)]
     lines = () if outcome.killed else outcome.suggestions
-    return [words for line in lines if not line.startswith("zkprov salvage") for words in _parts(line)]
+    return [words for line in lines if not line.startswith(_NOT_FOLLOWED) for words in _parts(line)]
 
 
 def _parts(suggestion: str) -> list[Words | None]:

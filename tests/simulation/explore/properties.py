@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from enum import StrEnum
+from itertools import dropwhile
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
@@ -85,7 +86,7 @@ class CheckedStage(SimulatedStage):
         self._before = self._now()
         self._violation: Violation | None = None
         self._purpose: Sequence[str] = ()
-        """The words of the last command that is neither `resume` nor `abort`, and that has acted."""
+        """The words of the last command that is neither `resume` nor `abort`, and that has begun a run."""
 
     @property
     def is_as_last_seen(self) -> bool:
@@ -131,7 +132,9 @@ class CheckedStage(SimulatedStage):
         watcher = _Watcher(self, words, listener)
         on_disks, ends = acknowledged_on_disks(world) if words[0] in REPAIRS else {}, tuple(world.acknowledged)
         outcome = super().run(words, operator, watcher)
-        if watcher.acts and (kept := _kept_by(outcome, on_disks)):
+        if outcome.events or watcher.acts:
+            self._note_purpose(words)
+        if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends)
             self._kept_writes.forget(
                 [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]
@@ -148,10 +151,13 @@ class CheckedStage(SimulatedStage):
                 _check_no_false_alarm(outcome)
         return outcome
 
-    def before_act(self, words: Sequence[str]) -> None:
+    def _note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
             self._purpose = words
         self._may_lose_writes |= words[0] in REPAIRS - {"bootstrap"}
+
+    def before_act(self, words: Sequence[str]) -> None:
+        self._note_purpose(words)
         self.newcomers.note(founders=truth.ledger(self.world) is None)
         self._before = self._now()
 
@@ -173,7 +179,9 @@ class CheckedStage(SimulatedStage):
         if unseen not in ("", "manually add", "manually remove"):
             return None
         # with fewer than three voters, each restart ends the quorum, and the plan says so
-        if before.spare >= 0 > after.spare and len(after.config.voters) > 2:
+        # a server that was started with an overwritten zoo.cfg cannot rejoin, and the plan announces the outage
+        is_reuniting = purpose == "adopt" and self._has_started_overwritten()
+        if before.spare >= 0 > after.spare and len(after.config.voters) > 2 and not is_reuniting:
             return Promise.QUORUM_KEPT
         if act != "reconfig":
             return None
@@ -184,6 +192,10 @@ class CheckedStage(SimulatedStage):
         if self._counts_newcomers and promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
             return Promise.NEWCOMERS
         return None
+
+    def _has_started_overwritten(self) -> bool:
+        since = dropwhile(lambda fault: fault.verb != "overwrite", self.faults)
+        return any(fault.verb in ("bounce", "start", "reboot", "repair") for fault in since)
 
     def _hands_over(self, before: Moment, after: Moment) -> bool:
         """Whether a voter has become an observer for a moment, which a replacement does before it stops a leader."""
@@ -216,10 +228,16 @@ class CheckedStage(SimulatedStage):
             _require(outcome.exit_code in (3, 4, 5, 7), f"exit {outcome.exit_code} of an unfinished run")
             _require(is_resumable, "the run is called unfinished, but has ended")
             return
-        _require(not is_open, f"the run is called {result.state}, but is unfinished")
+        # `heal` must be able to end without a quorum, and says that the ledger does not know that yet
+        _require(
+            not is_open or (result.state is State.ABORTED and not world.leaders),
+            f"the run is called {result.state}, but is unfinished",
+        )
         # a start of too few servers is done, but its exit code says that there is still no quorum
         lacks_quorum = outcome.name in ("restart", "resume") and outcome.exit_code == 4 and not world.leaders
-        if result.state is not State.ABORTED and not lacks_quorum:
+        # after a repair, `adopt` makes a second plan, to which the exit code belongs
+        has_second_plan = outcome.name == "adopt" and (outcome.refusal or outcome.error) is not None
+        if result.state is not State.ABORTED and not lacks_quorum and not has_second_plan:
             _require(
                 (outcome.exit_code == 0) is (result.state is State.DONE), f"{result.state}, exit {outcome.exit_code}"
             )

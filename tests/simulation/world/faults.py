@@ -263,5 +263,6 @@ def repair(world: World) -> None:
         thaw(world, machine)
     config = live_config(world)
     for machine in world.machines.values():
-        if config is not None and machine.host.id in config.ids:
+        is_standalone = len(world.machines) == 1
+        if is_standalone or (config is not None and machine.host.id in config.ids):
             start(world, machine)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
+from msgspec.structs import replace
 
 from tests.simulation.edges import host_state
 from tests.simulation.scene import Scene
@@ -48,6 +49,21 @@ def test_starts_a_server_that_does_not_start_with_its_host(scene: Scene) -> None
     scene.world.hooks.add("after-reboot")
     assert scene.play(REBOOT, "at after hook after-reboot zk1: crash zk1").exit_code == 0
     assert scene.acts == ["stop zk1", "reboot zk1", "start zk1"]
+
+
+def test_waits_for_a_server_whose_host_is_still_starting(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    boot = host_state.boot
+
+    def starting_until_its_server_runs(machine: Machine) -> Boot:
+        return boot(machine) if machine.server else replace(boot(machine), state="starting")
+
+    def start_late() -> None:
+        monkeypatch.setattr(host_state, "boot", starting_until_its_server_runs)
+        scene.world.stop(scene["zk1"])
+        scene.world.after(10, lambda: scene.world.start(scene["zk1"]))
+
+    assert scene.play(REBOOT, at={"event rebooted": start_late}).exit_code == 0
+    assert scene.acts == ["stop zk1", "reboot zk1"]
 
 
 def test_does_not_wait_for_others_that_are_no_quorum() -> None:

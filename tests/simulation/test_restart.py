@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from tests.simulation.scene import Scene
+from tests.simulation.test_client import Operator
+from zkprov.checks.health import check_health
+from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
 from zkprov.plan.run_state import State
 
 UPGRADE = "zkprov upgrade --to 3.9.5 --soak 1s"
@@ -37,14 +41,33 @@ def test_resume_does_not_stop_a_restarted_server_again(before: tuple[str, ...], 
         ((), "restart --reboot", "after stop zk1", "start zk1"),
         (("release 3.8.6",), UPGRADE, "after stop zk1", "start zk1"),
         (("new setting",), CONFIG, "after stop zk1", "start zk1"),
+        (("new setting",), CONFIG, "after replace-files zk1", "start zk1"),
     ],
-    ids=["never stopped", "down", "stop not recorded", "not rebooted", "old release", "files not written"],
+    ids=[
+        "never stopped",
+        "down",
+        "stop not recorded",
+        "not rebooted",
+        "old release",
+        "files not written",
+        "files not recorded",
+    ],
 )
 def test_resume_restarts_any_other_server(before: tuple[str, ...], command: str, point: str, meanwhile: str) -> None:
     scene = Scene("healthy 3", *before, command, f"at {point}: kill", meanwhile, "wait 15s")
     process = scene["zk1"].server
     assert scene.play("resume").exit_code == 0
     assert scene["zk1"].server not in (process, None)
+
+
+def test_resume_restarts_a_server_whose_former_process_is_unknown() -> None:
+    """Runs of older releases did not record it."""
+    scene = Scene("healthy 3", "restart", "at after restart zk1: kill", "wait 15s")
+    (run,) = scene.recorded_runs
+    step = run.plan.steps[0]
+    health = check_health(Operator(scene.world, "zk1").ensemble.survey())
+    assert process_of(health.topology.survey, "zk1") not in ("", STOPPED, step.stopped_process)
+    assert not was_restarted(None, replace(step, stopped_process=""), health)
 
 
 def test_resume_restarts_a_server_whose_files_were_put_back() -> None:

@@ -136,14 +136,16 @@ def test_abort_without_rollback_leaves_the_others(scene: Scene) -> None:
 def test_an_aborted_downgrade_is_not_rolled_back() -> None:
     scene = Scene("healthy 3", f"release {NEW}")
     killed(scene, "at after switch zk2", DOWNGRADE)
-    assert scene.play("abort").exit_code == 4
+    outcome = scene.play("abort")
+    assert (outcome.exit_code, outcome.result.evidence) == (4, ())
     assert scene.releases == [OLD, NEW, NEW]
 
 
 def test_an_interrupted_abort_begins_no_rollback(scene: Scene) -> None:
     killed(scene, "at after switch zk2")
     outcome = scene.play("break start zk2", "abort", "at before switch zk2: interrupt")
-    assert outcome.exit_code == 7 and scene.releases[0] == NEW
+    assert (outcome.result.state, outcome.result.evidence) == (State.STOPPED, ())
+    assert scene.releases[0] == NEW
 
 
 @pytest.mark.parametrize("fault", ["crash zk3", "cut off zk1"])

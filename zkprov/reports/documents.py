@@ -17,6 +17,7 @@ from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.overwritten import REPAIR
 from zkprov.checks.quorum_state import QuorumState
 from zkprov.checks.removed_servers import can_finish_removal
+from zkprov.checks.server_reports import is_at
 from zkprov.checks.sides import Side
 from zkprov.checks.standalone import how_to_convert, lone_standalone, stopped_standalone
 from zkprov.checks.topology import ServerStanding, Topology
@@ -288,6 +289,20 @@ def _open_work(left: Retired, topology: Topology) -> list[str]:
     ]
 
 
+def _address_changes(topology: Topology) -> list[str]:
+    """For each member that was also asked at another host than its line has. A copy of its disk looks the same."""
+    steps = []
+    for facts in topology.members:
+        line = topology.live.get(topology.member_id(facts)) if topology.live else None
+        if line is None or facts.client is None or "inventory" not in facts.known_as or is_at(facts, line):
+            continue
+        other = next((f for f in topology.members if is_at(f, line)), None)
+        if other is not None and other.client is not None and other.client.host != facts.client.host:
+            command = shell_command("zkprov set-address {}", facts.name)
+            steps.append(f"if {facts.name} is the server from {other.client.host}, with a new address: {command}")
+    return steps
+
+
 def _next(health: Health, here: RunsHere) -> list[str]:
     unfinished = about_repair(health, here.repair) if here.repair else []
     if health.incidents:
@@ -314,9 +329,10 @@ def _next(health: Health, here: RunsHere) -> list[str]:
     following += [str(w) for g in health.gates for w in g.warnings][:3]
     following += [g.remedy for g in health.gates if g.gate == NEXT_START and g.warnings and g.remedy]
     if health.condition is Condition.UNSAFE:
-        return ["keep clients away from the other side", *following]
+        return ["keep clients away from the other side", *following, *_address_changes(health.topology)]
     seen = health.topology.survey.servers
     following += [str(f.disk) for f in seen if f.disk.outcome is Outcome.ANOTHERS and not f.up][:3]
+    following += _address_changes(health.topology)
     following += about_fences(here)
     if known is not None and known.founding and not here.fences:
         following.append("zkprov bootstrap  continues the bootstrap, which is unfinished")

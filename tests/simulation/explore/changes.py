@@ -32,6 +32,7 @@ CHANGES = (
     _change("promote", "healthy 3 observers 1", "zkprov set-role zk4 participant", "zk1 zk3 zk4"),
     _change("demote", "healthy 4", "zkprov set-role zk4 observer", "zk1 zk2 zk4"),
     _change("set-address", "healthy 3; new port zk1", "zkprov set-address zk1", "zk1 zk2 zk3"),
+    _change("set-address-down", "healthy 3; renumber zk1; wait 15s", "zkprov set-address zk1", "zk1 zk2 zk3"),
     _change("restart", "healthy 3", "restart", "zk1 zk2 zk3"),
     _change("restart-config", "healthy 3; new setting", "restart --config", "zk1 zk2 zk3"),
     _change("reboot", "healthy 3", "restart --reboot", "zk1 zk2 zk3"),

@@ -35,6 +35,8 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
     live = live_members(topology_of(survey))
     server = _on_disk(survey, host, ensemble.inventory.hosts, live)
     ensemble.places[host.name] = server
+    # that survey has asked at both addresses, and shows a server that answers at both as two
+    ensemble.forget_survey()
     to = wanted_line(server, host, survey.disk(host.name))
     request = SetAddressRequest(new_provenance(ensemble, made_by), options, host.name, to)
     facts = survey.by_name(host.name)

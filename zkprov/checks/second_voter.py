@@ -15,6 +15,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.electorate import servers_of
+from zkprov.checks.own_disk import is_blank
 from zkprov.checks.rendered_config import DYNAMIC
 from zkprov.checks.server_reports import member_at
 from zkprov.checks.topology import ServerStanding, Topology
@@ -86,7 +87,7 @@ def _awaited_list(voter: ServerFacts, before: Members, after: Members) -> Member
     disk = voter.disk.value
     if disk is None or disk.acting is None:
         return f"{voter.name}: its configuration could not be read ({voter.disk if disk is None else '; '.join(disk.problems)})"
-    if not disk.has_data:
+    if is_blank(disk):
         return f"{voter.name}: its disk is empty, but it had the data of the ensemble"
     if not voter.up:
         return f"{voter.name}: the server is down; start it, because it has the data"
@@ -113,7 +114,7 @@ def _path(joiner: ServerFacts, before: Members, after: Members) -> str:
         )
     if disk.my_id not in after.voters - before.voters:
         return f"{name}: its id is {disk.my_id}, but the new voter has id {', '.join(map(str, after.voters - before.voters))}"
-    if not disk.has_data:
+    if is_blank(disk):
         return f"{name}: its disk is empty, but it had data when it was promoted"
     if disk.next is not None and not disk.next.members.same_list(after):
         return f"{name}: {disk.next.source} has {disk.next.members}, not {after}"

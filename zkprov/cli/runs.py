@@ -273,6 +273,8 @@ def history(
     With RUN, show every event of that run. RUN is an id, the beginning of one, or `last`.
 
     The state `interrupted` means that zkprov was killed during the run. With `--outcome` and in JSON, it is `stopped`.
+
+    A plan that was applied again keeps its id. Its state is the last one, as in `done (aborted before)`.
     """
     from zkprov.engine.journal_search import REFUSED, find_runs
     from zkprov.plan.run_state import OPEN_STATES
@@ -298,7 +300,7 @@ def history(
             return
         runs = tuple(wanted)
         shown = runs[: limit or SHOWN]
-        show_runs(shown)
+        show_runs(shown, {run.id: journal.earlier_ends(run) for run in shown})
         if outcome == REFUSED:
             click.echo("a command that was refused before its run began is not listed", err=True)
         if len(runs) > len(shown):

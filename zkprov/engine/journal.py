@@ -305,6 +305,17 @@ class Journal:
             return run
         return msgspec.structs.replace(run, began=min(began, run.began))
 
+    def earlier_ends(self, run: Run) -> tuple[State, ...]:
+        """How the run had ended before its plan was applied again, each state once. Its record has only the last end."""
+        events = self.events(run.id) if run.attempt else ()
+        ends, state = [], None
+        for event in events:
+            if event.kind == "run.ended":
+                state = event.evidence.get("state")
+            elif event.kind == "run.begun" and state in (State.ABORTED, State.UNDONE):
+                ends.append(State(str(state)))
+        return tuple(dict.fromkeys(ends))
+
     def unfinished(self, ensemble: str) -> tuple[Run, ...]:
         """The runs that `resume` can continue, as far as this machine knows; newest first."""
         return tuple(run for run in self.runs(ensemble, OPEN_STATES) if run.plan.steps)

@@ -11,7 +11,10 @@ from zkprov.model.errors import BadInput, BusyError, ZkprovError
 from zkprov.model.facts import Survey
 from zkprov.model.ledger_entries import OpenRun
 from zkprov.plan.run_state import State
-from zkprov.plan.step import StepKind
+from zkprov.plan.step import RECONFIGURING, StepKind
+
+LEAVE_STARTABLE = RECONFIGURING | {StepKind.SETTLE, StepKind.SEASON, StepKind.BACKUP}
+"""Steps that leave the data and the release of their server as they are, wherever they are interrupted."""
 
 
 def find_open_run(
@@ -57,12 +60,12 @@ def not_aborted(own: Run, only: str) -> ZkprovError:
 def idle_run_on(journal: Journal, holder: str | None, host: str, handlers: Mapping[str, Handler]) -> Run | None:
     """The run `holder`, which has the fence of `host`, if the server there may be started meanwhile; otherwise None.
 
-    That is so if this machine knows that the run has stopped, needs a quorum, and was not changing that server.
+    That is so if this machine knows that the run has stopped, needs a quorum, and was not working on that server's data or release.
     """
     record = journal.get_run(holder) if holder else None
     if record is None or begins_without_quorum(record.kind, handlers) or not 0 < record.head <= len(record.plan.steps):
         return None
     step = record.plan.steps[record.head - 1]
-    is_changing = host == step.host and step.kind not in (StepKind.SETTLE, StepKind.SEASON, StepKind.BACKUP)
+    is_changing = host == step.host and step.kind not in LEAVE_STARTABLE
     is_stopped = journal.with_killed_stopped(record).state is State.STOPPED
     return record if is_stopped and not is_changing and host not in step.hosts else None

@@ -144,8 +144,7 @@ class Runner:
                 if other is not None:
                     raise already_unfinished(other)
                 self._check_time(plan, 1)
-                # a plan that was undone may be applied again, and must not reuse the names of the folders that it moved aside
-                attempt = standing.attempt + 1 if standing is not None and standing.run == plan.id else 0
+                attempt = self._next_attempt(plan, standing)
                 self.begin(plan, 1, attempt)
                 try:
                     ensure_ledger(self.ensemble, ledger, plan, survey)
@@ -155,6 +154,13 @@ class Runner:
                     raise
                 run.gates.keep(survey, ended)
                 return self._carry_out(run, 1, endpoints)
+
+    def _next_attempt(self, plan: Plan, standing: RunDocument | None) -> int:
+        """A plan that was undone or aborted may be applied again. It must not reuse the names of the folders that it moved aside."""
+        attempts = [standing.attempt] if standing is not None and standing.run == plan.id else []
+        if (record := self.journal.get_run(plan.id)) is not None:
+            attempts.append(record.attempt)
+        return max(attempts, default=-1) + 1
 
     def check_free(self, plan: Plan) -> None:
         """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""

@@ -319,3 +319,11 @@ def test_only_one_thread_at_a_time_uses_the_connection(path: Path, monkeypatch: 
     use(journal)
     other.join()
     assert had_to_wait == [True]
+
+
+def test_remembers_that_a_plan_was_aborted_before_it_was_applied_again(path: Path) -> None:
+    journal = begun(path, "4f1c00")
+    for kind, state in (("run.begun", ""), ("run.ended", "aborted"), ("run.begun", ""), ("run.ended", "undone")):
+        journal.record(Event("2026-11-24T22:00:00.000Z", "4f1c00", 0, kind, {"state": state}))
+    journal.begin(plan("4f1c00"), "hosts.yml", "you@here", 9.0, attempt=2)
+    assert journal.earlier_ends(journal.find_run("4f1c00")) == (State.ABORTED,)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 
 from zkprov.engine.journal import Run
@@ -10,8 +10,11 @@ from zkprov.plan.run_state import State
 from zkprov.reports.text import console, table_of_names
 
 
-def show_runs(runs: Sequence[Run]) -> None:
-    """Print a line for each run. A run that is not done has the step that it reached."""
+def show_runs(runs: Sequence[Run], earlier: Mapping[str, Sequence[State]] | None = None) -> None:
+    """Print a line for each run. A run that is not done has the step that it reached.
+
+    `earlier`: run → how it had ended before its plan was applied again
+    """
     if not runs:
         console().print("no runs")
         return
@@ -23,6 +26,8 @@ def show_runs(runs: Sequence[Run]) -> None:
         began = datetime.fromtimestamp(run.began, UTC).strftime("%Y-%m-%d %H:%M")
         # a run that was killed has no end
         state = "interrupted" if run.state is State.STOPPED and run.ended is None else str(run.state)
+        if earlier and earlier.get(run.id):
+            state += f" ({' and '.join(earlier[run.id])} before)"
         rows.append([run.id, began, run.ensemble, run.kind, state, step, run.who, hosts])
     head = ["run", "began (UTC)", "ensemble", "change", "state", "step", "by", "hosts"]
     table_of_names(console(), head, rows, right=())

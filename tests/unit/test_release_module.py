@@ -10,8 +10,8 @@ import tarfile
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from types import ModuleType, SimpleNamespace
-from typing import Any
+from types import ModuleType
+from typing import Any, NamedTuple
 
 import ansible.module_utils
 import pytest
@@ -55,8 +55,15 @@ def parameters(tmp_path: Path, archive: Path | None, **other: Any) -> dict[str, 
     }
 
 
+class Task(NamedTuple):
+    """What the module reads of Ansible's `AnsibleModule`."""
+
+    params: dict[str, Any]
+    check_mode: bool = False
+
+
 def install(module: ModuleType, p: dict[str, Any]) -> dict[str, Any]:
-    result: dict[str, Any] = module.install(SimpleNamespace(params=p, check_mode=False))
+    result: dict[str, Any] = module.install(Task(p))
     return result
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from types import SimpleNamespace
 from typing import Any
 
 import click
@@ -14,7 +13,6 @@ from hypothesis import strategies as st
 
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, inventory, members
 from tests.unit.plans_made import PROVENANCE
-from tests.unit.test_start_again import Host
 from zkprov.checks.gates import release_allowed
 from zkprov.checks.health import check_health
 from zkprov.checks.releases import running_releases, why_not_installable
@@ -262,34 +260,3 @@ def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
     through_old_releases = planned(on(healthy(3), "3.5.10"), "3.9.5")
     assert "3.6.4" in {step.release for step in through_old_releases.steps}
     assert notes_about_releases(through_old_releases) == ()
-
-
-class Switched(Host):
-    """Runs 3.9.5, by what its next start would run."""
-
-    def __init__(self, **more: Any) -> None:
-        super().__init__(laid=False, **more)
-        self.release = "3.9.5"
-
-        self.lying = ["3.8.6", "3.9.5"]
-
-    def current(self) -> str:
-        return self.release
-
-    def releases(self) -> tuple[str, ...]:
-        return tuple(self.lying)
-
-    def switch(self, release: str, run: str, attempt: int) -> None:
-        self.done.append(f"switch {release}")
-        self.release = release
-
-
-def looking(made: FakeSurvey, host: Host | None = None) -> Any:
-    """A world in which every look sees `made`; who answers in it serves."""
-    return SimpleNamespace(
-        survey=lambda **_: made.survey,
-        host=lambda _: host,
-        quick_look=lambda name: SimpleNamespace(serving=made.survey.by_name(name).serving),  # type: ignore[union-attr]
-        inventory=inventory(3),
-        inventory_host=lambda name: inventory(3).host(name),
-    )

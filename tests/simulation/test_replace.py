@@ -46,9 +46,10 @@ def test_its_newcomer_period_does_not_run_while_it_is_down(before: tuple[str, ..
 
 
 def test_the_server_on_a_new_disk_is_a_newcomer_again() -> None:
-    scene = Scene("healthy 3", "restart zk1")
+    """The configuration is newer than the former entry, which must not be written again to confirm it."""
+    scene = Scene("healthy 3 observers 1", "restart zk1")
     before = truth.ledger(scene.world).members[2]
-    scene.play("crash zk2", "wipe zk2", "wait 5s", SAME_HOST)
+    scene.play("crash zk2", "wipe zk2", "manually remove zk4", "crash zk4", "wait 5s", SAME_HOST)
     after = truth.ledger(scene.world).members[2]
     assert before.seasoned and not after.seasoned
     assert after.disk != before.disk and after.disk in mark_of(scene, "zk2")

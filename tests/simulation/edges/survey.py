@@ -182,7 +182,7 @@ def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[
     mode = mode_of(server)
     answers: dict[str, Any] = {
         "srvr": Srvr(mode, _zxid(server), server.release, 1, len(server.applied.tree)),
-        "cons": (),
+        "cons": server.machine.sessions,
     }
     if "conf" in words:
         shown = {key: server.settings[key] for key in ("tickTime", "initLimit", "syncLimit") if key in server.settings}

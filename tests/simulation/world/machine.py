@@ -9,6 +9,7 @@ from typing import Any
 
 from tests.simulation.world.history import NOTHING, Transaction
 from tests.simulation.world.tree import Stamp, Tree
+from zkprov.model.facts import ClientSession
 from zkprov.model.inventory import InventoryHost
 from zkprov.model.members import Members
 from zkprov.model.server import HostPort, ServerAddress
@@ -89,6 +90,8 @@ class Machine:
     last_failure: str = ""
     addresses: tuple[str, ...] = ()
     """Its addresses besides that of `host`."""
+    sessions: tuple[ClientSession, ...] = ()
+    """The clients that its server lists."""
 
     def __repr__(self) -> str:
         return self.name

@@ -10,12 +10,17 @@ from hypothesis import strategies as st
 from tests.unit.facts_made import NOW_MS, OTHERS, FakeSurvey, disk_of, ensemble, healthy, members, server
 from zkprov.checks.newcomers import (
     SEASON_S,
+    Newcomer,
+    invalid_entries,
     is_another_disk,
     is_ledger_known,
     ledger_of,
+    longest_join_s,
     newcomers,
     newcomers_in,
     newcomers_rule,
+    newcomers_to_await,
+    why_season_too_short,
 )
 from zkprov.checks.verdict import Purpose
 from zkprov.model.disk_facts import History
@@ -59,6 +64,7 @@ class TestWho:
         [
             (0x100000001, (4,), (), []),
             (0x200000005, (4,), (), [4]),  # its data came from the leader later: the disk was empty
+            (0x200000000, (4,), (), [4]),
             (None, (4,), (), [4]),
             (0x100000001, (), (), [4]),  # another program added it
             (0x100000001, (4,), (Retired(4, "zk4", None, 1),), [4]),
@@ -142,3 +148,71 @@ def test_the_rule_for_one_list(voters: set[int], young: set[int]) -> None:
     if violated:
         assert violated.unseasoned == voters & young
         assert "newcomers: " in str(violated)
+
+
+def test_a_broken_rule_names_the_voters_that_are_a_quorum() -> None:
+    violated = newcomers_rule(members((1, 2, 3), observers=(4,)), {2, 3, 4})
+    assert str(violated) == "newcomers: {2,3}; a quorum of {1,2,3} is 2"
+
+
+@pytest.mark.parametrize("ledger", [None, LedgerEntries(""), LedgerEntries("6f1d", founding=True)])
+def test_there_are_no_newcomers_without_a_ledger_or_without_data(ledger: LedgerEntries | None) -> None:
+    assert newcomers(members((1, 2, 3)), ledger) == ()
+
+
+def test_each_voter_is_judged_by_itself() -> None:
+    entries = {3: LedgerMember(NOW_MS, seasoned=True), 4: LedgerMember(NOW_MS - 500)}
+    found = newcomers(members((1, 2, 3, 4)), LedgerEntries("6f1d", entries, now_ms=NOW_MS), 60.0, old={1})
+    assert found == (Newcomer(2, 0.0, 60.0), Newcomer(4, 0.5, 59.5))
+
+
+def test_a_time_that_is_known_better_replaces_that_of_the_ledger() -> None:
+    topology = healthy(4).ledger((1, 2, 3), young={4: 100.0}).topology
+    assert newcomers_in(topology, now_ms=NOW_MS + 5000) == (Newcomer(4, 105.0, 795.0),)
+
+
+def test_of_two_ledgers_of_one_time_the_one_with_more_voters_counts() -> None:
+    made = healthy(3).ledger((1, 2, 3)).having(1, ledger=LedgerEntries("6f1d", now_ms=NOW_MS))
+    assert sorted(ledger_of(made.survey).members) == [1, 2, 3]
+
+
+def test_invalid_entries_are_those_that_any_member_shows() -> None:
+    made = (
+        healthy(3)
+        .having(1, ledger=LedgerEntries(invalid=("/b", "/a")))
+        .having(2, ledger=LedgerEntries(invalid=("/a",)))
+    )
+    assert invalid_entries(made.topology) == ["/a", "/b"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "seconds"),
+    [
+        ([], 40.0),
+        ([{}], 40.0),
+        ([{"initLimit": "0"}], 40.0),
+        ([{"initLimit": " 30 "}], 120.0),
+        ([{"initLimit": "many", "tickTime": "500"}], 10.0),
+        ([{"tickTime": "500"}, {"tickTime": "3000"}], 60.0),
+    ],
+)
+def test_a_join_may_take_twice_the_longest_init_limit(settings: list[dict[str, str]], seconds: float) -> None:
+    assert longest_join_s(settings) == seconds
+
+
+def test_a_newcomer_period_must_be_as_long_as_a_join() -> None:
+    made = healthy(3)
+    slow = made.having(2, disk=disk_of(2, made.live, settings={"initLimit": "30"})).topology
+    assert why_season_too_short(slow, 120.0) == ""
+    assert why_season_too_short(slow, 119.0)
+
+
+@pytest.mark.parametrize(("voters", "awaited"), [(3, [3, 2]), (5, [3]), (7, [])])
+def test_a_joiner_awaits_the_newcomers_whose_time_ends_first(voters: int, awaited: list[int]) -> None:
+    found = [Newcomer(1, 0.0, 5.0), Newcomer(2, 0.0, 800.0), Newcomer(3, 0.0, 100.0)]
+    after = members(range(1, voters + 1))
+    assert [newcomer.id for newcomer in newcomers_to_await(after, found, joiner=1)] == awaited
+
+
+def test_a_joiner_that_is_a_quorum_by_itself_awaits_all_and_no_more() -> None:
+    assert newcomers_to_await(members((1,)), [Newcomer(2, 0.0, 5.0)], joiner=1) == (Newcomer(2, 0.0, 5.0),)

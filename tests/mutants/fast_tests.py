@@ -10,6 +10,9 @@ from tests.mutants.mutant import digest
 SCENARIOS = "tests/simulation/test_scenarios.py"
 FILES = (
     SCENARIOS,
+    "tests/simulation/test_add_steps.py",
+    "tests/simulation/test_remove_steps.py",
+    "tests/simulation/test_run_ends.py",
     "tests/cases/test_prove_cases.py",
     "tests/unit/checks/test_newcomers.py",
     "tests/simulation/test_gates.py",

@@ -15,6 +15,7 @@ import pytest
 from tests.cases.cases import REWRITE, Case, read
 from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.language.script import parse
+from tests.simulation.well_formed import check_well_formed
 
 FILES = sorted(Path(__file__).with_name("scenarios").glob("*.txt"))
 SCENARIOS = [(file, case) for file in FILES for case in read(file.read_text()) if case.command]
@@ -30,6 +31,8 @@ def simulate(lines: tuple[str, ...]) -> str:
     """Only a scenario without one of the rules may break a promise, whatever is written below it."""
     played = play_checked(lines)
     assert played.violation is None or parse(lines).setup.without_rule, "\n".join((*lines, "----", played.text))
+    for outcome in played.player.outcomes:
+        check_well_formed(outcome)
     return played.text
 
 

@@ -1,0 +1,143 @@
+"""What the steps of adding do, record and report, where one line of `scenarios/add.txt` cannot show it."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.explore import truth
+from tests.simulation.scene import Scene
+from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
+from tests.simulation.world.oracle import live_config
+from zkprov.model import disk_mark
+
+THREE = ("healthy 3", "spare zk4")
+JOINER_FAILS = ("add zk4 --step-timeout 5s", "before step 3: crash zk4")
+
+
+def test_each_act_comes_after_its_record() -> None:
+    """A write to the ledger fails if another process has taken the run over."""
+    scene = Scene(*THREE, "add zk4")
+    assert records_and_acts(scene) == [
+        "journal, ledger, fence zk4",
+        "ledger, install zk4",
+        "ledger, configure zk4",
+        "start zk4",
+        "journal, ledger, journal, ledger, reconfig",
+        "journal, ledger, journal, ledger, journal, ledger, reconfig",
+        "journal, ledger, journal, ledger, ledger, unfence zk4",
+        "ledger",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("point", "step"),
+    [("install zk4", 1), ("configure zk4", 1), ("reconfig", 2), ("reconfig #2", 3), ("unfence zk4", 4)],
+)
+def test_journal_and_ledger_name_the_step_that_acts(point: str, step: int) -> None:
+    scene = Scene(*THREE, "add zk4", f"at before {point}: kill")
+    assert steps_in_records(scene) == (step, step)
+
+
+@pytest.mark.parametrize("point", ["reconfig #2", "stop zk4", "set-aside zk4"])
+def test_while_a_joiner_is_taken_back_the_records_name_its_first_step(point: str) -> None:
+    scene = Scene(*THREE, *JOINER_FAILS, f"at before {point}: kill")
+    assert steps_in_records(scene) == (1, 1)
+
+
+def test_a_joiner_is_taken_back_in_this_order() -> None:
+    scene = Scene(*THREE, *JOINER_FAILS)
+    run, undone = scene.last.result.run, events(scene, "undo")
+    assert records_and_acts(scene)[5:] == [
+        "journal, ledger, journal, ledger, ledger, journal, ledger, reconfig",
+        "ledger, journal, ledger, fence zk4",
+        "ledger, stop zk4",
+        "ledger, set-aside zk4",
+        "unfence zk4",
+        "unfence zk4",
+        "ledger",
+    ]
+    assert list(scene["zk4"].data_aside) == [f"/var/lib/zookeeper.set-aside-{run}"]
+    assert [event["answer"] for event in events(scene, "answer")] == ["applied", "applied"]
+    assert undone[0]["from_config"] == events(scene, "gate")[-1]["config"]
+    assert undone[1]["what"] == scene.last.result.undone
+    assert f"set-aside-{run}" in scene.last.result.undone
+
+
+def test_each_attempt_moves_the_joiners_data_to_a_folder_of_its_own() -> None:
+    scene = Scene(*THREE, "add zk4 --step-timeout 5s", "at after start zk4: wait 5s; kill", "wait 10s")
+    run = scene.play("resume", "before step 3: crash zk4").result.run
+    folders = [folder.rpartition(run)[2] for folder in scene["zk4"].data_aside]
+    assert folders == ["-1", "-1.u"]
+    assert records_and_acts(scene)[1:4] == ["ledger, stop zk4", "ledger, set-aside zk4", "install zk4"]
+    assert f"set-aside-{run}-1" in events(scene, "act")[0]["what"]
+
+
+def test_the_new_voter_is_recorded_with_its_disk_and_the_others_with_the_configuration() -> None:
+    scene = Scene(*THREE, "add zk4")
+    entries, version = truth.ledger(scene.world).members, live_config(scene.world).version
+    assert {number: entry.confirmed for number, entry in entries.items()} == dict.fromkeys((1, 2, 3, 4), version)
+    assert not entries[4].seasoned
+    assert entries[4].disk in scene["zk4"].files[f"{scene['zk4'].host.data_dir}/{disk_mark.DISK}"]
+    assert "after mark-disk zk4" in scene.stage.points
+
+
+def test_an_observer_is_not_recorded_as_a_voter() -> None:
+    scene = Scene(*THREE, "add zk4 --role observer")
+    assert sorted(truth.ledger(scene.world).members) == [1, 2, 3]
+    assert results_of_steps(scene)[1].startswith("4 servers agree")
+
+
+def test_only_the_promotion_needs_several_samples_and_the_first_one_costs_no_survey() -> None:
+    scene = Scene(*THREE, "add zk4")
+    samples = [event for event in scene.last.events if event.kind == "sample"]
+    assert [(e.step, e.evidence["good"], e.evidence["of"]) for e in samples] == [(3, 1, 3), (3, 2, 3), (3, 3, 3)]
+    assert [said.split()[0] for said in results_of_steps(scene)[1:3]] == ["3", "4"]
+    assert len(events(scene, "preflight")) == 1
+
+
+def test_the_joiners_start_is_reported() -> None:
+    scene = Scene(*THREE, "slow sync zk4 10s", "add zk4")
+    assert "zoo.cfg" in events(scene, "act")[0]["what"]
+    assert "follows zk3" in results_of_steps(scene)[0]
+
+
+def test_resume_does_not_start_a_joiner_again_that_is_a_member_already() -> None:
+    scene = Scene(*THREE, "add zk4 --role observer", "after step 1: kill", "wait 10s", "manually add zk4", "wait 5s")
+    scene.play("resume --step-timeout 5s")
+    assert scene.acts == []
+
+
+def test_abort_leaves_a_server_running_that_the_run_did_not_start() -> None:
+    scene = Scene(*THREE, "add zk4", "before step 3: interrupt")
+    scene["zk4"].fence = None
+    scene.play("abort")
+    assert scene.acts == []
+    assert scene.last.result.undone.startswith("zk4 is not a member; the server on zk4 keeps running")
+
+
+def test_a_failed_first_step_has_changed_nothing() -> None:
+    result = Scene(*THREE, "add zk4 --step-timeout 5s", "before step 1: crash zk1; wait 1s").last.result
+    assert result.undone == "this step changed nothing"
+    assert result.stands == "members {1,2,3}, as before"
+
+
+@pytest.mark.parametrize("role", ["", " --role observer"])
+def test_an_undone_run_suggests_the_joiners_that_are_left(role: str) -> None:
+    scene = Scene("healthy 3", "spare zk4, zk5, zk6", "break start zk5", f"add zk4 zk5 zk6{role}")
+    assert scene.last.result.next[-1] == f"zkprov add-node zk5 zk6{role}"
+    assert "as before" not in scene.last.result.stands
+
+
+def test_abort_waits_until_a_new_voter_serves_and_records_it() -> None:
+    scene = Scene(*THREE, "add zk4", "at after reconfig #2: kill", "crash zk4", "wait 10s")
+    scene.play("abort", "after 10s: start zk4")
+    assert len(events(scene, "undo")) == 1
+    assert not truth.ledger(scene.world).members[4].seasoned
+
+
+def test_abort_does_not_wait_for_ever_for_a_new_voter() -> None:
+    scene = Scene(*THREE, "add zk4", "at after reconfig #2: kill", "crash zk4", "wait 10s")
+    began = scene.world.now
+    scene.play("abort")
+    assert scene.summary == "aborted; members {1,2,3,4}"
+    assert scene.world.now - began >= 30

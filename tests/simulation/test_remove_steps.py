@@ -1,0 +1,238 @@
+"""What the steps of removing do, record and report, where one line of `scenarios/remove.txt` cannot show it."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.explore import truth
+from tests.simulation.scene import Scene
+from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
+from tests.simulation.world import faults
+from tests.simulation.world.oracle import live_config
+from zkprov.model.facts import ClientSession
+from zkprov.model.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
+from zkprov.model.server import HostPort
+
+REMOVE = "remove zk1 --no-backup --step-timeout 5s"
+REMOVE_LEADER = "remove zk4 --no-backup --step-timeout 5s"
+CLIENT = ClientSession(HostPort("192.0.2.100", 40000), "0x1", 10_000)
+
+
+def retired(scene: Scene) -> Retired:
+    (entry,) = truth.ledger(scene.world).retired
+    return entry
+
+
+def voters_in_ledger(scene: Scene) -> list[int]:
+    return sorted(truth.ledger(scene.world).members)
+
+
+def test_each_act_comes_after_its_record() -> None:
+    assert records_and_acts(Scene("healthy 4", REMOVE)) == [
+        "journal, ledger, journal, ledger, reconfig",
+        "journal, ledger, journal, ledger, fence zk1",
+        "ledger, ledger, disable zk1",
+        "stop zk1",
+        "ledger, set-aside zk1",
+        "journal, ledger, ledger, unfence zk1",
+        "ledger",
+    ]
+
+
+@pytest.mark.parametrize(("point", "step"), [("reconfig", 1), ("disable zk1", 2), ("set-aside zk1", 2)])
+def test_journal_and_ledger_name_the_step_that_acts(point: str, step: int) -> None:
+    assert steps_in_records(Scene("healthy 4", REMOVE, f"at before {point}: kill")) == (step, step)
+
+
+def test_the_ledger_says_where_the_data_is_and_which_configuration_it_has() -> None:
+    scene = Scene("healthy 4")
+    began_ms, before = scene.world.now * 1000, live_config(scene.world)
+    plan = scene.play(f"{REMOVE} --reason 'old disk'").plan
+    entry, after = retired(scene), live_config(scene.world)
+    where, reason = f"/var/lib/zookeeper.retired-1-{plan.id}", f"run {plan.id} by {plan.made_by}: old disk"
+    assert entry == Retired(1, "zk1", scene["zk1"].host.client, entry.since_ms, where, SET_ASIDE, after, reason)
+    assert began_ms <= entry.since_ms <= scene.world.now * 1000
+    assert list(scene["zk1"].data_aside) == [where]
+    assert {n: e.confirmed for n, e in truth.ledger(scene.world).members.items()} == dict.fromkeys(
+        (2, 3, 4), after.version
+    )
+    assert events(scene, "act")[0]["from_config"] == before.version_hex
+    assert len(events(scene, "act")) == 2
+    assert len(events(scene, "sample")) == 3
+    assert results_of_steps(scene)[1] == f"stopped and disabled; its data was moved to {where}"
+    assert scene.last.result.headline == "Done: main has the members {2,3,4}."
+    assert scene.last.result.next == ("remove zk1 from hosts.yml, or add-node --all-missing adds it again",)
+
+
+@pytest.mark.parametrize(("point", "names_folder"), [("fence zk1", False), ("set-aside zk1", True)])
+def test_the_disk_is_recorded_before_it_is_touched(point: str, names_folder: bool) -> None:
+    scene = Scene("healthy 4", REMOVE, f"at before {point}: kill")
+    entry, plan = retired(scene), scene.last.plan
+    assert (entry.fate, entry.last_list) == (LEFT_BEHIND, live_config(scene.world))
+    assert entry.where == (f"/var/lib/zookeeper.retired-1-{plan.id}" if names_folder else "")
+    assert entry.reason == f"run {plan.id} by {plan.made_by}"
+
+
+@pytest.mark.parametrize("point", ["after set-aside zk1", "before delete /zkprov/members/1"])
+def test_resume_keeps_what_the_first_attempt_has_recorded(point: str) -> None:
+    scene = Scene("healthy 4", REMOVE, f"at {point}: kill", "wait 10s")
+    first = retired(scene)
+    scene.play("resume")
+    entry = retired(scene)
+    assert (entry.fate, entry.where, entry.last_list) == (SET_ASIDE, first.where, first.last_list)
+    assert entry.since_ms == first.since_ms
+    assert entry.where in results_of_steps(scene)[0]
+    assert voters_in_ledger(scene) == [2, 3, 4]
+
+
+def test_the_disk_of_a_dead_machine_stays_a_voter_in_the_ledger() -> None:
+    scene = Scene("healthy 4", "power off zk1", "wait 20s", REMOVE)
+    entry = retired(scene)
+    assert (entry.fate, entry.where, entry.last_list) == (LEFT_BEHIND, "", None)
+    assert voters_in_ledger(scene) == [2, 3, 4]
+    assert results_of_steps(scene)[1].startswith("recorded; ")
+    assert "zk1 remains as it is" in events(scene, "act")[-1]["what"]
+
+
+def test_a_server_that_is_not_in_the_inventory_is_recorded_by_its_address() -> None:
+    scene = Scene("healthy 4", "power off zk1", "wait 20s")
+    client = scene.world.machines.pop("zk1").host.client
+    scene.play("remove 1 --no-backup")
+    assert scene.summary == "done; members {2,3,4}"
+    assert retired(scene).client == client
+    assert retired(scene).host.startswith("192.0.2.1")
+    assert scene.last.result.next == ()
+
+
+def test_a_dead_machine_that_is_confirmed_as_gone_ends_the_step() -> None:
+    scene = Scene("healthy 4", REMOVE, "before step 2: power off zk1")
+    assert scene.last.result.next[0].startswith("zkprov resume")
+    scene.play("zkprov retired attest 1 --destroyed --reason burnt", "resume")
+    assert results_of_steps(scene)[0] == "its disk is confirmed as destroyed"
+    assert voters_in_ledger(scene) == [2, 3, 4]
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_a_disk_with_another_id_is_not_touched(is_running: bool) -> None:
+    scene = Scene("healthy 4", checked=False)
+    zk1 = scene["zk1"]
+
+    def change_id() -> None:
+        zk1.files[f"{zk1.host.data_dir}/myid"] = "9\n"
+        if not is_running:
+            faults.crash(scene.world, zk1)
+
+    scene.play(REMOVE, at={"event step.done": change_id})
+    assert scene.acts == []
+    if is_running:
+        assert scene.summary == "stopped at step 2: its own disk; not undone; members {2,3,4}"
+    else:
+        assert results_of_steps(scene)[1].startswith("recorded (its myid is 9); ")
+
+
+def test_the_data_of_a_server_that_answers_after_its_stop_stays() -> None:
+    scene = Scene("healthy 4", "back up zk1", REMOVE, "at after stop zk1: restore zk1; wait 5s")
+    result, zk1 = scene.last.result, scene["zk1"]
+    assert scene.summary == "stopped at step 2: stopped; not undone; members {2,3,4}"
+    assert result.stands == "zk1 is no longer a member; it must still be stopped and its data moved aside (R7)"
+    assert not zk1.data_aside
+
+
+def test_a_pause_prevents_the_stop() -> None:
+    scene = Scene("healthy 4", REMOVE, "at after fence zk1: zkprov pause --reason incident")
+    assert scene.acts == []
+
+
+class TestClients:
+    def test_they_get_time_to_leave(self) -> None:
+        scene = Scene("healthy 4")
+        zk1 = scene["zk1"]
+        zk1.sessions = (CLIENT,)
+        scene.play(REMOVE, at={"event draining #2": lambda: setattr(zk1, "sessions", ())})
+        first, second = events(scene, "draining")
+        assert (first["clients"], first["of_s"]) == (1, 30)
+        assert (first["left_s"], second["left_s"]) == pytest.approx((30, 29), abs=0.25)
+        assert results_of_steps(scene)[1].startswith("stopped and disabled; its data")
+
+    @pytest.mark.parametrize(("count", "said"), [(1, "1 client session still"), (2, "2 client sessions still")])
+    def test_the_server_stops_after_that_time(self, count: int, said: str) -> None:
+        scene = Scene("healthy 4")
+        scene["zk1"].sessions = (CLIENT,) * count
+        scene.play(f"{REMOVE} --drain 1.5s")
+        assert len(events(scene, "draining")) == 2
+        assert said in results_of_steps(scene)[1]
+
+    def test_a_pause_ends_the_wait(self) -> None:
+        scene = Scene("healthy 4")
+        scene["zk1"].sessions = (CLIENT,)
+        scene.play(REMOVE, "at event draining: zkprov pause --reason incident")
+        assert len(events(scene, "draining")) == 1
+
+
+def test_the_hand_over_names_the_new_leader() -> None:
+    scene = Scene("healthy 4", REMOVE_LEADER)
+    assert results_of_steps(scene)[0] == f"{scene.stage.leader()} leads; zk4 is an observer"
+
+
+@pytest.mark.parametrize(("wait", "is_known"), [("14m", False), ("15m", True)])
+def test_a_newcomer_that_becomes_an_observer_is_forgotten(wait: str, is_known: bool) -> None:
+    """Its time as an observer must not count if it votes again (R2)."""
+    scene = Scene("healthy 3", "spare zk4", "add zk4", f"wait {wait}", "zkprov set-role zk4 observer")
+    assert scene.summary == "done; members {1,2,3} +4o"
+    assert (4 in voters_in_ledger(scene)) is is_known
+
+
+def test_an_old_voter_that_becomes_an_observer_stays_known() -> None:
+    assert 1 in voters_in_ledger(Scene("healthy 4", "zkprov set-role zk1 observer"))
+
+
+@pytest.mark.parametrize(
+    ("lines", "stands"),
+    [
+        ((REMOVE_LEADER, "before step 2: crash zk2"), "zk4 is an observer now, not a voter"),
+        ((REMOVE, "at after reconfig: crash zk2"), "zk1 is no longer a member; it must still be stopped"),
+        (("replace zk1 zk5 --no-backup --step-timeout 5s", "at after reconfig #2: crash zk2"), "zk5 is a voter"),
+    ],
+)
+def test_a_failed_step_says_what_remains(lines: tuple[str, ...], stands: str) -> None:
+    assert Scene("healthy 4", "spare zk5", *lines).last.result.stands.startswith(stands)
+
+
+def test_after_the_stop_nothing_is_left_to_do_for_the_server() -> None:
+    result = Scene("healthy 4", REMOVE, "before step 3: crash zk2").last.result
+    assert result.stands == "zk1 is no longer a member"
+
+
+@pytest.mark.parametrize(
+    ("change", "again"),
+    [("remove zk1 zk2", "zkprov remove-node zk1 zk2"), ("replace zk1 zk6", "zkprov replace-node zk1 zk6")],
+)
+def test_an_undone_run_suggests_its_own_change(change: str, again: str) -> None:
+    scene = Scene("healthy 5", "spare zk6", f"{change} --no-backup --step-timeout 5s", "before step 1: crash zk3")
+    assert scene.last.result.next[-1] == again
+
+
+class TestAbort:
+    @pytest.mark.parametrize("is_running", [True, False])
+    def test_records_a_removed_server_and_says_how_to_stop_it(self, is_running: bool) -> None:
+        crash = () if is_running else ("crash zk1",)
+        scene = Scene("healthy 4", REMOVE, "at after reconfig: kill", *crash, "wait 10s", "abort")
+        assert (retired(scene).id, retired(scene).fate) == (1, LEFT_BEHIND)
+        assert "zk1 is no longer a member" in scene.last.result.stands
+        assert scene.last.commands == (("remove-node zk1",) if is_running else ())
+
+    def test_keeps_the_record_of_the_run(self) -> None:
+        scene = Scene("healthy 4", REMOVE, "at before set-aside zk1: kill", "wait 10s")
+        first = retired(scene)
+        scene.play("abort")
+        assert retired(scene) == first
+
+    def test_does_not_record_a_server_that_remains_an_observer(self) -> None:
+        scene = Scene("healthy 4", REMOVE_LEADER, "before step 2: interrupt", "crash zk4", "abort")
+        assert scene.last.result.stands == "members {1,2,3} +4o; zk4 remains an observer"
+        assert truth.ledger(scene.world).retired == ()
+
+    def test_of_a_replacement_leaves_the_new_voter(self) -> None:
+        scene = Scene("healthy 3", "spare zk4", "replace zk1 zk4 --no-backup", "at after reconfig #2: kill", "wait 10s")
+        assert scene.play("abort").result.stands == "members {1,2,3,4}; zk4 remains a member"
+        assert voters_in_ledger(scene) == [1, 2, 3, 4]

@@ -13,7 +13,7 @@ from tests.mutants.fast_tests import FILES, MARKS, FastTest
 from tests.mutants.known import known_mutants
 from tests.mutants.memory import Memory
 from tests.mutants.mutant import ROOT, Mutant, digest
-from tests.mutants.report import Score, print_report
+from tests.mutants.report import Score, print_survivors, print_table
 from tests.mutants.tracing import Tracer
 from tests.mutants.trial import tests_that_reach, try_mutant
 
@@ -44,7 +44,7 @@ class Measurement:
 
     def pytest_runtestloop(self, session: pytest.Session) -> bool:
         if session.testsfailed:
-            raise SystemExit("some tests cannot be collected")
+            pytest.exit("some tests cannot be collected")
         self.tests = [FastTest(item) for item in session.items]
         try:
             self._trace_tests()
@@ -52,7 +52,7 @@ class Measurement:
             scores = {file: self._score(file) for file in self.asked.files}
         finally:
             self.memory.save()
-        print_report(scores, self.tracer.covered(self.memory.traces[test.key] for test in self.tests))
+        print_table(scores, self.tracer.covered(self.memory.traces[test.key] for test in self.tests))
         return True
 
     def _trace_tests(self) -> None:
@@ -67,7 +67,7 @@ class Measurement:
             else:
                 failed.append(test.name)
         if failed:
-            raise SystemExit("\n".join(["these tests fail without a mutant:", *failed]))
+            pytest.exit("\n".join(["these tests fail without a mutant:", *failed]))
         self.memory.save()
         gc.freeze()
         print(f"{len(self.tests)} tests pass without a mutant", flush=True)
@@ -86,7 +86,9 @@ class Measurement:
         print(f"{file}: trying {len(drawn)} mutants", flush=True)
         survivors = [mutant for mutant in drawn if not self._catcher(mutant, self.tests, self.asked.effort)]
         self.memory.save()
-        return Score(len(every) - len(of_logic), len(of_logic), len(drawn), survivors)
+        score = Score(len(every) - len(of_logic), len(of_logic), len(drawn), survivors)
+        print_survivors(score)
+        return score
 
     def _is_drawn(self, mutant: Mutant) -> bool:
         """A larger sample of the same seed contains each smaller one."""
@@ -106,8 +108,17 @@ class Measurement:
         trial = try_mutant(mutant, untried, memory.traces, effort_s)
         passed.update(test.key for test in trial.passed)
         if trial.caught_by:
+            self._check_is_repeatable(trial.caught_by, mutant)
             memory.caught_by[key], memory.hints[key] = trial.caught_by.key, trial.caught_by.name
         return trial.caught_by
+
+    def _check_is_repeatable(self, test: FastTest, mutant: Mutant) -> None:
+        """A test that fails in each forked process would seem to catch every mutant."""
+        if any(test.key in passed for passed in self.memory.passed.values()):
+            return
+        if try_mutant(mutant.without_change(), [test], self.memory.traces, KNOWN_EFFORT_S).caught_by:
+            pytest.exit(f"this test fails when it runs a second time: {test.name}")
+        self.memory.passed.setdefault("no mutant", set()).add(test.key)
 
 
 def main() -> int:

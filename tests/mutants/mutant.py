@@ -79,6 +79,9 @@ class Mutant(msgspec.Struct, frozen=True):
         changed = f"[{' '.join(old)} → {' '.join(new)}]"
         return f"{' '.join(before)[-CONTEXT:]} {changed} {' '.join(after)[:CONTEXT]}".strip()
 
+    def without_change(self) -> Mutant:
+        return Mutant(self.file, self.start, self.end, source_of(self.file)[self.start : self.end])
+
     def apply(self) -> None:
         """Gives the imported function the mutated code, so that every reference to it is changed as well."""
         module = importlib.import_module(self.file.removesuffix(".py").replace("/", "."))

@@ -37,12 +37,16 @@ def why_it_survives(mutant: Mutant) -> str:
 _EXPLAINED = tomllib.loads(Path(__file__).with_name("survivors.toml").read_text()).get("survivors", [])
 
 
-def print_report(scores: Mapping[str, Score], covered: Mapping[str, Covered]) -> None:
-    for file, score in scores.items():
-        print(f"\n{file}: lines that no test reaches: {', '.join(map(str, covered[file].missing_lines)) or 'none'}")
-        for mutant in score.survivors:
-            why = why_it_survives(mutant) or "OPEN"
-            print(f"  {why}: {mutant.lines[0]} {mutant.function.name}: {mutant.change}")
+def print_survivors(score: Score) -> None:
+    for mutant in score.survivors:
+        why = why_it_survives(mutant) or "OPEN"
+        print(f"  {why}: {mutant.lines[0]} {mutant.function.name}: {mutant.change}", flush=True)
+
+
+def print_table(scores: Mapping[str, Score], covered: Mapping[str, Covered]) -> None:
+    print("\nlines that no test reaches:")
+    for file in scores:
+        print(f"  {file}: {', '.join(map(str, covered[file].missing_lines)) or 'none'}")
 
     print("\n" + ROW.format(*HEADINGS))
     for file, score in scores.items():

@@ -65,7 +65,7 @@ def try_mutant(mutant: Mutant, tests: Sequence[FastTest], traces: Mapping[str, T
         return Trial(None, tests[:count])
     if end in (End.CAUGHT, -signal.SIGPROF, -signal.SIGALRM):
         return Trial(tests[count], tests[:count])
-    raise SystemExit(f"cannot try {mutant.file}:{mutant.lines[0]} {mutant.change}: exit code {end}")
+    raise RuntimeError(f"cannot try {mutant.file}:{mutant.lines[0]} {mutant.change}: exit code {end}")
 
 
 def _run_and_exit(

@@ -19,6 +19,7 @@ FILES = (
     "tests/simulation/test_last_moment.py",
     "tests/simulation/test_time_limits.py",
     "tests/simulation/test_undo.py",
+    "tests/unit/ensemble/test_reconfig.py",
     "tests/unit/proof",
 )
 MARKS = "not (slow or hypothesis or real)"

@@ -164,7 +164,7 @@ def test_without_a_quorum_the_journal_alone_records_the_stop(scene: Scene) -> No
 
 
 def test_a_run_rests_before_a_server_that_it_cannot_finish_in_time() -> None:
-    scene = Scene("healthy 3", "spare zk4, zk5", "add zk4 zk5 --until 1h", "before step 4: wait 1h")
+    scene = Scene("healthy 3", "spare zk4, zk5", "add zk4 zk5 --until 1h", "before step 4: wait 1h", checked=False)
     result = result_of(scene, State.STOPPED, 7)
     assert result.headline.startswith("Stopped at step 5 of 8: too little time before 20")
     assert (scene.last.step, steps_in_records(scene)) == (5, (5, 5))

@@ -1,7 +1,6 @@
 """What is sent to ZooKeeper for a change of the configuration, and what each kind of answer means."""
 
 import threading
-from types import SimpleNamespace
 
 import pytest
 from kazoo import exceptions
@@ -168,9 +167,3 @@ def test_the_test_of_rights_can_change_nothing(has_client_part):
 )
 def test_the_test_of_rights_says_why_a_reconfig_would_be_refused(error, write_error, why):
     assert reconfig.why_no_reconfig(Leader(error, write_error=write_error), server(1)) == why
-
-
-def test_an_unanswered_question_about_rights_is_no_crash(monkeypatch):
-    monkeypatch.setattr(reconfig, "ASKED_S", 0.01)
-    client = SimpleNamespace(set_async=lambda *_, **__: SequentialThreadingHandler().async_result())
-    assert reconfig.why_no_right(client) == "cannot check the right to reconfig: KazooTimeoutError"

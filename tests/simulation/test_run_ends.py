@@ -160,7 +160,7 @@ def test_without_a_quorum_the_journal_alone_records_the_stop(scene: Scene) -> No
     scene.play(ADD, "before step 3: crash zk1, zk2")
     result_of(scene, State.STOPPED, 7)
     assert [sorted(event) for event in events(scene, "ledger.missed")] == [["why"]]
-    assert "refused a write" in events(scene, "ledger.missed")[0]["why"]
+    assert steps_in_records(scene)[0] == 3
 
 
 def test_a_run_rests_before_a_server_that_it_cannot_finish_in_time() -> None:

@@ -61,7 +61,10 @@ def test_a_survey_is_compared_with_the_one_before_but_never_with_itself():
     gates = gates_of(parts)
     gates.keep(gates.health().topology.survey)
     assert gates.health().gate("synced").verdict is Verdict.PASS
-    assert gates.health().gate("synced").verdict is Verdict.FAIL, "zk1 still lacks what the leader had before"
+    second = gates.health()
+    assert second.gate("synced").verdict is Verdict.FAIL, "zk1 still lacks what the leader had before"
+    gates.keep(second.topology.survey)
+    assert gates.health().gate("synced").verdict is Verdict.FAIL
 
 
 def test_a_watcher_that_judges_a_survey_again_does_not_compare_it_with_itself():

@@ -104,6 +104,18 @@ def test_without_a_ledger_no_server_is_promoted():
     assert (failed.value.gate.gate, failed.value.gate.verdict) == ("R2 newcomers", Verdict.UNKNOWN)
 
 
+def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():
+    """The others are electing a leader then. Clients would have to wait for a healthy survey."""
+    scene, counts = Scene("healthy 3"), list[int]()
+
+    def count() -> None:
+        counts.append(scene.world.surveys)
+
+    at = {"after reconfig": count, "before stop zk3": count}
+    assert scene.play("restart --only zk3", "at before reconfig: lose answer", at=at).exit_code == 0
+    assert counts[0] == counts[1]
+
+
 class WatchingHost(SimulatedHost):
     """The leader's host, which is ready after `ready_s`. `has_stopped`: whether it reports that it has stopped it."""
 

@@ -5,11 +5,21 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from zkprov.model.errors import BadInput
+
 
 def default_path() -> Path:
-    """`$ZKPROV_JOURNAL`, else `zkprov/journal.db` under the state folder of the XDG rules."""
+    """`$ZKPROV_JOURNAL`, else `zkprov/journal.db` under the state folder of the XDG rules. Raises `BadInput`."""
     given = os.environ.get("ZKPROV_JOURNAL")
     if given:
         return Path(given)
-    state = os.environ.get("XDG_STATE_HOME") or str(Path.home() / ".local" / "state")
+    state = os.environ.get("XDG_STATE_HOME") or str(_home() / ".local" / "state")
     return Path(state) / "zkprov" / "journal.db"
+
+
+def _home() -> Path:
+    try:
+        return Path.home()
+    except RuntimeError:
+        what = "the journal has no place, because this user has no home folder"
+        raise BadInput(what, remedy="set ZKPROV_JOURNAL or XDG_STATE_HOME") from None

@@ -52,7 +52,7 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
     If it is interrupted, run the same command again.
     """
     from zkprov.live.line import working
-    from zkprov.operations.recover.request import look
+    from zkprov.operations.recover.request import look, look_again
     from zkprov.operations.recover.steps import recover as carry_out
 
     attested = attested_by(given)
@@ -62,6 +62,8 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
             check_journal(ctx, ensemble)
             with working("checking the hosts"):
                 made = look(ensemble, attested)
+        else:
+            made = look_again(ensemble, made, attested)
         nothing = "a quorum serves; nothing to recover" + (_how_to_add_emptied(ensemble) if made is None else "")
         show = partial(_show, wait=given["wait"])
         show_and_found(ctx, ensemble, given, made, nothing=nothing, show=show, carry_out=carry_out)

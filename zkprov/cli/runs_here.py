@@ -11,6 +11,9 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.overall import Condition
 from zkprov.cli.run_command import open_journal
 from zkprov.model.errors import ZkprovError
+from zkprov.plan.plan import HEAL
+from zkprov.plan.run_state import State
+from zkprov.plan.step import SPLIT_STEPS
 from zkprov.reports.repair_advice import UnfinishedRepair
 from zkprov.reports.run_advice import RunsHere, fence_holders
 
@@ -35,6 +38,7 @@ def runs_here(ctx: click.Context, health: Health) -> RunsHere:
 
 
 def _read(journal: Journal, survey: Survey) -> RunsHere:
+    from zkprov.engine.left_fences import remedy_without_plan
     from zkprov.engine.open_run import find_open_run
     from zkprov.engine.resume.repair import can_repair, unneeded_members
     from zkprov.operations.registry import HANDLERS
@@ -43,10 +47,12 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
         return RunsHere(repair=repair)
     run = find_open_run(survey, journal, survey.ensemble, HANDLERS)
     if run is None:
-        return RunsHere(fences=_remedies_of_fences(journal, survey))
+        has_no_plan = any(remedy_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
+        return RunsHere(fences=_remedies_of_fences(journal, survey), needs_all_hosts=has_no_plan)
     found = journal.step_in_hand(survey.ensemble)
     if found is None or found[0].id != run.run:
-        return RunsHere(run)
+        known = journal.get_run(run.run)
+        return RunsHere(run, is_aborted=known is not None and known.kind == HEAL and known.state is State.ABORTED)
     record, step = found
     return RunsHere(run, can_repair(record.plan, step, survey), unneeded_members(record.plan, step))
 
@@ -54,7 +60,6 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
 def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
     from zkprov.operations.recover.abort import has_moved_data
     from zkprov.operations.recover.steps import unfinished_recovery
-    from zkprov.plan.run_state import State
 
     begun = unfinished_recovery(journal, survey.ensemble)
     if begun is None:
@@ -63,8 +68,8 @@ def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair |
     return UnfinishedRepair(
         f"the {recovery.noun}",
         recovery.command,
-        (recovery.host,) if begun.moved else recovery.hosts,
-        may_abort=not has_moved_data(begun, lambda: survey),
+        begun.needed_hosts,
+        may_abort=not has_moved_data(begun, survey),
         running=record is not None and journal.with_killed_stopped(record).state is State.RUNNING,
     )
 
@@ -72,9 +77,6 @@ def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair |
 def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
     from zkprov.engine.open_run import find_own_run
     from zkprov.operations.registry import HANDLERS
-    from zkprov.plan.plan import HEAL
-    from zkprov.plan.run_state import State
-    from zkprov.plan.step import SPLIT_STEPS
 
     record = find_own_run(journal, survey.ensemble, HANDLERS)
     if record is None:

@@ -333,9 +333,7 @@ def _next(health: Health, here: RunsHere) -> list[str]:
     seen = health.topology.survey.servers
     following += [str(f.disk) for f in seen if f.disk.outcome is Outcome.ANOTHERS and not f.up][:3]
     following += _address_changes(health.topology)
-    following += about_fences(here)
-    if known is not None and known.founding and not here.fences:
-        following.append("zkprov bootstrap  continues the bootstrap, which is unfinished")
+    following += about_fences(health, here)
     owed = [r for r in (known.retired if known else ()) if r.fate == LEFT_BEHIND]
     following += [step for r in owed[:3] for step in _open_work(r, health.topology)]
     if seen and all(not f.up and f.disk.outcome is Outcome.ABSENT for f in seen):

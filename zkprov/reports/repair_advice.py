@@ -6,12 +6,11 @@ has ended, so this advice replaces all other commands.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import NamedTuple
 
 from zkprov.checks.health import Health
 from zkprov.checks.topology import how_to_bring_back
-from zkprov.model.facts import Outcome, Survey
+from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
 
 
 class UnfinishedRepair(NamedTuple):
@@ -42,13 +41,8 @@ def about_repair(health: Health, repair: UnfinishedRepair) -> list[str]:
 
 def steps_before(health: Health, repair: UnfinishedRepair) -> list[str]:
     """What the operator must do before the run can continue."""
-    if unread := _unread_hosts(health.topology.survey, repair.hosts):
-        return [f"make {', '.join(unread)} reachable for zkprov"]
+    if unread := unread_hosts(health.topology.survey, repair.hosts):
+        return how_to_reach(unread)
     if repair.needs_leader and not health.leaders:
         return [how_to_bring_back(health.topology)]
     return []
-
-
-def _unread_hosts(survey: Survey, names: Sequence[str]) -> list[str]:
-    read = (Outcome.OK, Outcome.ABSENT, Outcome.NOT_ASKED)
-    return [facts.name for facts in survey.servers if facts.name in names and facts.disk.outcome not in read]

@@ -9,8 +9,10 @@ from zkprov.checks.health import Health
 from zkprov.checks.lost_quorum import not_serving, ways_to_quorum
 from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.topology import how_to_bring_back
+from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
 from zkprov.model.facts import Survey
 from zkprov.model.ledger_entries import OpenRun
+from zkprov.model.shell import shell_command
 from zkprov.reports.repair_advice import UnfinishedRepair, steps_before
 
 REBUILDS = ("zkprov recover", "zkprov backup restore")
@@ -23,6 +25,8 @@ class RunsHere(NamedTuple):
     `repairs`: whether `resume` can continue it while the ensemble has no leader
     `unneeded`: the members that need not serve before `resume`; None if the journal lacks the plan
     `fences`: host → what to do about the fence that another run has there
+    `needs_all_hosts`: whether a fence is that of a run without a plan, such as a bootstrap
+    `is_aborted`: whether the run was aborted here, while the ledger could not be written
     `repair`: an unfinished run that began without a quorum; then the other values are not set
     """
 
@@ -30,6 +34,8 @@ class RunsHere(NamedTuple):
     repairs: bool = False
     unneeded: frozenset[int] | None = None
     fences: Mapping[str, str] = {}
+    needs_all_hosts: bool = False
+    is_aborted: bool = False
     repair: UnfinishedRepair | None = None
 
 
@@ -50,6 +56,10 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
         who = ledger.lock_holder.partition(" ")[0] if ledger and ledger.lock_holder else run.who
         return [
             f"zkprov status  again in 10 s: run {run.run} of {who} is running (step {run.step}), or was just killed"
+        ]
+    if here.is_aborted and health.leaders:
+        return [
+            shell_command("zkprov abort {} --ledger-only", run.run) + "  ends it in the ledger too; it was aborted here"
         ]
 
     first, later = _repairs_around_resume(health, here)
@@ -83,5 +93,13 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], l
     return [bring_back], []
 
 
-def about_fences(here: RunsHere) -> list[str]:
-    return list(dict.fromkeys(line for remedy in here.fences.values() for line in remedy.splitlines()))
+def about_fences(health: Health, here: RunsHere) -> list[str]:
+    """What to do about the fences on hosts, and about an unfinished bootstrap, which may have no fence at the moment."""
+    survey = health.topology.survey
+    ledger = ledger_of(survey)
+    is_founding = ledger is not None and ledger.founding
+    steps = list(dict.fromkeys(line for remedy in here.fences.values() for line in remedy.splitlines()))
+    if is_founding and not steps:
+        steps = ["zkprov bootstrap  continues the bootstrap, which is unfinished"]
+    needed = [facts.name for facts in survey.servers] if is_founding or here.needs_all_hosts else []
+    return [*how_to_reach(unread_hosts(survey, needed)), *steps]

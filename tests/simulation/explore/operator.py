@@ -24,7 +24,6 @@ READING_S = 15.0
 """How long the operator reads before each command. The lock of a killed run has ended by then."""
 MOST_COMMANDS = 14
 STATUS = ("status",)
-RECOVER = ("recover",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
 HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap"})
 _NOT_FOLLOWED = (BESIDE_US, TREES, "zkprov salvage")
@@ -52,9 +51,9 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             raise Violation(Promise.NO_DEAD_END, _story(done, "nothing new is suggested"))
 
         words = untried[0]
-        if words is None and is_repaired and RECOVER in untried:
+        if words is None and is_repaired:
             # no repair brings a wiped disk back
-            words = RECOVER
+            words = next((words for words in untried if words and words[0] == "recover"), None)
         if words is None and is_repaired:
             skipped_in.add(state)
             words = next(filter(_risks_nothing, untried), None)
@@ -84,7 +83,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
 def _advice(outcome: Outcome) -> list[Words | None]:
     """The suggestions in their order; None for a manual step."""
     plan = outcome.plan
-    if "--plan" in outcome.words and plan is not None and plan.split is not None:
+    if {"--plan", "--dry-run"}.intersection(outcome.words) and plan is not None and plan.split is not None:
         return [("heal", "--keep", plan.split.keep)]
     lines = () if outcome.killed else outcome.suggestions
     return [words for line in lines if not line.startswith(_NOT_FOLLOWED) for words in _parts(line)]

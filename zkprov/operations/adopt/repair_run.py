@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
 
 import msgspec
 
 from zkprov.checks.newcomers import ledger_of
+from zkprov.checks.unread_hosts import how_to_reach
 from zkprov.checks.zoo_cfg_digests import renewed
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.gates import GateFailed
@@ -88,7 +88,8 @@ class RepairRun(RepairSteps):
         evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
         self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
         headline, stands = f"Aborted run {self.plan.id}.", "the repair may be incomplete; restart no server"
-        following = (_how_to_reach(left), COMMAND) if left else (COMMAND,)
+        serves = any(facts.serving for facts in self.ensemble.survey(clients=False).servers)
+        following = (*how_to_reach(left), *(() if serves else ("zkprov status",)), COMMAND)
         result = Result(self.plan.id, State.ABORTED, 4, headline, tuple(evidence), stands=stands, next=following)
         return emit_run_ended(self, result)
 
@@ -104,7 +105,7 @@ class RepairRun(RepairSteps):
             self.take_steps(first, len(plan.steps))
             if left := self._release_hosts():
                 what = f"{', '.join(left)} could not be reached and still has this run's fence"
-                raise InterruptedRun(what, remedy=_how_to_reach(left))
+                raise InterruptedRun(what, remedy=how_to_reach(left)[0])
         except (GateFailed, ZkprovError) as wrong:
             return self._stopped_result(wrong)
         except Exception:
@@ -146,10 +147,6 @@ class RepairRun(RepairSteps):
             except ZkprovError:
                 left.append(name)
         return left
-
-
-def _how_to_reach(names: Sequence[str]) -> str:
-    return f"make {', '.join(names)} reachable for zkprov"
 
 
 def _acts_of(plan: Plan) -> bytes:

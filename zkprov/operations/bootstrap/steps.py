@@ -222,5 +222,5 @@ def resumable(again: str) -> Iterator[None]:
     except NotHealthyError as error:
         remedy = remedy_of(error) or again
         if again.partition("  ")[0] not in remedy:
-            remedy += f"; then: {again}"
+            remedy += f"\n{again}"
         raise InterruptedRun(error.problem, place=error.place, remedy=remedy) from None

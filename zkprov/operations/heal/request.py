@@ -12,9 +12,11 @@ from zkprov.checks.digests import awaits_digest
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents import Shape
 from zkprov.checks.leaders import one_leader
-from zkprov.checks.server_reports import own_list
+from zkprov.checks.observer_masters import leader_followed
+from zkprov.checks.server_reports import member_at, own_list
 from zkprov.checks.sides import LETTERS, Side, by_data, sides_of
 from zkprov.checks.topology import Topology
+from zkprov.checks.unread_hosts import how_to_reach
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal import Journal
 from zkprov.ensemble.dependents import watch_brokers
@@ -24,7 +26,7 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
-from zkprov.model.facts import Identity, Survey
+from zkprov.model.facts import Identity, ServerFacts, Survey
 from zkprov.model.split_brain import BY_DATA
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
@@ -115,11 +117,32 @@ def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered:
         sides = tuple(msgspec.structs.replace(s, members=kept.members if kept else s.members) for s in sides)
     if len(sides) < 2:
         return None
+    _check_leaders_answer(sides, survey)
     unread = frozenset(
         s.name for s in sides if s.identity is None and not s.leader and not disks.keys() & set(s.servers)
     )
     proposal = propose(sides, unread=unread, remembered=remembered, by_data=told_by == BY_DATA)
     return HealSurvey(health, sides, proposal, told_by)
+
+
+def _check_leaders_answer(sides: Sequence[Side], survey: Survey) -> None:
+    """Raises NotHealthyError if servers follow a leader that does not answer. Their configuration is then unknown."""
+    without_leader = {name for side in sides if not side.leader for name in side.servers}
+    for facts in survey.servers:
+        if facts.serving and facts.name in without_leader and (leader := _silent_leader_of(facts, survey)):
+            what = f"{facts.name} follows {leader}, which does not answer, so their side cannot be judged"
+            remedy = "\n".join((*how_to_reach([leader]), "zkprov heal --plan"))
+            raise NotHealthyError(what, place="sides", remedy=remedy)
+
+
+def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
+    """The name of the server's leader if that does not answer; otherwise empty. Two sides may use the same ids."""
+    own, followed = own_list(facts), leader_followed(facts, survey)
+    for other in survey.servers:
+        line = member_at(own, other) if own is not None and not other.up else None
+        if line is not None and line.id == followed:
+            return other.name
+    return ""
 
 
 def servers_without_leader(survey: Survey) -> frozenset[str]:

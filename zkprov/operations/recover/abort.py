@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
+from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
 from zkprov.engine.events import Events
 from zkprov.engine.result import Result
 from zkprov.engine.runner import Runner
@@ -30,7 +29,9 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     record = runner.journal.get_run(begun.id)
     if record is not None:
         runner.take_process_lock(record.id, record.attempt)
-    if has_moved_data(begun, lambda: runner.ensemble.survey(clients=False)):
+    survey = runner.ensemble.survey(clients=False)
+    if has_moved_data(begun, survey):
+        go_on = "\n".join((*how_to_reach(unread_hosts(survey, begun.needed_hosts)), go_on))
         if begun.recovery.restore:
             go_on += "\nzkprov backup list    shows other backups; a restore of one replaces it"
         raise BusyError(f"its {noun} has moved data aside, and cannot be aborted", place=name, remedy=go_on)
@@ -47,8 +48,8 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     )
 
 
-def has_moved_data(begun: UnfinishedRecovery, look: Callable[[], Survey]) -> bool:
+def has_moved_data(begun: UnfinishedRecovery, survey: Survey) -> bool:
     """Whether it is too late for `abort`."""
     if begun.recovery.restore:
         return begun.moving
-    return begun.restored or bool(hosts_moved_aside(begun.recovery, look()))
+    return begun.restored or bool(hosts_moved_aside(begun.recovery, survey))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
@@ -9,9 +11,10 @@ from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.shell import shell_command
-from zkprov.operations.recover.confirmations import Attested
+from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
 from zkprov.operations.recover.plan import plan_recovery
 from zkprov.operations.recover.release import with_release
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 APART_S = 0.4
@@ -44,6 +47,24 @@ def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
         return made
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in made.survivors}
     return with_release(made, releases, ensemble.inventory_host(made.host).release or "")
+
+
+def look_again(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> UnfinishedRecovery | Refusal:
+    """The unfinished recovery as it continues. It restores the backup again if the first server has lost its copy.
+
+    The operator must confirm that loss, because a disk that is only not mounted may have newer writes.
+    """
+    name = begun.recovery.host
+    if not begun.restored or not has_empty_disk(ensemble.survey(clients=False).by_name(name)):
+        return begun
+    if name in attested.wiped:
+        return msgspec.structs.replace(begun, restored=False)
+    ways = (
+        ("", f"if the disk of {name} is only not mounted, mount it, then: zkprov recover"),
+        (shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
+    )
+    evidence = (f"its backup {begun.backup} can be restored again; later writes are then lost",)
+    return Refusal("R5", f"{name} has lost the data that the recovery has restored.", evidence, ways)
 
 
 def release_on(ensemble: Ensemble, name: str) -> str:

@@ -13,6 +13,7 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.checks.server_reports import client_of
+from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
 from zkprov.engine.active_run import BaseRun
 from zkprov.engine.journal import Journal
 from zkprov.engine.result import Result
@@ -297,7 +298,8 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     # a connect string would lack the voters that are still to come; their `add-node` prints it
     clients = msgspec.structs.replace(clients_after(runner.ensemble, plan), members_changed=False, connect_string=None)
     later = f"zkprov add-node {' '.join(joins.later)} --wait  waits for the newcomer period (R2)"
-    return msgspec.structs.replace(result, clients=clients, next=(later, *result.next))
+    first = how_to_reach(unread_hosts(runner.ensemble.survey(clients=False), joins.later))
+    return msgspec.structs.replace(result, clients=clients, next=(*first, later, *result.next))
 
 
 def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan:

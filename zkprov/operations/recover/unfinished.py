@@ -38,6 +38,11 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
         return f"{RECOVERED}{self.backup.partition('-')[0].lower()}"
 
     @property
+    def needed_hosts(self) -> tuple[str, ...]:
+        """The hosts without which it cannot continue."""
+        return (self.recovery.host,) if self.moved else self.recovery.hosts
+
+    @property
     def emptied(self) -> dict[str, str]:
         """Host → the label with which a restore has certainly moved its data aside."""
         recovery = self.recovery

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from zkprov.engine.abort import with_missing_members
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.handler import StepHandler, nothing_to_undo
 from zkprov.engine.result import Result
@@ -81,9 +82,10 @@ class UpgradeHandler(RollingHandler):
         """Adds the release of each member, and how to complete or roll back an upgrade."""
         result = super().aborted(run, step, live, undone, fenced)
         mixed, again = _releases(run.plan, runs_now(run.ensemble, run.plan, step))
-        following = (*result.next, *again)
-        stands = f"{result.stands}; {mixed}"
-        return msgspec.structs.replace(result, exit_code=4 if following else 0, stands=stands, next=following)
+        result = msgspec.structs.replace(result, stands=f"{result.stands}; {mixed}", next=(*result.next, *again))
+        if not result.next:
+            return result
+        return msgspec.structs.replace(with_missing_members(run, result), exit_code=4)
 
 
 def _running_releases(run: ActiveRun, step: Step) -> dict[int, str]:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple, Protocol
 
 from zkprov.checks.topology import topology_of
+from zkprov.engine.active_run import RunContext
+from zkprov.engine.handler import Handler
 from zkprov.engine.left_fences import last_attempt_of_ended, remedy_without_plan
 from zkprov.engine.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
@@ -20,8 +23,10 @@ from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind
 
-if TYPE_CHECKING:
-    from zkprov.engine.runner import Runner
+
+class _Runner(RunContext, Protocol):
+    handlers: Mapping[str, Handler]
+    lock_timeout_s: float
 
 
 class LeftFence(NamedTuple):
@@ -32,7 +37,7 @@ class LeftFence(NamedTuple):
     attempt: int
 
 
-def clean_up(runner: Runner, ledger: Ledger, only: str) -> Result | None:
+def clean_up(runner: _Runner, ledger: Ledger, only: str) -> Result | None:
     """Removes the fences of ended runs, and the joiners that never became members. Returns None if there is no such fence.
 
     `only`: the run that is meant; empty for any. By naming a run, the operator confirms that it is over.
@@ -59,7 +64,7 @@ def clean_up(runner: Runner, ledger: Ledger, only: str) -> Result | None:
     )
 
 
-def _left_fences(runner: Runner, only: str) -> list[LeftFence]:
+def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
     """Those on the hosts that answer."""
     ensemble = runner.ensemble
 
@@ -80,7 +85,7 @@ def _left_fences(runner: Runner, only: str) -> list[LeftFence]:
     return fences
 
 
-def _clean_host(runner: Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
+def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
     """Returns what was done, in words. `last_plan`: that of the ledger's last run, if no other client can have written it."""
     record = runner.journal.get_run(fence.run)
     plan = record.plan if record is not None else last_plan
@@ -103,7 +108,7 @@ def _clean_host(runner: Runner, ledger: Ledger, fence: LeftFence, last_plan: Pla
     return done
 
 
-def _is_left_joiner(runner: Runner, ledger: Ledger, plan: Plan, name: str) -> bool:
+def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> bool:
     """Whether the plan starts a joiner on this host, and neither its id nor the host belongs to a member."""
     start = next((step for step in plan.steps if step.kind is StepKind.START and step.host == name), None)
     if start is None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from zkprov.checks.overwritten import REPAIR
 from zkprov.checks.verdict import GateResult
 from zkprov.engine.active_run import ActiveRun, RunContext
 from zkprov.engine.closing_events import emit_write_pauses
@@ -206,6 +207,8 @@ class Executor(ActiveRun):
             return Result(self.plan.id, State.UNDONE, code, headline, evidence, undone or "", stands, (*advice, *left))
         self._try_state(State.STOPPED, self.plan.owner(step).number)
         others = self.handler.commands_without_dead(self, step)
+        if REPAIR in advice:
+            advice, others = self.handler.before_repair(self), ("zkprov abort", REPAIR)
         if undone is not None:
             self.stands, others = "", others or ("zkprov abort",)
         stands = self.handler.left_standing(self, step)

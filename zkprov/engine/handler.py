@@ -111,6 +111,10 @@ class Handler:
         """Commands that leave out a failed member, because `resume` would wait for it forever."""
         return ()
 
+    def before_repair(self, run: ActiveRun) -> list[str]:
+        """The first advice if a gate finds an overwritten zoo.cfg. `adopt` cannot repair that while the run is unfinished."""
+        return ["zkprov abort"]
+
     def known(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
         """The plan of a run in the ledger, without values that any client could have written. Raises `ValueError` for an invalid one."""
         return plan

@@ -91,9 +91,16 @@ class Runner:
         self.acceptance = Acceptance(ensemble, journal, handlers)
         self._current_run = ""
         self._process_lock = journal.process_lock()
+        self._killed: tuple[str, int] | None = None
+        """The run and attempt whose lock this runner has taken over from a killed process."""
 
     def close(self) -> None:
         """Lets other processes continue the runs of this one."""
+        # only the lock shows that a run was killed, so without it the run would count as running forever
+        with contextlib.suppress(ZkprovError):
+            record = self.journal.get_run(self._killed[0]) if self._killed else None
+            if record is not None and record.state is State.RUNNING and (record.id, record.attempt) == self._killed:
+                self.journal.finish(record.id, State.STOPPED, self.clock.now())
         self._process_lock.close()
 
     def give_up(self) -> None:
@@ -372,7 +379,10 @@ class Runner:
 
     def take_process_lock(self, run: str, attempt: int) -> None:
         """Raises `BusyError` if another process of this machine is at the same attempt. May be repeated."""
+        was_killed = self._process_lock.is_abandoned(run, attempt)
         self._process_lock.take(run, attempt, self.who)
+        if was_killed:
+            self._killed = run, attempt
         self._current_run = run
 
     def _open_run(self, plan: Plan, client: KazooClient, ledger: Ledger, head: int, attempt: int) -> Executor:

@@ -9,7 +9,8 @@ from functools import partial
 import msgspec
 
 from zkprov.checks.health import Health
-from zkprov.checks.topology import topology_of
+from zkprov.checks.lost_quorum import not_serving
+from zkprov.checks.topology import how_to_bring_back, topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import aborted_result
 from zkprov.engine.active_run import ActiveRun, PlanRun
@@ -207,6 +208,11 @@ class AdoptHandler(RollingHandler):
 
     def undo(self, run: ActiveRun, step: Step, asked: bool) -> str | None:
         return undo_adoption(run, step, asked)
+
+    def before_repair(self, run: ActiveRun) -> list[str]:
+        # a member that was away when the configuration became dynamic has a static zoo.cfg too, until it rejoins
+        topology = topology_of(run.ensemble.survey(clients=False))
+        return [how_to_bring_back(topology)] if not_serving(topology) else super().before_repair(run)
 
     def known(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
         hosts = {x.server.id: x.host for x in plan.restarted}

@@ -66,6 +66,12 @@ class Sequences(RuleBasedStateMachine):
     def change(self, command: str, trigger: str | None, picks: tuple[int, int]) -> None:
         self._play(picks, command, *filter(None, [trigger]))
 
+    @rule(command=st.sampled_from((*WITH_SPARES, *ON_MEMBERS)), trigger=TRIGGERS, picks=PICKS)
+    def repair_then_change(self, command: str, trigger: str | None, picks: tuple[int, int]) -> None:
+        """Without this rule, most changes after the first fault would be refused."""
+        self._play(picks, "follow all")
+        self.change(command, trigger, picks)
+
     @rule(command=st.sampled_from(("resume", "abort", "elsewhere resume")), trigger=TRIGGERS, picks=PICKS)
     def continue_run(self, command: str, trigger: str | None, picks: tuple[int, int]) -> None:
         self._play(picks, command, *filter(None, [trigger]))

@@ -47,7 +47,8 @@ from zkprov.ensemble.moved_members import look_where_it_is, look_where_they_are
 from zkprov.ensemble.reconfig_rights import rights_remedy
 from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.tasks import at_once
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.facts import Survey
 from zkprov.model.ledger_entries import OpenRun
 from zkprov.model.server import HostPort
 from zkprov.plan.options import check_options
@@ -153,14 +154,22 @@ class Runner:
                 self._check_time(plan, 1)
                 attempt = self._next_attempt(plan, standing)
                 self.begin(plan, 1, attempt)
-                try:
-                    ensure_ledger(self.ensemble, ledger, plan, survey)
-                    run = self._open_run(plan, client, ledger, 1, attempt)
-                except ZkprovError:
-                    self.journal.finish(plan.id, State.ABORTED, self.clock.now())
-                    raise
+                run = self._open_new_run(plan, client, ledger, survey, attempt)
                 run.gates.keep(survey, ended)
                 return self._carry_out(run, 1, endpoints)
+
+    def _open_new_run(self, plan: Plan, client: KazooClient, ledger: Ledger, survey: Survey, attempt: int) -> Executor:
+        """Like `_open_run`. If that fails, the run ends in the journal, unless the ledger may have it."""
+        may_be_recorded = False
+        try:
+            ensure_ledger(self.ensemble, ledger, plan, survey)
+            may_be_recorded = True
+            return self._open_run(plan, client, ledger, 1, attempt)
+        except ZkprovError as problem:
+            # a write that got no answer can still be committed by the next leader
+            is_undecided = may_be_recorded and isinstance(problem, NoAnswerError)
+            self.journal.finish(plan.id, State.STOPPED if is_undecided else State.ABORTED, self.clock.now())
+            raise
 
     def _next_attempt(self, plan: Plan, standing: RunDocument | None) -> int:
         """A plan that was undone or aborted may be applied again. It must not reuse the names of the folders that it moved aside."""

@@ -11,7 +11,7 @@ from zkprov.ensemble import lock
 from zkprov.ensemble.acls import CONFIG, LEDGER, acl_of, kazoo_acls
 from zkprov.ensemble.clock import Clock, sleep
 from zkprov.model.acls import WRITE, writers
-from zkprov.model.errors import NotAllowed, NotHealthyError, ZkprovError
+from zkprov.model.errors import NoAnswerError, NotAllowed, NotHealthyError, ZkprovError
 from zkprov.model.printable import printable
 from zkprov.model.server_settings import UPGRADING
 
@@ -180,7 +180,13 @@ class LedgerRequests:
     @contextlib.contextmanager
     def _translating_errors(self, what: str, remedy: str = "zkprov status") -> Iterator[None]:
         """`remedy`: for an error that has none of its own."""
-        from kazoo.exceptions import BadVersionError, KazooException, NodeExistsError, NoNodeError
+        from kazoo.exceptions import (
+            BadVersionError,
+            KazooException,
+            NodeExistsError,
+            NoNodeError,
+            OperationTimeoutError,
+        )
         from kazoo.handlers.threading import KazooTimeoutError
 
         try:
@@ -196,7 +202,7 @@ class LedgerRequests:
                     "zkprov grant"
                 )
                 raise NotAllowed(may_not, place=what, remedy=permit) from None
-            if name == "OperationTimeoutError":
-                raise NotHealthyError("the ensemble did not answer in time", place=what, remedy=remedy) from None
+            if isinstance(wrong, (OperationTimeoutError, *lock.lost_connection_errors())):
+                raise NoAnswerError("the ensemble did not answer in time", place=what, remedy=remedy) from None
             refused = f"the ensemble refused a write: {name} {wrong}".rstrip()
             raise NotHealthyError(refused, place=what, remedy=REMEDIES.get(name, remedy)) from None

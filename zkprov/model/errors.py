@@ -65,6 +65,10 @@ class UnreachableError(NotHealthyError):
         self.outcome = outcome
 
 
+class NoAnswerError(NotHealthyError):
+    """The ensemble did not answer a request in time. A write may still be carried out."""
+
+
 class NotAllowed(NotHealthyError):
     """The ensemble does not allow this write for zkprov's identity."""
 

@@ -68,6 +68,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
 
         is_first = bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
         tried.add((words, state))
+        stage.wait(_told_to_wait_s(last, words))
         last = run(words)
         done.append(shlex.join(words))
         if not _is_question(last) and (
@@ -111,6 +112,13 @@ def _pasted(suggestion: str) -> Words | None:
     if not command.startswith("zkprov ") or _TO_FILL_IN.search(command):
         return None
     return tuple(shlex.split(command))[1:]
+
+
+def _told_to_wait_s(last: Outcome, words: Words) -> float:
+    """The time in a suggestion such as `zkprov replace-node zk1 zk6  again, in 14 min`, which is rounded."""
+    lines = (line for line in last.suggestions if _pasted(line) == words)
+    found = re.search(r"again, in (\d+) min", next(lines, ""))
+    return 60.0 * (int(found[1]) + 1) if found else 0.0
 
 
 def _is_refused(outcome: Outcome) -> bool:

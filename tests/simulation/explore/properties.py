@@ -74,6 +74,7 @@ class CheckedStage(SimulatedStage):
         super().__init__(setup)
         self.newcomers = truth.Newcomers(self.world)
         self.faults: list[Fault] = []
+        self.fault_at = 0.0
         self.commands = 0
         self.outcomes: list[Outcome] = []
         self._may_lose_writes = False
@@ -109,6 +110,7 @@ class CheckedStage(SimulatedStage):
         is_first_wipe = fault.verb == "wipe" and all(earlier.verb != "wipe" for earlier in self.faults)
         super().cause(fault)
         self.faults.append(fault)
+        self.fault_at = self.world.now
         self._may_lose_writes |= fault.verb in FOREIGN_CHANGES or (fault.verb == "wipe" and self._empty_servers_vote)
         if fault.verb in ("wipe", "restore"):
             # a new ensemble has a single voter at first
@@ -126,14 +128,17 @@ class CheckedStage(SimulatedStage):
     def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
         world = self.world
         was_well = is_healthy(world) and truth.is_undisturbed(world) and not self._may_lose_writes
-        was_well = was_well and not truth.open_run(world) and not truth.fenced_members(world)
+        was_well = (
+            was_well
+            and not truth.has_overwritten_zoo_cfg(world)
+            and not truth.open_run(world)
+            and not truth.fenced_members(world)
+        )
         faults_before, commands_before, config_before = len(self.faults), self.commands, live_config(world)
         self.commands += 1
         watcher = _Watcher(self, words, listener)
         on_disks, ends = acknowledged_on_disks(world) if words[0] in REPAIRS else {}, tuple(world.acknowledged)
         outcome = super().run(words, operator, watcher)
-        if outcome.events or watcher.acts:
-            self._note_purpose(words)
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends)
             self._kept_writes.forget(
@@ -151,13 +156,13 @@ class CheckedStage(SimulatedStage):
                 _check_no_false_alarm(outcome)
         return outcome
 
-    def _note_purpose(self, words: Sequence[str]) -> None:
+    def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
             self._purpose = words
         self._may_lose_writes |= words[0] in REPAIRS - {"bootstrap"}
 
     def before_act(self, words: Sequence[str]) -> None:
-        self._note_purpose(words)
+        self.note_purpose(words)
         self.newcomers.note(founders=truth.ledger(self.world) is None)
         self._before = self._now()
 
@@ -187,6 +192,8 @@ class CheckedStage(SimulatedStage):
             return None
         if purpose in REMOVALS and before.spare >= 1 > after.spare and not self._hands_over(before, after):
             return Promise.SPARE_KEPT
+        if (entries := truth.ledger(self.world)) is not None and entries.founding:
+            return None  # an unfinished bootstrap has no data to lose, whichever command continues it
         newcomers = {machine.host.id or 0 for machine in self.newcomers.machines}
         promoted = after.config.voters - before.config.voters
         if self._counts_newcomers and promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
@@ -309,6 +316,8 @@ class _Watcher:
     def on_point(self, point: str, running: Running) -> None:
         self._running = running
         when, _, act = point.partition(" ")
+        if act == "journal begin":
+            self._stage.note_purpose(self._words)
         is_judged = not act.startswith(RECORDS) or act.startswith(("write-list", "write-dynamic-file", "write-myid"))
         if is_judged and when == "after":
             self.acts.append(act)

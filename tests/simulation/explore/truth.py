@@ -7,6 +7,7 @@ from tests.simulation.journal import JournalFile
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
+from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.ledger_entries import LedgerEntries
 from zkprov.model.members import Members
 from zkprov.model.quorum import tolerated_failures
@@ -36,6 +37,12 @@ def fenced_members(world: World) -> list[str]:
     config = live_config(world)
     members = config.ids if config else frozenset()
     return [machine.name for machine in world.machines.values() if machine.fence and machine.host.id in members]
+
+
+def has_overwritten_zoo_cfg(world: World) -> bool:
+    """Whether a server runs with a dynamic configuration that its zoo.cfg no longer names."""
+    dynamic = (server.machine for server in world.servers if server.config.version and server.reconfig_enabled)
+    return any(POINTER not in machine.files.get(machine.host.zoo_cfg, POINTER) for machine in dynamic)
 
 
 def working_servers(world: World) -> frozenset[int]:

@@ -10,6 +10,7 @@ import pytest
 from zkprov.ensemble import local_disks
 from zkprov.ensemble.local_disks import LocalDisks
 from zkprov.hosts.local import processes
+from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess
 from zkprov.model.disk_facts import Peer
 from zkprov.model.inventory import InventoryHost
@@ -95,3 +96,11 @@ def test_a_server_whose_configuration_has_another_name_is_no_server_without_one(
     machine["servers"] = [ServerProcess(7, 1, str(kafkas))]
     found = LocalDisks([one]).of_look().read(one).value
     assert found is not None and str(kafkas) in found.server_elsewhere
+
+
+def test_reads_the_run_in_the_fence(machine: dict[str, Any], tmp_path: Path) -> None:
+    fenced, free = host(tmp_path, 1, 2888), host(tmp_path, 2, 2890)
+    LocalHost(fenced).fence("4f1c00", 2)
+    look = LocalDisks([fenced, free]).of_look()
+    disks = [look.read(one).value for one in (fenced, free)]
+    assert [disk.fence for disk in disks if disk] == ["4f1c00", ""]

@@ -288,3 +288,17 @@ def test_a_host_that_is_not_reached_is_a_fact_with_its_remedy(tmp_path: Path) ->
         "no answer (is it up?)",
     )
     assert look.remedy == "is it up?"
+
+
+@pytest.mark.parametrize(("text", "run"), [(b"4f1c00 2", "4f1c00"), (b"--force 0", ""), (b"\xff", ""), (None, "")])
+def test_reads_the_run_in_the_fence(
+    text: bytes | None, run: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("zkprov.observe.host.remote.CONTROL", str(tmp_path / "control"))
+    for folder in ("conf", "control/zk1"):
+        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "conf/zoo.cfg").write_text(STATIC)
+    if text is not None:
+        (tmp_path / "control/zk1/run").write_bytes(text)
+    disk = look_remote(Here(), host(tmp_path)).disk.value
+    assert disk is not None and disk.fence == run

@@ -124,6 +124,8 @@ def _told_to_wait_s(last: Outcome, words: Words) -> float:
 def _is_refused(outcome: Outcome) -> bool:
     """Whether a command that should change something has not even begun."""
     has_begun = outcome.result is not None or any(event.kind == "mend" for event in outcome.events)
+    # a recovery has no result; with exit code 7, it has met a problem that only the operator can solve
+    has_begun = has_begun or (outcome.exit_code == 7 and _advice(outcome)[:1] == [None])
     return bool(outcome.exit_code) and not has_begun and outcome.name not in ONLY_LOOK
 
 
@@ -154,9 +156,10 @@ def _state(stage: CheckedStage) -> object:
         (bool(m.server), bool(m.server and m.server.serves), bool(m.data), bool(m.fence), m.disabled, m.release)
         for m in world.machines.values()
     )
+    divergences = tuple(m.data.divergence for m in world.machines.values() if m.data)
     step = entries.open_run.step if entries and entries.open_run else 0
     journals = tuple(map(truth.is_open_in, stage.journals.values()))
-    return str(live_config(world)), machines, step, journals, len(stage.faults)
+    return str(live_config(world)), machines, divergences, step, journals, len(stage.faults)
 
 
 def _story(done: Sequence[str], end: str) -> str:

@@ -126,7 +126,10 @@ def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered:
 
 
 def _check_leaders_answer(sides: Sequence[Side], survey: Survey) -> None:
-    """Raises NotHealthyError if servers follow a leader that does not answer. Their configuration is then unknown."""
+    """Raises NotHealthyError if servers follow a leader that does not answer.
+
+    That leader, and other servers of its configuration, would be left out of the repair.
+    """
     without_leader = {name for side in sides if not side.leader for name in side.servers}
     for facts in survey.servers:
         if facts.serving and facts.name in without_leader and (leader := _silent_leader_of(facts, survey)):
@@ -138,11 +141,13 @@ def _check_leaders_answer(sides: Sequence[Side], survey: Survey) -> None:
 def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
     """The name of the server's leader if that does not answer; otherwise empty. Two sides may use the same ids."""
     own, followed = own_list(facts), leader_followed(facts, survey)
-    for other in survey.servers:
-        line = member_at(own, other) if own is not None and not other.up else None
-        if line is not None and line.id == followed:
-            return other.name
-    return ""
+    line = own.get(followed) if own is not None and followed is not None else None
+    if own is None or line is None:
+        return ""
+    if silent := next((other for other in survey.servers if not other.up and member_at(own, other) == line), None):
+        return silent.name
+    # a static configuration has no client addresses, by which a silent server could be recognized
+    return "" if any(other.up and other.id == followed for other in survey.servers) else line.address.host
 
 
 def servers_without_leader(survey: Survey) -> frozenset[str]:

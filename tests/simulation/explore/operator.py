@@ -22,6 +22,7 @@ from zkprov.cli import LOOKING, SECTIONS
 
 READING_S = 15.0
 """How long the operator reads before each command. The lock of a killed run has ended by then."""
+SYNC_LIMIT_S = 10.0
 MOST_COMMANDS = 14
 STATUS = ("status",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
@@ -40,6 +41,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
     skipped_in: set[object] = set()
     advice, is_repaired = _advice(last) if stage.is_as_last_seen else [], False
     while len(done) < MOST_COMMANDS:
+        is_fresh_cut = _has_fresh_cut(stage)
         stage.wait(READING_S)
         if _is_all_well(stage) and (done or not advice):
             return _story(done, "healthy")
@@ -66,7 +68,9 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             advice, is_repaired = [following] if following in (("resume",), ("abort",)) else [], True
             continue
 
-        is_first = bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
+        is_first = (
+            not is_fresh_cut and bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
+        )
         tried.add((words, state))
         stage.wait(_told_to_wait_s(last, words))
         last = run(words)
@@ -133,6 +137,12 @@ def _has_unseen_cut(stage: CheckedStage) -> bool:
     """Whether a partition cuts off a machine without a server. No survey shows that; only a command that tests the ports does."""
     running = {server.machine.name for server in stage.world.servers}
     return bool(stage.world.cut) and not any(pair <= running for pair in stage.world.cut)
+
+
+def _has_fresh_cut(stage: CheckedStage) -> bool:
+    """Whether a partition began so shortly before the end of the last command that the servers had not noticed it."""
+    is_partition = bool(stage.faults) and stage.faults[-1].verb == "partition"
+    return is_partition and stage.world.now - stage.fault_at < SYNC_LIMIT_S
 
 
 def _is_question(outcome: Outcome) -> bool:

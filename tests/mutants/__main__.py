@@ -104,7 +104,8 @@ class Measurement:
         # a test that has caught one mutant of a function is likely to catch the next
         function = key.rpartition(" ")[0]
         useful = {name for other, name in memory.hints.items() if other.startswith(f"{function} ")}
-        untried.sort(key=lambda test: (test.name != memory.hints.get(key), test.name not in useful))
+        hint = memory.hints.get(key)
+        untried.sort(key=lambda test: (test.name != hint, not test.is_about(mutant.file), test.name not in useful))
         trial = try_mutant(mutant, untried, memory.traces, effort_s)
         passed.update(test.key for test in trial.passed)
         if trial.caught_by:

@@ -16,12 +16,23 @@ FILES = (
     "tests/cases/test_prove_cases.py",
     "tests/unit/checks/test_newcomers.py",
     "tests/simulation/test_gates.py",
+    "tests/simulation/test_gates_over_time.py",
     "tests/simulation/test_last_moment.py",
     "tests/simulation/test_time_limits.py",
     "tests/simulation/test_undo.py",
     "tests/unit/ensemble/test_reconfig.py",
     "tests/unit/proof",
 )
+OWN_TESTS = {
+    "zkprov/operations/add_node/": "test_add_steps.py",
+    "zkprov/operations/remove_node/": "test_remove_steps.py",
+    "zkprov/engine/executor.py": "test_run_ends.py",
+    "zkprov/engine/gates.py": "simulation/test_gates",
+    "zkprov/ensemble/reconfig.py": "test_reconfig.py",
+    "zkprov/checks/newcomers.py": "test_newcomers.py",
+    "zkprov/proof/": "tests/unit/proof/",
+}
+"""Code → the tests that look at it most closely. They are tried first."""
 MARKS = "not (slow or hypothesis or real)"
 
 
@@ -34,6 +45,9 @@ class FastTest:
         self.is_scenario = self.name.startswith(f"{SCENARIOS}::test_scenarios[")
         text = item.callspec.params["case"].printed if self.is_scenario else item.path.read_text()
         self.key = f"{self.name} {digest(text)}"
+
+    def is_about(self, file: str) -> bool:
+        return any(file.startswith(code) and tests in self.name for code, tests in OWN_TESTS.items())
 
     def passes(self) -> bool:
         # pytest would spend most of the time on the text of a failure

@@ -141,3 +141,15 @@ def test_abort_does_not_wait_for_ever_for_a_new_voter() -> None:
     scene.play("abort")
     assert scene.summary == "aborted; members {1,2,3,4}"
     assert scene.world.now - began >= 30
+
+
+def test_a_file_that_lets_an_empty_server_vote_stops_the_start() -> None:
+    scene = Scene(*THREE)
+    zk4 = scene["zk4"]
+
+    def write_file() -> None:
+        zk4.files[f"{zk4.host.data_dir}/initialize"] = ""
+        scene.world.advance(1)
+
+    scene.play("add zk4", at={"event step.begun": write_file})
+    assert scene.summary == "failed at step 1: joiner; undone; members {1,2,3}"

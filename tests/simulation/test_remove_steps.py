@@ -138,6 +138,11 @@ def test_the_data_of_a_server_that_answers_after_its_stop_stays() -> None:
     assert not zk1.data_aside
 
 
+def test_a_server_that_was_added_again_needs_a_new_plan() -> None:
+    scene = Scene("healthy 4", REMOVE, "at after fence zk1: manually add zk1; wait 5s")
+    assert (scene.acts, scene.last.commands) == ([], ("abort",))
+
+
 def test_a_pause_prevents_the_stop() -> None:
     scene = Scene("healthy 4", REMOVE, "at after fence zk1: zkprov pause --reason incident")
     assert scene.acts == []

@@ -7,12 +7,13 @@ from collections.abc import Callable
 import pytest
 
 from tests.simulation.explore import truth
+from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, state_in_journal, steps_in_records
 from tests.simulation.well_formed import check_well_formed
 from zkprov.engine.journal import NotRecorded
 from zkprov.engine.result import Result
-from zkprov.model.errors import BusyError, NotHealthyError, StaleError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.plan.run_state import State
 
 ADD = "add zk4 --step-timeout 5s"
@@ -143,6 +144,13 @@ def test_a_signal_during_the_undo(scene: Scene) -> None:
     assert scene.last.result.undone == ""
 
 
+def test_a_signal_after_the_undo_says_what_was_undone(scene: Scene) -> None:
+    scene.play(*JOINER_FAILS, at={"before unfence zk4 #2": raises(InterruptedRun("stopped"))})
+    result = result_of(scene, State.STOPPED, 7)
+    assert result.undone.startswith("zk4 is stopped")
+    assert result.stands == ""
+
+
 def test_a_step_that_cannot_be_undone(scene: Scene) -> None:
     scene.play(ADD, "at after reconfig #2: crash zk1")
     result = result_of(scene, State.STOPPED, 7)
@@ -192,3 +200,20 @@ def test_a_failing_gate_is_reported_with_its_evidence_and_its_time(scene: Scene)
     assert reported["evidence"] == [reported["summary"]]
     assert 0 <= reported["elapsed_s"] < 1
     assert (reported["leader"], reported["epoch"], reported["config"]) == (3, 1, "100000000")
+
+
+def test_a_run_reports_the_write_pauses_of_its_canary(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.simulation.edges.servers._IdleCanary.total", 1.23456)
+    monkeypatch.setattr("tests.simulation.edges.servers._IdleCanary.take_longest", lambda _: 0.25)
+    assert scene.play(ADD).result.longest_pause_s == 1.235
+    assert [event["longest_pause_s"] for event in events(scene, "step.done")] == [0.25] * 4
+
+
+def test_the_tasks_of_playbooks_are_events_unless_they_were_skipped(scene: Scene) -> None:
+    plan = scene.play("zkprov plan add-node zk4").plan
+    parts = Parts(scene)
+    parts.run(plan)
+    task = {"host": "zk4", "play": "install", "task": "unpack", "outcome": "ok", "changed": True}
+    parts.ensemble.on_play({**task, "stdout": "not for events"})
+    parts.ensemble.on_play({**task, "outcome": "skipped"})
+    assert [(event.kind, event.evidence) for event in parts.events] == [("play", task)]

@@ -8,9 +8,9 @@ import pytest
 
 from tests.unit import brute_force as oracle
 from tests.unit.proof.test_prove import both_lists, check_witness, members, outage, proof_servers
-from zkprov.proof import exhaustive
-from zkprov.proof.partition import Budget
-from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof
+from zkprov.proof import exhaustive, search
+from zkprov.proof.partition import Budget, GaveUp, share_out
+from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof, all_configs
 from zkprov.proof.prove import Proof, Verdict, prove
 from zkprov.proof.search import ElectionChoice
 from zkprov.proof.witness import ProofCase, Side, Standing
@@ -82,6 +82,60 @@ def test_the_search_for_many_servers_is_exact_and_takes_few_steps(seed: int, mos
             check_witness(proof.witness, servers)
         steps += proof.steps
     assert steps <= most_steps
+
+
+@pytest.mark.parametrize("few", [0, exhaustive.FEW])
+def test_a_division_that_was_given_up_never_counts_as_impossible(few: int, monkeypatch) -> None:
+    def needs_many_steps(first, second, shares, budget, patience):
+        if patience < 10**6:
+            raise GaveUp
+        return share_out(first, second, shares, budget, patience)
+
+    rng = Random(10)
+    examples = [proof_servers(random_servers(rng, 6)) for _ in range(EXAMPLES)]
+    verdicts = [prove(servers).verdict for servers in examples]
+    monkeypatch.setattr(search, "share_out", needs_many_steps)
+    monkeypatch.setattr(exhaustive, "FEW", few)
+    assert [prove(servers).verdict for servers in examples] == verdicts
+
+
+@pytest.mark.parametrize("seen", [True, False])
+def test_a_counterexample_has_only_the_servers_that_it_needs(seen: bool) -> None:
+    """Each of them uses another version, so none is added for the reader. The highest ids are left out first."""
+    lists = [ObservedConfig(members({1, 2, 3, 4, 5}, version=i), f"zk{i}/zoo.cfg") for i in range(1, 6)]
+    servers = [ServerUnderProof(f"zk{i}", i, (own,)) for i, own in enumerate(lists, 1)]
+    alone = (ObservedConfig(members({6}), "zk6/zoo.cfg"),)
+    case = ProofCase([*servers, ServerUnderProof("zk6", 6, alone, seen=seen)])
+    witness = case.witness((0b11111, 0b100000), not seen, Budget(100))
+    assert [sorted(side.ids) for side in witness.sides] == [[1, 2, 3], [6]]
+
+
+def test_a_counterexample_needs_only_some_of_the_unread_servers() -> None:
+    five = ObservedConfig(members({1, 2, 3, 4, 5}), "zk1/zoo.cfg")
+    unread = [ServerUnderProof(f"zk{i}", i, seen=False) for i in (2, 3, 4, 5)]
+    alone = ServerUnderProof("zk6", 6, (ObservedConfig(members({6}), "zk6/zoo.cfg"),))
+    witness = ProofCase([ServerUnderProof("zk1", 1, (five,)), *unread, alone]).witness((31, 32), True, Budget(100))
+    assert witness.assumed == ("zk2", "zk3")
+
+
+@pytest.mark.parametrize(
+    ("how", "source", "text"),
+    [
+        (How.OWN, "zk1/zoo.cfg", "zk1/zoo.cfg"),
+        (How.OWN, "memory", "zk1: memory"),
+        (How.ADOPTED, "zk2/zoo.cfg", "zk1 can adopt zk2/zoo.cfg"),
+        (How.ASSUMED, "zk2/zoo.cfg", "zk1 (not read) may have zk2/zoo.cfg"),
+    ],
+)
+def test_a_source_names_its_server_once(how: How, source: str, text: str) -> None:
+    assert Standing("zk1", 1, "{1}", "0", source, how).source_text() == text
+
+
+def test_a_next_may_be_pending_lost_or_committed_and_keeps_its_source() -> None:
+    old, new = members({1}, version=1), members({1, 2}, version=2)
+    pending = ObservedConfig.of(old, "dynamic", new)
+    expected = [pending, ObservedConfig(old, "dynamic"), ObservedConfig(new, "dynamic.next")]
+    assert all_configs([ServerUnderProof("zk1", 1, (pending,))]) == expected
 
 
 def test_a_proof_counts_its_servers_configurations_and_steps() -> None:

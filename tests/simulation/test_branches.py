@@ -9,6 +9,8 @@ import pytest
 from tests.simulation.explore.branches import play_together
 from tests.simulation.explore.findings import Findings, play_all
 
+pytestmark = pytest.mark.slow
+
 TRUNK = ("healthy 3", "spare zk4", "add zk4")
 NEVER_REACHED = (*TRUNK, "at before reconfig #9: kill")
 WITHOUT_TRIGGER = TRUNK

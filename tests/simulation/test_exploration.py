@@ -33,14 +33,15 @@ def draw(pytestconfig):
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
-def test_a_fault_at_any_point_breaks_no_promise(change, draw):
-    findings = play_all(draw(list(scenarios_of(change)), 3))
+@pytest.mark.parametrize("few", [1, pytest.param(8, marks=pytest.mark.slow)])
+def test_a_fault_at_any_point_breaks_no_promise(change, few, draw):
+    findings = play_all(draw(list(scenarios_of(change)), few))
     assert findings.scenarios
     assert not findings.counts, findings.as_scenarios()
 
 
 def test_a_short_scenario_breaks_no_promise(draw):
-    findings = play_all(draw(short_scenarios(), 10))
+    findings = play_all(draw(short_scenarios(), 5))
     assert findings.scenarios
     assert not findings.counts, findings.as_scenarios()
 

@@ -16,6 +16,8 @@ import pytest
 
 from tests.simulation.explore.checked_play import play_checked
 
+pytestmark = pytest.mark.slow
+
 SAMPLE = (
     "healthy 3|spare zk4|replace zk1 zk4|at after reconfig: kill; crash zk2|follow all|status|zkprov history",
     "healthy 3|restart|at after stop zk1: interrupt|abort",

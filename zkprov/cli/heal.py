@@ -97,7 +97,8 @@ def _ask_for_side(survey: HealSurvey, given: dict[str, Any]) -> str:
             return str(prompt("\nKeep which side?", type=click.Choice(names, case_sensitive=False), default=default))
     from zkprov.operations.heal.plan import refuse_without_side
 
-    return exit_refused(refuse_without_side(survey.sides, survey.proposal), given["output"])
+    refused = refuse_without_side(survey.sides, survey.proposal, survey.health.topology.survey)
+    return exit_refused(refused, given["output"])
 
 
 @click.command("heal")

@@ -130,6 +130,8 @@ def _is_refused(outcome: Outcome) -> bool:
     has_begun = outcome.result is not None or any(event.kind == "mend" for event in outcome.events)
     # a recovery has no result; with exit code 7, it has met a problem that only the operator can solve
     has_begun = has_begun or (outcome.exit_code == 7 and _advice(outcome)[:1] == [None])
+    # a recovery that finds its disks changed ends itself
+    has_begun = has_begun or (outcome.exit_code == 6 and outcome.name in ("recover", "backup"))
     return bool(outcome.exit_code) and not has_begun and outcome.name not in ONLY_LOOK
 
 

@@ -57,7 +57,7 @@ def plan_heal(
 def _side_to_keep(survey: Survey, sides: Sequence[Side], proposal: Proposal, request: HealRequest) -> Side | Refusal:
     """The side that the request names, or else the proposed one. Without a side in the request, the plan is only shown."""
     if not request.keep:
-        return next((s for s in sides if s.name == proposal.side), None) or refuse_without_side(sides, proposal)
+        return next((s for s in sides if s.name == proposal.side), None) or refuse_without_side(sides, proposal, survey)
     if found := next((s for s in sides if request.keep.upper() == s.name or request.keep in s.servers), None):
         return found
 
@@ -89,12 +89,16 @@ def _way_to_keep(side: Side) -> tuple[str, str]:
     return f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}"
 
 
-def refuse_without_side(sides: Sequence[Side], proposal: Proposal) -> Refusal:
+def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Survey | None = None) -> Refusal:
     """Refuse because the operator has not chosen a side. zkprov never chooses one silently."""
     ways = []
     for side in sorted(sides, key=lambda s: s.name != proposal.side):
         why = f"; supported by: {proposal.by}" * (side.name == proposal.side)
         ways.append((f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{why}"))
+    if not proposal.side and survey is not None:
+        on_sides = {name for side in sides for name in side.servers}
+        if away := [f.name for f in topology_of(survey).members if not f.serving and f.name not in on_sides]:
+            ways.insert(0, ("", f"if possible, bring {', '.join(away)} back first: that may break the tie"))
     evidence = []
     for row in proposal.evidence:
         each = "; ".join(f"{name}: {text}" for name, text in row.each.items())

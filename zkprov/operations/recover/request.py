@@ -6,9 +6,10 @@ import msgspec
 
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.hosts import backups
+from zkprov.hosts import backups, data_copy
+from zkprov.hosts.host import Host, folders_of, place_aside
 from zkprov.model.backup import DataExtent
-from zkprov.model.errors import BusyError, ZkprovError
+from zkprov.model.errors import BusyError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.shell import shell_command
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
@@ -65,6 +66,19 @@ def look_again(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
     )
     evidence = (f"its backup {begun.backup} can be restored again; later writes are then lost",)
     return Refusal("R5", f"{name} has lost the data that the recovery has restored.", evidence, ways)
+
+
+def has_data_aside(host: Host, label: str) -> bool:
+    """Whether data was moved aside with this label, next to its folder or within it. Raises UnreachableError."""
+    for place in (place_aside(host.host, label), place_aside(host.host, label, folders_of(host.host))):
+        try:
+            data_copy.files_on(host, place)
+        except UnreachableError:
+            raise
+        except NotHealthyError:
+            continue
+        return True
+    return False
 
 
 def release_on(ensemble: Ensemble, name: str) -> str:

@@ -38,6 +38,7 @@ from zkprov.operations.recover.plan import Joins, joins_of
 from zkprov.operations.recover.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
+from zkprov.operations.recover.request import has_data_aside
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -147,6 +148,8 @@ class RecoverRun(BaseRun):
             if any(b.name == backup and b.state == "whole" and b.data for b in backups.list_backups(host)):
                 continue
             if not host.has_data():
+                if not has_data_aside(host, self.begun.label):
+                    raise self._end_as_outdated(f"{name} has lost its data before it was backed up")
                 what = f"its backup {backup} is missing, and its data was moved aside"
                 where = place_aside(host.host, self.begun.label)
                 raise NotHealthyError(what, place=name, remedy=f"move {where} back to its former place")

@@ -95,7 +95,9 @@ def _check_rules(run: ActiveRun, health: Health, step: Step, meant: Server) -> N
         raise GateFailed(GateResult("R4 spare", Verdict.FAIL, summary, remedy="zkprov status"))
     young = {n.id for n in newcomers_in(health.topology, run.plan.options.season_s)} | {step.server}
     if meant.votes and (violated := newcomers_rule(live, young)):
-        remedy = f"wait until their newcomer period is over, then: zkprov replace-node {step.host} --same-host"
+        # a heal remains unfinished, and so blocks every other command
+        again = "zkprov resume" if run.plan.split is not None else f"zkprov replace-node {step.host} --same-host"
+        remedy = f"wait until their newcomer period is over, then: {again}"
         raise GateFailed(GateResult("R2 newcomers", Verdict.FAIL, str(violated), remedy=remedy))
 
 

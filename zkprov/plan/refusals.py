@@ -9,13 +9,16 @@ import msgspec
 from zkprov.checks.configuration_gates import dynamic
 from zkprov.checks.health import Health
 from zkprov.checks.lost_quorum import ways_to_quorum
+from zkprov.checks.newcomers import newcomers_to_await
 from zkprov.checks.own_disk import how_to_correct_id, why_not_new, why_not_start
 from zkprov.checks.server_reports import client_of, expected_elsewhere
 from zkprov.checks.stop_or_remove import Reason, current_blockers
 from zkprov.checks.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
+from zkprov.model.durations import short_duration
 from zkprov.model.facts import Outcome
 from zkprov.model.ledger_entries import OpenRun
+from zkprov.model.server import Server
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 
@@ -128,6 +131,7 @@ def start_members(health: Health, ids: Set[int] | None = None) -> Ways:
             continue
         disk = facts.disk.value
         if not why_not_new(facts, server):
+            others += _wait_for_newcomers(health, server)
             others.append((f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk"))
         elif corrected := how_to_correct_id(facts.name, disk, server):
             others.append(corrected)
@@ -138,6 +142,16 @@ def start_members(health: Health, ids: Set[int] | None = None) -> Ways:
     purpose = "starts them, if their hosts run" if len(names) > 1 else "starts it, if its host runs"
     start = [(f"zkprov restart --only {','.join(names)}", purpose)] if names else []
     return (*start, *others)
+
+
+def _wait_for_newcomers(health: Health, server: Server) -> Ways:
+    """The wait that R2 demands before a member returns on an empty disk; empty if there is none."""
+    live = health.topology.live
+    running = [new for new in health.newcomers if (facts := health.topology.member(new.id)) and facts.serving]
+    if live is None or not server.votes or not (awaited := newcomers_to_await(live, running, server.id)):
+        return ()
+    names = health.topology.names_of(new.id for new in awaited)
+    return (("", f"wait {short_duration(awaited[-1].left_s)}, until the newcomer period of {names} ends (R2)"),)
 
 
 def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> tuple[tuple[str, str], ...]:

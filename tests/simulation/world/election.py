@@ -42,6 +42,8 @@ def _join_leader(world: World, server: Server, peers: list[Server]) -> bool:
             continue
         if leader.config.version > server.config.version and not server.reconfig_enabled:
             continue  # measured: it logs `Received version: … my version: 0` for ever
+        if server.config.version and not leader.config.version and not leader.reconfig_enabled:
+            continue  # measured: a server with a version cannot join a static leader
         following = {peer.id for peer in peers if peer.leader is leader and not (peer.link and peer.link.as_observer)}
         if server.has_quorum(following):
             connect(world, leader, server)

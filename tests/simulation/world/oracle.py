@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 
 from tests.simulation.world.machine import Machine
-from tests.simulation.world.server_files import DoesNotStart, read_startup
+from tests.simulation.world.server_files import DoesNotStart, Startup, read_startup
 from tests.simulation.world.world import World
 from tests.unit import brute_force
 from zkprov.model.members import Members
@@ -28,17 +28,21 @@ def _as_voter(machine: Machine) -> brute_force.Physical | None:
     if (server := machine.server) is not None:
         server_id, takes_over = server.id, server.reconfig_enabled
         acts.append(_acts(server.id, server.config, server.proposed))
-    try:
-        found = read_startup(machine)
-    except DoesNotStart:
-        pass
-    else:
+    if (found := _next_start(machine)) is not None:
         server_id, takes_over = found.id, takes_over or found.settings.get("reconfigEnabled") == "true"
         has_vote = has_vote or found.may_start_empty
         acts.append(_acts(found.id, found.config, found.proposed))
     if not acts:
         return None
     return brute_force.Physical(server_id, tuple(dict.fromkeys(acts)), not has_vote, takes_over)
+
+
+def _next_start(machine: Machine) -> Startup | None:
+    """None if the server would not start, not even after a reboot."""
+    try:
+        return None if machine.disabled else read_startup(machine)
+    except DoesNotStart:
+        return None
 
 
 @lru_cache(maxsize=65536)

@@ -125,7 +125,7 @@ def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path, then: 
     is_named(zkprov)
     with Load(hosts[:3], per_s=50) as load, Sampler(lab) as sampler:
         if then == "not killed":
-            zkprov("adopt", *QUICK).expect(0, "stop zk4, zk5", "writes pause", "zoo.cfg is repaired")
+            zkprov("adopt", *QUICK).expect(0, "stop and disable zk4, zk5", "writes pause", "zoo.cfg is repaired")
         else:
             starts = lambda e: e["kind"] == "act" and e["evidence"]["what"].endswith(": start")  # noqa: E731
             broken_off(zkprov, tmp_path / "e.jsonl", starts, signal.SIGKILL)

@@ -7,19 +7,19 @@ import pytest
 from tests.simulation.scene import Scene
 
 ADOPT = "zkprov adopt"
-OVERWRITTEN = ("healthy 5", "restart zk1", "old list zk1, zk2, zk3")
+OVERWRITTEN = ("healthy 5", "idle", "restart zk1", "old list zk1, zk2, zk3")
 LEFT_OUT = ("crash zk1, zk2, zk3", "wait 15s", "start zk1, zk2, zk3", "wait 15s")
 """zk1 to zk3 run with the overwritten files, and leave out zk4 and zk5."""
 ONE_RESTARTED = ("bounce zk1", "wait 15s")
+LEFT_OUT_ARE_STOPPED = ["disable zk4", "disable zk5", "stop zk4", "stop zk5"]
 AGAIN = "old list zk3, zk4, zk5"
 
 
 def damaged(*lines: str) -> Scene:
-    """The promises are not checked: while only some files are repaired, a restart could give a second leader."""
-    return Scene(*OVERWRITTEN, *lines, checked=False)
+    return Scene(*OVERWRITTEN, *lines)
 
 
-def interrupted_in_step_2(*meanwhile: str) -> Scene:
+def interrupted_while_starting(*meanwhile: str) -> Scene:
     """All servers were stopped, and zk1 to zk3 were started again."""
     scene = damaged(*LEFT_OUT)
     scene.play(ADOPT, "at after start zk3: kill", "wait 15s", *meanwhile)
@@ -42,17 +42,17 @@ def test_repairs_the_ensemble(lines: tuple[str, ...]) -> None:
     assert scene.play("status").verdict == "safe" and scene.stage.members() == "{1,2,3,4,5}"
 
 
-@pytest.mark.parametrize("lines", [LEFT_OUT, ONE_RESTARTED], ids=["left out", "one restarted"])
-def test_a_second_overwrite_stops_the_step(lines: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(("lines", "step"), [(LEFT_OUT, 3), (ONE_RESTARTED, 2)], ids=["left out", "one restarted"])
+def test_a_second_overwrite_stops_the_step(lines: tuple[str, ...], step: int) -> None:
     scene = damaged(*lines)
-    scene.play(ADOPT, f"before step 2: {AGAIN}")
+    scene.play(ADOPT, f"before step {step}: {AGAIN}")
     assert_stopped_by_overwrite(scene)
-    assert scene.acts == []
+    assert scene.acts == (LEFT_OUT_ARE_STOPPED if lines is LEFT_OUT else [])
 
 
 @both_ways
 def test_a_second_overwrite_stops_a_resumed_step(meanwhile: str) -> None:
-    scene = interrupted_in_step_2(meanwhile, "old list zk4, zk5")
+    scene = interrupted_while_starting(meanwhile, "old list zk4, zk5")
     scene.play("resume")
     assert_stopped_by_overwrite(scene)
     assert scene.acts == []
@@ -68,13 +68,13 @@ def test_an_overwrite_within_the_step_stops_the_next_start(point: str, starts: i
 
 def test_an_unread_disk_stops_the_step() -> None:
     scene = damaged(*LEFT_OUT)
-    outcome = scene.play(ADOPT, "at after fence zk5 #2: cut off zk4")
-    assert "zk4 cannot be read" in outcome.text and scene.acts == []
+    outcome = scene.play(ADOPT, "at after fence zk5 #3: cut off zk4")
+    assert "zk4 cannot be read" in outcome.text and scene.acts == LEFT_OUT_ARE_STOPPED
 
 
 @both_ways
 def test_a_release_that_cannot_read_the_data_stops_the_step(meanwhile: str) -> None:
-    scene = interrupted_in_step_2(meanwhile)
+    scene = interrupted_while_starting(meanwhile)
     scene["zk4"].release = "3.6.4"
     outcome = scene.play("resume")
     assert "unable to read the data" in " ".join(outcome.text.split()) and scene.acts == []
@@ -82,7 +82,7 @@ def test_a_release_that_cannot_read_the_data_stops_the_step(meanwhile: str) -> N
 
 @both_ways
 def test_another_safe_release_is_reported(meanwhile: str) -> None:
-    scene = interrupted_in_step_2(meanwhile)
+    scene = interrupted_while_starting(meanwhile)
     scene["zk4"].release = "3.8.6"
     outcome = scene.play("resume")
     assert scene.releases[3] == "3.8.6"

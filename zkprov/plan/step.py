@@ -35,7 +35,7 @@ class StepKind(StrEnum):
     ELECT = "elect"  # wait until the kept side has one leader; restart its servers if necessary
     CONFIRM = "confirm"  # check for one history, equal digests, and a write through every server
     ADOPT = "adopt"  # check that all members have one dynamic configuration; create the ledger
-    STOP = "stop"  # of a repair: stop members that do not serve
+    STOP = "stop"  # of a repair: stop and disable the members that could elect a second leader
     REWRITE = "rewrite"  # write the lines into zoo.cfg that another program has removed
     REUNITE = "reunite"  # stop all members, and start them with the dynamic configuration
     VERIFY = "verify"  # check that the members have one dynamic configuration, in memory and on disk
@@ -148,7 +148,7 @@ class Step(msgspec.Struct, frozen=True):
             + "check that the kept side has one leader",
             StepKind.CONFIRM: "confirm equal data, and a write through every member",
             StepKind.ADOPT: "check all members, create the ledger",
-            StepKind.STOP: f"stop {several}, now without a leader",
+            StepKind.STOP: f"stop and disable {several}",
             StepKind.REWRITE: f"repair zoo.cfg of {several}",
             StepKind.REUNITE: f"stop and start {several} together",
             StepKind.VERIFY: "check that the members agree",

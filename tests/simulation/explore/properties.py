@@ -201,7 +201,7 @@ class CheckedStage(SimulatedStage):
         return None
 
     def _has_started_overwritten(self) -> bool:
-        since = dropwhile(lambda fault: fault.verb != "overwrite", self.faults)
+        since = dropwhile(lambda fault: fault.verb not in ("overwrite", "old list"), self.faults)
         return any(fault.verb in ("bounce", "start", "reboot", "repair") for fault in since)
 
     def _hands_over(self, before: Moment, after: Moment) -> bool:

@@ -138,18 +138,36 @@ def static_configs(topology: Topology) -> Iterator[Members]:
         yield from (m for m in (reported_list(facts), list_on_disk(facts)) if m is not None and not m.version)
 
 
-def quorums_meet(one: Members, other: Members) -> bool:
+def quorums_meet(one: Members, other: Members, among: Set[int] | None = None) -> bool:
     """Whether every quorum of one configuration shares a server with every quorum of the other.
 
     Then a leader under either one has all writes that were acknowledged under the other.
+
+    `among`: the only servers that can vote; by default all
     """
     if one.quorums == other.quorums:
         return True
     voters = one.voters | other.voters
+    if among is not None:
+        voters &= frozenset(among)
     if not one.voters or not other.voters or len(voters) > MOST_VOTERS:
         return False
     parts = (frozenset(part) for size in range(len(voters)) for part in combinations(voters, size))
     return not any(one.quorums.contains_quorum(part) and other.quorums.contains_quorum(voters - part) for part in parts)
+
+
+def to_stop_first(static: Sequence[Members], config: Members, members: Sequence[Damage]) -> list[Damage]:
+    """The members that are stopped and disabled before any zoo.cfg is repaired, if no leader has `config` (R1).
+
+    Each other member may restart at any time, and then acts under one of `static` or under `config`.
+    So the others must not be enough for two separate quorums, one of each.
+    """
+    serving = {m.id for m in members if m.serves}
+    static_voters = {server_id for one in static for server_id in one.voters}
+    for running in (serving, serving & static_voters):
+        if all(quorums_meet(one, config, running) for one in static):
+            return [m for m in members if m.id not in running]
+    return list(members)
 
 
 def may_have_stranded_writes(topology: Topology, config: Members) -> tuple[str, ...]:

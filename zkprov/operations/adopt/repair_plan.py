@@ -6,8 +6,8 @@ The way depends on the leader:
   one at a time.
 - **It is static, and all members follow it.** The server lines stay, and a rolling restart gives them a new version (R12).
 - **It is static and lacks members, or there is none.** A server with a version cannot join a leader without one, and could elect
-  a second leader with the members that were left out. So those stop first. Then all others stop, and all start with the dynamic
-  configuration.
+  a second leader with the members that were left out. So those are stopped and disabled first. Then all others stop, and all
+  start with the dynamic configuration.
 """
 
 from __future__ import annotations
@@ -45,6 +45,7 @@ from zkprov.operations.adopt.repair_findings import (
     quorums_meet,
     right_config,
     static_configs,
+    to_stop_first,
     with_outdated,
 )
 from zkprov.plan.plan import REPAIR, REPAIRING_FORMAT, Plan, Refusal, Restarted
@@ -102,7 +103,7 @@ def plan_repair(health: Health, inventory: Inventory, request: RepairRequest) ->
     if refusal := refuse_other_manager(inventory, {m.host for m in members if m.write}, missing):
         return refusal
 
-    steps = _restart_together(config, members) if together else _restart_in_turn(config, members)
+    steps = _restart_together(topology, config, members) if together else _restart_in_turn(config, members)
     plan = plan_of(health, config, inventory, request, kind=REPAIR, steps=_numbered(steps))
     return msgspec.structs.replace(
         plan,
@@ -275,11 +276,11 @@ def _restart_in_turn(config: Members, members: Sequence[Damage]) -> list[Step]:
     return [*steps, _step(StepKind.VERIFY, config, [m for m in members if m.serves or m in restarted])]
 
 
-def _restart_together(config: Members, members: Sequence[Damage]) -> list[Step]:
-    """Members that do not serve stop first: they could elect a leader with any member that has its repaired zoo.cfg."""
+def _restart_together(topology: Topology, config: Members, members: Sequence[Damage]) -> list[Step]:
+    """Members that were left out stop first: they could elect a leader with any member that has its repaired zoo.cfg."""
     started = [m for m in members if m.startable]
     parts = (
-        (StepKind.STOP, [m for m in members if not m.serves]),
+        (StepKind.STOP, to_stop_first(list(static_configs(topology)), config, members)),
         (StepKind.REWRITE, [m for m in members if m.write]),
         (StepKind.REUNITE, started),
         (StepKind.VERIFY, started),

@@ -27,7 +27,7 @@ from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import OPEN_STATES, State
-from zkprov.plan.step import StepKind
+from zkprov.plan.step import Step, StepKind
 
 
 class RepairRun(RepairSteps):
@@ -78,8 +78,8 @@ class RepairRun(RepairSteps):
         self.runner.take_process_lock(record.id, record.attempt)
         self.attempt = record.attempt + 1
         self.runner.begin(self.plan, record.head, self.attempt)
-        step, evidence = self.plan.steps[record.head - 1], list[str]()
-        if step.kind is StepKind.REUNITE:
+        evidence = list[str]()
+        if step := self._restart_to_complete(record.head):
             try:
                 self.act(step)
             except (GateFailed, ZkprovError) as wrong:
@@ -88,10 +88,28 @@ class RepairRun(RepairSteps):
         evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
         self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
         headline, stands = f"Aborted run {self.plan.id}.", "the repair may be incomplete; restart no server"
-        serves = any(facts.serving for facts in self.ensemble.survey(clients=False).servers)
-        following = (*how_to_reach(left), *(() if serves else ("zkprov status",)), COMMAND)
+        serving = {facts.name for facts in self.ensemble.survey(clients=False).servers if facts.serving}
+        if disabled := [name for name in self.disabled_hosts if name not in serving]:
+            evidence.append(f"{', '.join(disabled)} may still be disabled: a start could elect a second leader (R1)")
+        following = (*how_to_reach(left), *(() if serving else ("zkprov status",)), COMMAND)
         result = Result(self.plan.id, State.ABORTED, 4, headline, tuple(evidence), stands=stands, next=following)
         return emit_run_ended(self, result)
+
+    def _restart_to_complete(self, head: int) -> Step | None:
+        """The restart of all members, if it has begun, or if it is all that remains of the repair.
+
+        Once every zoo.cfg is repaired, another repair may find nothing to do, and would not enable the members.
+        """
+        step = next((s for s in self.plan.steps[head - 1 :] if s.kind is StepKind.REUNITE), None)
+        if step is None or step.number == head:
+            return step
+        if not self.disabled_hosts:
+            return None
+        try:
+            self._check_repaired(self.ensemble.survey(clients=False))
+        except GateFailed:
+            return None
+        return step
 
     def _run_from(self, first: int) -> Result:
         plan = self.plan

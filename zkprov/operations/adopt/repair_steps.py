@@ -70,12 +70,22 @@ class RepairSteps(PlanRun):
         return acts[step.kind](step), self._pause_s
 
     def _stop(self, step: Step) -> str:
-        """Stop members that do not serve."""
+        """Stop the members that could elect a second leader, and disable them, so that a reboot does not start them."""
         survey = self.ensemble.survey(clients=False)
-        if serving := [name for name in step.hosts if _serves(survey, name)]:
-            raise StaleError(f"{', '.join(serving)}: it serves now, but did not when the plan was made")
+        serving = [name for name in step.hosts if _serves(survey, name)]
+        served = {member.host for member in self.plan.restarted if member.up}
+        if returned := [name for name in serving if name not in served]:
+            raise StaleError(f"{', '.join(returned)}: it serves now, but did not when the plan was made")
+        for name in serving:
+            self._hosts[name].before_stop()
+        self._on_hosts(step.hosts, "disable", lambda host: host.disable())
         self._on_hosts(step.hosts, "stop", lambda host: host.stop(STOP_S))
-        return "stopped; the members that serve are not affected"
+        return "stopped, and disabled until all start together"
+
+    @property
+    def disabled_hosts(self) -> tuple[str, ...]:
+        """The members that the plan disables. Each is enabled just before its start."""
+        return tuple(name for step in self.plan.steps if step.kind is StepKind.STOP for name in step.hosts)
 
     def _rewrite(self, step: Step) -> str:
         """Write the lost lines to zoo.cfg. A running server does not read them."""
@@ -232,6 +242,8 @@ class RepairSteps(PlanRun):
     def _start(self, names: Sequence[str], survey: Survey) -> None:
         """Start these servers, if the fresh `survey` shows that every zoo.cfg is still repaired."""
         self._check_repaired(survey)
+        disabled = [name for name in names if name in self.disabled_hosts]
+        self._on_hosts(disabled, "enable", lambda host: host.enable())
         self._on_hosts(names, "start", lambda host: host.start())
         self._await_serving(names)
 

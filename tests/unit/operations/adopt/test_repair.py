@@ -13,7 +13,7 @@ from zkprov.model.facts import Fact
 from zkprov.model.inventory import STOPPED
 from zkprov.model.members import Members
 from zkprov.model.start_facts import ServerJar, StartFacts
-from zkprov.operations.adopt.repair_findings import lacks_config
+from zkprov.operations.adopt.repair_findings import Damage, lacks_config, to_stop_first
 from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.start_checks import judge_planned, planned_starts, with_start_checks
@@ -84,3 +84,35 @@ def test_a_newer_leftover_file_with_the_voters_of_the_ledger_is_used() -> None:
     left = members(range(1, 6), version=0x900000000)
     plan = with_leftover(survey_of(LEFT_OUT), left)
     assert isinstance(plan, Plan) and plan.base == left
+
+
+OF_FIVE = members([1, 2, 3, 4, 5])
+ZK1_DECIDES = Members(OF_FIVE.servers, groups=((1, (1, 2, 3, 4, 5)),), weights=((1, 9),))
+
+
+@pytest.mark.parametrize(
+    ("config", "serving", "stopped"),
+    [
+        (OF_FIVE, {1, 2, 3}, [4, 5]),
+        (OF_FIVE, {1, 2, 3, 4, 5}, [4, 5]),
+        (OF_FIVE, {1, 2, 3, 4}, [5]),
+        (ZK1_DECIDES, {1, 2, 3}, [1, 2, 3, 4, 5]),
+    ],
+    ids=["left out", "left out, but serving", "too few for two quorums", "one server is a quorum"],
+)
+def test_members_stop_until_two_quorums_are_impossible(config: Members, serving: set[int], stopped: list[int]) -> None:
+    damage = [
+        Damage(
+            i,
+            f"zk{i}",
+            i in serving,
+            leads=False,
+            static=True,
+            settings={},
+            restart=True,
+            has_data=True,
+            startable=True,
+        )
+        for i in sorted(config.ids)
+    ]
+    assert [member.id for member in to_stop_first([members([1, 2, 3])], config, damage)] == stopped

@@ -9,7 +9,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import Host, folders_of, place_aside
 from zkprov.model.backup import DataExtent
-from zkprov.model.errors import BusyError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
 from zkprov.model.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.shell import shell_command
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
@@ -86,7 +86,12 @@ def release_on(ensemble: Ensemble, name: str) -> str:
     start = ensemble.next_start_of(name).value
     if start is not None and len(start.jars) == 1 and start.jars[0].release:
         return start.jars[0].release
-    return "" if ensemble.inventory_host(name).why_no_switch else ensemble.host(name).current()
+    if ensemble.inventory_host(name).why_no_switch:
+        return ""
+    try:
+        return ensemble.host(name).current()
+    except NotSwitchable:
+        return ""  # the host has no unit yet, or one that zkprov has never switched
 
 
 def refuse_fenced(holder: str, name: str, file: str, command: str) -> None:

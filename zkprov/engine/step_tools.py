@@ -153,10 +153,15 @@ def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int
 
 
 def settle(run: ActiveRun, step: Step) -> str:
-    """Waits until the ensemble was healthy for `wait_s` seconds without a break. It may be unhealthy for the step's time limit in all."""
+    """Waits until the ensemble was healthy for `wait_s` seconds without a break. It may be unhealthy for the step's time limit in all.
+
+    The last check begins after that time is over, so that it covers the end of the wait.
+    """
     began = run.clock.monotonic()
     count, bad_s, limit_s = 0, 0.0, time_limit(run).seconds
-    while (left := step.wait_s - (run.clock.monotonic() - began)) > 0 or count == 0:
+    interval_s = max(1.0, run.plan.options.interval_s)
+    while True:
+        left = step.wait_s - (run.clock.monotonic() - began)
         run.gates.wait_until_passed(expect=step.after)
         if run.gates.failure is not None:
             bad_s += run.gates.failing_s
@@ -170,7 +175,9 @@ def settle(run: ActiveRun, step: Step) -> str:
         count += 1
         run.checkpoint()
         run.events.emit("settling", left_s=round(max(0.0, left), 1), of_s=step.wait_s, good=count)
-        run.gates.pause(min(max(left, 0.0), max(1.0, run.plan.options.interval_s)))
+        if left <= 0:
+            break
+        run.gates.pause(min(left, interval_s))
     return f"stable, {count} healthy checks in a row" if count > 1 else "stable, 1 healthy check"
 
 

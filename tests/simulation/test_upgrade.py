@@ -172,3 +172,9 @@ def test_abort_leaves_a_server_that_an_earlier_run_has_upgraded(scene: Scene, po
     outcome = scene.play("abort")
     assert outcome.exit_code == 4 and scene.releases[0] == NEW
     assert outcome.result.evidence[-1] == f"no other member was downgraded: server 1 had {NEW} before run {run}"
+
+
+def test_the_row_of_a_step_that_fails_before_it_begins_names_its_own_server(scene: Scene) -> None:
+    outcome = scene.play(f"zkprov upgrade --to {NEW} --soak 1s", f"after step {SOAK}: crash zk1")
+    (row,) = (line for line in outcome.text.splitlines() if "FAILED" in line)
+    assert row.startswith(f"{SOAK + 1}  restart zk2 ")

@@ -182,7 +182,7 @@ class Executor(ActiveRun):
     def _fail(self, step: Step, why: str, gate: GateResult | None, remedy: str = "", code: int = 4) -> Result:
         """Undoes a failed step if that is safe. The result says what remains (R11)."""
         emit_write_pauses(self)
-        self.events.try_emit("step.failed", step=step.name, why=why, gate=gate.gate if gate else "")
+        self.events.try_emit("step.failed", step=step.name, host=step.host, why=why, gate=gate.gate if gate else "")
         headline, evidence = stop_text(self.plan, step, gate or why)
         advice = ((gate.remedy if gate else "") or remedy or "zkprov status").splitlines()
         # `resume` can continue the run, but after a danger (3) a person must look first

@@ -182,7 +182,8 @@ class FleetProgress(LiveLine):
                 step = step_label(str(said["step"]), self._hosts.get(ensemble, ""))
                 self._line(f"{ensemble}  {event.step:>2} {step:<14} {said['took_s']:>6} s  {said['said']}")
             case "step.failed":
-                step = step_label(str(said["step"]), self._hosts.get(ensemble, ""))
+                host = said.get("host", self._hosts.get(ensemble, ""))
+                step = step_label(str(said["step"]), str(host))
                 self._line(f"{ensemble}  {event.step:>2} {step:<14}   FAILED  {said['why']}")
             case "undo" | "mend":
                 self._line(f"{ensemble}     {'undone: ' * (event.kind == 'undo')}{said['what']}")

@@ -49,6 +49,8 @@ class Progress(LiveLine):
                 pause = f"{float(str(said['longest_pause_s'])) * 1000:.0f} ms"
                 self._step(event, f"{said['took_s']} s", pause, str(said["said"]))
             case "step.failed":
+                # a step may fail while it is prepared, before `step.begun`
+                self._host = str(said.get("host", self._host))
                 # the result has the evidence of a gate
                 gate = str(said.get("gate") or "")
                 self._step(event, "FAILED", "", f"gate `{gate}`" if gate else str(said["why"]))

@@ -138,7 +138,7 @@ class RepairRun(RepairSteps):
     def _stopped_result(self, wrong: GateFailed | ZkprovError) -> Result:
         step = self.current_step or self.plan.steps[0]
         why = wrong.gate if isinstance(wrong, GateFailed) else str(wrong)
-        self.events.try_emit("step.failed", step=step.name, why=str(wrong), gate="")
+        self.events.try_emit("step.failed", step=step.name, host=step.host, why=str(wrong), gate="")
         headline, evidence = stop_text(self.plan, step, why)
         following = ["zkprov abort", COMMAND] if isinstance(wrong, StaleError) else remedy_of(wrong).splitlines()
         if not any(way.startswith(("zkprov resume", "zkprov abort")) for way in following):

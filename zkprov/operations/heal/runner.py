@@ -140,7 +140,7 @@ class HealRun(HealSteps):
         gate = wrong.gate if isinstance(wrong, GateFailed) else None
         why = gate.summary if gate else str(wrong)
         remedy, self.events.step = remedy_of(wrong), step.number
-        self.events.try_emit("step.failed", step=step.name, why=why, gate=gate.gate if gate else "")
+        self.events.try_emit("step.failed", step=step.name, host=step.host, why=why, gate=gate.gate if gate else "")
         headline, evidence = stop_text(plan, step, gate or why)
         if isinstance(wrong, GateFailed) and wrong.limit is not None:
             evidence = (*evidence, str(wrong.limit))

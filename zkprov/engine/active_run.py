@@ -75,6 +75,8 @@ class PlanRun(BaseRun):
         self.plan, self.journal, self.who = plan, context.journal, context.who
         self.events = Events(plan.id, self.clock.now, context.readers)
         self.current_step: Step | None = None
+        self.not_undone: list[str] = []
+        """What was not undone and why, in words. The result has it as evidence."""
 
     @property
     def meters(self) -> Meters:
@@ -93,6 +95,11 @@ class PlanRun(BaseRun):
             steps=len(plan.steps),
             titles=[step.title for step in plan.steps],
         )
+
+    def report_not_undone(self, what: str) -> None:
+        """Reports why a server is left as it is, in an event and in the result."""
+        self.not_undone.append(what)
+        self.events.emit("undo", what=what)
 
     def take_steps(self, first: int, last: int) -> None:
         """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""

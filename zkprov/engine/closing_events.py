@@ -23,7 +23,9 @@ def emit_write_pauses(run: ActiveRun) -> None:
 
 
 def emit_run_ended(run: PlanRun, result: Result, *, step: int = 0) -> Result:
-    """Emits the last events of a run, whose state is already recorded. Returns `result`."""
+    """Emits the last events of a run, whose state is already recorded. Returns `result`, with what was not undone."""
+    if run.not_undone:
+        result = msgspec.structs.replace(result, evidence=(*result.evidence, *dict.fromkeys(run.not_undone)))
     run.events.step = step
     if result.writes is not None:
         run.events.try_emit("writes", **msgspec.to_builtins(result.writes))

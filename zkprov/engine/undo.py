@@ -37,9 +37,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> 
     if health.topology.live != live or seen is None or not seen.serving or live.hierarchical is (seat is None):
         why_not = why_not or f"{step.host} does not serve, or another client changed the configuration"
     if why_not or any(not p.safe for _, p in prove_step(health.topology, live, live.with_server(meant, seat), meant)):
-        run.events.emit(
-            "undo", what=f"{step.host} does not get its vote back: {why_not or 'a second quorum may be possible'}"
-        )
+        run.report_not_undone(f"{step.host} does not get its vote back: {why_not or 'a second quorum may be possible'}")
         return None
     run.fence(step.number)
     what = f"reconfig joining {meant.line} from config {live.version_hex}"

@@ -52,7 +52,7 @@ def _release_host(run: ActiveRun, step: Step, *, admitted: bool, head: int, aske
         if not asked:
             raise
         # the host may never answer again, and the operator has asked to end the run
-        run.events.emit("undo", what=f"{step.host} remains as it is: {problem.problem}")
+        run.report_not_undone(f"{step.host} remains as it is: {problem.problem}")
         return f"{step.host} could not be reached: its server may still run, without a vote"
     if mine:
         host.fence(run.plan.id, run.attempt)

@@ -34,7 +34,7 @@ def undo_return(run: ActiveRun, step: Step, _asked: bool = False) -> str | None:
 
         # the hook may take long, so look again after it
         if host.is_active() and (needed() or (host.before_stop() and needed())):
-            run.events.emit("undo", what=f"{step.host} keeps running: without it the others are no quorum (R4)")
+            run.report_not_undone(f"{step.host} keeps running: without it the others are no quorum (R4)")
             return None
         if not host.exists():
             return NOTHING_CHANGED
@@ -45,7 +45,7 @@ def undo_return(run: ActiveRun, step: Step, _asked: bool = False) -> str | None:
     except (InterruptedRun, BusyError):
         raise
     except ZkprovError as problem:
-        run.events.emit("undo", what=f"{step.host} remains as it is: {problem.problem}")
+        run.report_not_undone(f"{step.host} remains as it is: {problem.problem}")
         return None
     done = f"{step.host} is stopped again; its files were moved to {where}"
     run.events.emit("undo", what=done)

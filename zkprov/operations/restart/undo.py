@@ -127,7 +127,7 @@ def _why_it_runs_on(run: ActiveRun, step: Step, survey: Survey, *, written: bool
 
 
 def _not_undone(run: ActiveRun, step: Step, why: str) -> None:
-    run.events.emit("undo", what=f"{step.host} remains as it is: {why}")
+    run.report_not_undone(f"{step.host} remains as it is: {why}")
 
 
 def return_vote(run: ActiveRun, step: Step) -> None:

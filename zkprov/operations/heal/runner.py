@@ -89,7 +89,7 @@ class HealRun(HealSteps):
         result = Result(plan.id, State.ABORTED, 4, f"Aborted run {plan.id}.", evidence, stands=stands)
         if stays_in_ledger:
             remains = "there is no quorum, so the ledger may still list this run as unfinished"
-            following = (
+            following: tuple[str, ...] = (
                 "zkprov status    shows the way to a quorum",
                 f"zkprov abort {plan.id} --ledger-only    when there is a quorum: ends the run in the ledger too",
                 "zkprov heal    afterwards",

@@ -17,7 +17,7 @@ from zkprov.model.server import Role, Server, ServerAddress
 from zkprov.proof import exhaustive
 from zkprov.proof.partition import Budget
 from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof
-from zkprov.proof.prove import Verdict, prove
+from zkprov.proof.prove import Proof, Verdict, prove
 from zkprov.proof.witness import ProofCase, Witness
 
 WHOLE = bool(os.environ.get("ZKPROV_WHOLE"))
@@ -28,6 +28,11 @@ def few(examples: int) -> settings:
     return settings(
         max_examples=examples * (20 if WHOLE else 1), deadline=None, suppress_health_check=[HealthCheck.too_slow]
     )
+
+
+def prove_uncached(servers: list[ServerUnderProof]) -> Proof:
+    """For a test that changes the search. Only a proof without a clock is cached."""
+    return prove(servers, clock=lambda: 0.0, budget_s=1.0)
 
 
 def members(voters: set[int] | frozenset[int], observers: set[int] = frozenset(), version: int = 0, **more) -> Members:  # type: ignore[no-untyped-def]
@@ -152,7 +157,7 @@ def test_agrees_with_the_brute_force(servers: list[oracle.Physical]) -> None:
     # Few servers may be looked at set by set; many only by lists. Both ways alone must come to the same.
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(exhaustive, "FEW", 0)
-        assert prove(proof_servers(servers)).verdict == expected
+        assert prove_uncached(proof_servers(servers)).verdict == expected
     case = ProofCase(proof_servers(servers))
     by_sets = exhaustive.two_sets(case.actors(True), case.lists, Budget(10**6))
     assert (by_sets is None) == (oracle.two_leaders(servers, assume=True) is False)

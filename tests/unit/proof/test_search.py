@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from tests.unit import brute_force as oracle
-from tests.unit.proof.test_prove import both_lists, check_witness, members, outage, proof_servers
+from tests.unit.proof.test_prove import both_lists, check_witness, members, outage, proof_servers, prove_uncached
 from zkprov.proof import exhaustive, search
 from zkprov.proof.partition import Budget, GaveUp, share_out
 from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof, all_configs
@@ -76,7 +76,7 @@ def test_the_search_for_many_servers_is_exact_and_takes_few_steps(seed: int, mos
     rng, steps = Random(seed), 0
     for _ in range(EXAMPLES):
         servers = random_servers(rng, 7)
-        proof, case = prove(proof_servers(servers)), ProofCase(proof_servers(servers))
+        proof, case = prove_uncached(proof_servers(servers)), ProofCase(proof_servers(servers))
         assert proof.safe == (exhaustive.two_sets(case.actors(True), case.lists, Budget(10**6)) is None)
         if proof.witness:
             check_witness(proof.witness, servers)
@@ -96,7 +96,7 @@ def test_a_division_that_was_given_up_never_counts_as_impossible(few: int, monke
     verdicts = [prove(servers).verdict for servers in examples]
     monkeypatch.setattr(search, "share_out", needs_many_steps)
     monkeypatch.setattr(exhaustive, "FEW", few)
-    assert [prove(servers).verdict for servers in examples] == verdicts
+    assert [prove_uncached(servers).verdict for servers in examples] == verdicts
 
 
 @pytest.mark.parametrize("seen", [True, False])

@@ -50,6 +50,11 @@ class FastTest:
         return any(file.startswith(code) and tests in self.name for code, tests in OWN_TESTS.items())
 
     def passes(self) -> bool:
+        # imported late, because coverage must see the import
+        from zkprov.proof.prove import _prove_in_steps
+
+        # a cached proof would hide the mutant
+        _prove_in_steps.cache_clear()
         # pytest would spend most of the time on the text of a failure
         self._item.repr_failure = lambda excinfo, style=None: "failed"
         return not any(report.failed for report in runtestprotocol(self._item, log=False))

@@ -28,7 +28,7 @@ class Score:
 def why_it_survives(mutant: Mutant) -> str:
     """Its class in `survivors.toml`; empty if it has none."""
     for entry in _EXPLAINED:
-        is_there = mutant.file == entry["file"] and mutant.function.name in entry["functions"]
+        is_there = "file" not in entry or (mutant.file == entry["file"] and mutant.function.name in entry["functions"])
         if is_there and any(part in mutant.change for part in entry.get("changes", [""])):
             return entry["class"]
     return ""

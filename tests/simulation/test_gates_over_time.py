@@ -107,3 +107,13 @@ def test_another_failure_is_reported_at_once() -> None:
     results = (GateResult(gate, verdict, "the same text") for gate, verdict in failures)
     gates_of(parts).wait_until_passed(also=lambda health: next(results, None))
     assert [(event["gate"], event["verdict"]) for event in evidence_of(parts.events, "gate")] == failures
+
+
+def test_a_single_survey_is_no_sample() -> None:
+    parts = Parts()
+    gates_of(parts).wait_until_passed()
+    assert [event.kind for event in parts.events] == ["gates"]
+
+
+def test_before_the_first_survey_the_patience_is_the_usual_one() -> None:
+    assert gates_of(Parts()).patience_s(2.0) == 2.0

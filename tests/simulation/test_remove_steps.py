@@ -167,6 +167,16 @@ class TestClients:
         assert len(events(scene, "draining")) == 2
         assert said in results_of_steps(scene)[1]
 
+    def test_those_of_other_servers_do_not_count(self) -> None:
+        scene = Scene("healthy 4")
+        scene["zk1"].sessions = (CLIENT,)
+        scene.play("remove zk2 --no-backup")
+        assert events(scene, "draining") == []
+
+    def test_a_server_that_is_down_is_not_asked_for_them(self) -> None:
+        scene = Scene("healthy 4", REMOVE, "before step 2: crash zk1; wait 1s")
+        assert results_of_steps(scene)[1].startswith("stopped and disabled; its data")
+
     def test_a_pause_ends_the_wait(self) -> None:
         scene = Scene("healthy 4")
         scene["zk1"].sessions = (CLIENT,)

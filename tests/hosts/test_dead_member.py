@@ -77,7 +77,7 @@ def test_the_machine_of_a_joiner_dies_for_good(operator: Callable[[int], Operato
         made.machines["zk4"].power_cut()
     assert running.wait(300).code in (4, 7)
     zkprov("abort", timeout_s=120).expect(
-        0, "zk4 could not be reached", "its server may still run", "rm /var/lib/zkprov/zk4/run"
+        0, "zk4 could not be reached", "its server may still run", "make zk4 reachable, then: zkprov abort"
     )
     assert "server.4=" not in live_config(*(made.host(n) for n in (1, 2, 3)))
     rest = made.of(3)

@@ -11,7 +11,7 @@ from zkprov.operations.bootstrap.steps import AGAIN, resumable
 @pytest.mark.parametrize(
     ("wrong", "remedy"),
     [
-        (UnreachableError("not reached", outcome="timeout", place="zk2", remedy="look"), f"look; then: {AGAIN}"),
+        (UnreachableError("not reached", outcome="timeout", place="zk2", remedy="look"), f"look\n{AGAIN}"),
         (NotHealthyError("not reached", place="zk2"), AGAIN),
         (
             NotHealthyError("not reached", place="zk2", remedy="zkprov bootstrap  checks the hosts again"),

@@ -17,8 +17,8 @@ CONTROL = "/var/lib/zkprov"
 
 
 def run_in_fence(text: str) -> str:
-    """The id of the run in the text of a fence; empty if the text has none."""
-    found = re.match(r"(\w[\w-]{0,39})(?: |\Z)", text, re.ASCII)
+    """The id of the run in the text of a fence; empty if the text has none. An id may contain a host name."""
+    found = re.match(r"(\w[\w.-]{0,79})(?: |\Z)", text, re.ASCII)
     return found[1] if found else ""
 
 

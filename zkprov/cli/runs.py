@@ -128,6 +128,7 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
 
     RUN is the id of the run; see `zkprov help resume` for when it is needed.
     """
+    from zkprov.engine.clean_up import clean_up
     from zkprov.operations.recover.abort import abort_recovery
     from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.rollback import abort_and_roll_back
@@ -135,7 +136,10 @@ def abort(ctx: click.Context, /, run: str | None, no_rollback: bool, ledger_only
     def end(runner: Runner) -> Result | None:
         if recovery := unfinished_recovery(runner.journal, runner.ensemble.inventory.ensemble):
             return abort_recovery(runner, recovery, run or "", ledger_only=ledger_only)
-        return abort_and_roll_back(runner, stay=no_rollback, only=run or "", ledger_only=ledger_only)
+        aborted = abort_and_roll_back(runner, stay=no_rollback, only=run or "", ledger_only=ledger_only)
+        if aborted is None and not ledger_only:
+            return clean_up(runner, run or "")
+        return aborted
 
     _end_run(ctx, given, end)
 

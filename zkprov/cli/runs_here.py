@@ -92,15 +92,19 @@ def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | 
 
 
 def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
-    from zkprov.engine.left_fences import last_attempt_of_ended, remedy_of_unknown_run, remedy_without_plan
+    from zkprov.engine.left_fences import is_rebuild, last_attempt_of_ended, remedy_of_unknown_run, remedy_without_plan
     from zkprov.operations.registry import HANDLERS
 
     remedies = {}
+    serves = any(facts.serving for facts in survey.servers)
     for name, holder in fence_holders(survey).items():
-        if remedy := remedy_without_plan(holder, HANDLERS):
+        if serves and is_rebuild(holder):
+            # this machine has no unfinished restore, so `backup restore` would begin a new one
+            remedies[name] = remedy_of_unknown_run(holder, name)
+        elif remedy := remedy_without_plan(holder, HANDLERS):
             remedies[name] = f"{remedy}: run {holder} is unfinished"
         elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
             remedies[name] = remedy_of_unknown_run(holder, name)
-        elif any(facts.serving for facts in survey.servers):
+        elif serves:
             remedies[name] = f"zkprov abort  cleans up on {name}, where run {holder} has left its fence"
     return remedies

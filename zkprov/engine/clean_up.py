@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
 from zkprov.checks.topology import topology_of
 from zkprov.engine.active_run import RunContext
 from zkprov.engine.handler import Handler
-from zkprov.engine.left_fences import last_attempt_of_ended, remedy_without_plan
+from zkprov.engine.left_fences import is_rebuild, last_attempt_of_ended, remedy_without_plan
 from zkprov.engine.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
 from zkprov.engine.run_texts import remedy_before
-from zkprov.engine.write_access import locked
+from zkprov.engine.write_access import acting_on, locked, not_paused
 from zkprov.ensemble.ledger import Ledger
 from zkprov.ensemble.tasks import at_once
 from zkprov.hosts.host import STOP_S
-from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.shell import shell_command
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import Plan
@@ -37,15 +38,21 @@ class LeftFence(NamedTuple):
     attempt: int
 
 
-def clean_up(runner: _Runner, ledger: Ledger, only: str) -> Result | None:
+def clean_up(runner: _Runner, only: str) -> Result | None:
     """Removes the fences of ended runs, and the joiners that never became members. Returns None if there is no such fence.
 
     `only`: the run that is meant; empty for any. By naming a run, the operator confirms that it is over.
+
+    Raises `BusyError` if the ensemble is paused, or if a run is unfinished.
     """
     fences = _left_fences(runner, only)
     if not fences:
         return None
-    with locked(runner, ledger, fences[0].run, ignore_pause=True):
+    with (
+        acting_on(runner, runner.ensemble.recent_survey(clients=False)) as (_, ledger, _endpoints),
+        locked(runner, ledger, fences[0].run),
+    ):
+        not_paused(ledger)
         standing = ledger.read_run()
         if standing is not None and standing.state in OPEN_STATES:
             raise already_unfinished(standing)
@@ -77,12 +84,31 @@ def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
     names = [host.name for host in ensemble.inventory.hosts]
     fences = []
     for name, run in zip(names, at_once(ensemble.tasks, holder_of, names), strict=True):
-        if run is None or only not in ("", run) or remedy_without_plan(run, runner.handlers):
+        if run is None or only not in ("", run):
             continue
-        attempt = MOST_ATTEMPTS if only else last_attempt_of_ended(run, ensemble.last, runner.journal, runner.handlers)
+        if only:
+            attempt = _last_attempt_of_named(runner, run)
+        else:
+            attempt = last_attempt_of_ended(run, ensemble.last, runner.journal, runner.handlers)
         if attempt is not None:
             fences.append(LeftFence(name, run, attempt))
     return fences
+
+
+def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
+    """An attempt that is later than all of a run that the operator has named; None if its fence must remain.
+
+    Raises `BusyError` if the journal has the run as unfinished. It then belongs to another ensemble on the same hosts.
+    """
+    if is_rebuild(run):
+        return sys.maxsize  # its attempts are times
+    if remedy_without_plan(run, runner.handlers):
+        return None
+    record = runner.journal.get_run(run)
+    if record is not None and record.state in OPEN_STATES:
+        abort = shell_command("zkprov -i {:text} -E {:text} abort {}", record.inventory, record.ensemble, run)
+        raise BusyError(f"run {run} is unfinished", place=record.ensemble, remedy=abort)
+    return MOST_ATTEMPTS
 
 
 def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
@@ -110,6 +136,8 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
 
 def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> bool:
     """Whether the plan starts a joiner on this host, and neither its id nor the host belongs to a member."""
+    if plan.ensemble != runner.ensemble.inventory.ensemble:
+        return False  # ensembles on one host share its fence, but the server there would be this ensemble's
     start = next((step for step in plan.steps if step.kind is StepKind.START and step.host == name), None)
     if start is None:
         return False

@@ -12,6 +12,7 @@ from zkprov.engine.open_run import begins_without_quorum
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BusyError
 from zkprov.model.facts import Survey
+from zkprov.model.recovery import FENCE, RESTORE_FENCE
 from zkprov.model.shell import shell_command
 from zkprov.plan.run_state import OPEN_STATES
 
@@ -22,11 +23,16 @@ def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
     return handlers[command].unfinished if dash and command in handlers else ""
 
 
+def is_rebuild(holder: str) -> bool:
+    """Whether the run `holder` is a recovery or a restore. Only the machine where it began knows whether it has ended."""
+    return holder.startswith((FENCE, RESTORE_FENCE))
+
+
 def remedy_of_unknown_run(holder: str, name: str) -> str:
     """What to do about the fence of a run that neither the ledger nor this machine's journal knows."""
     abort = shell_command("zkprov abort {}", holder)
     return (
-        f"if run {holder} is unfinished on another machine, resume or abort it there\n"
+        f"if run {holder} is unfinished on another machine, continue or abort it there\n"
         f"if it is certainly over, release {name}: {abort}"
     )
 

@@ -14,7 +14,6 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.topology import topology_of
 from zkprov.engine.abort import with_missing_members
 from zkprov.engine.canary import with_writes, writing
-from zkprov.engine.clean_up import clean_up
 from zkprov.engine.closing_events import emit_run_ended
 from zkprov.engine.events import Event
 from zkprov.engine.executor import Executor, why_too_late
@@ -246,9 +245,7 @@ class Runner:
                 return self._carry_out(run, standing.head, endpoints)
 
     def abort(self, only: str = "", *, ledger_only: bool = False) -> Result | None:
-        """Ends the unfinished run, and removes a joiner that has no vote yet.
-
-        Without such a run, this cleans up after ended runs. Returns None if there is nothing to do.
+        """Ends the unfinished run, and removes a joiner that has no vote yet. Returns None if there is no such run.
 
         `only`: as for `resume`
         `ledger_only`: change no host, whoever wrote the run. That is also done if no zkprov can have written it.
@@ -266,7 +263,7 @@ class Runner:
             if own is not None and (standing is None or standing.run == own.id):
                 raise not_aborted(own, only)
             if standing is None:
-                return None if ledger_only else clean_up(self, ledger, only)
+                return None
             if not (ledger_only or self.acceptance.flaw(standing)):
                 self.acceptance.accept(standing, ledger, only)
             with locked(self, ledger, standing.run, ignore_pause=True):

@@ -83,7 +83,7 @@ class UpgradeHandler(RollingHandler):
         result = super().aborted(run, step, live, undone, fenced)
         mixed, again = _releases(run.plan, runs_now(run.ensemble, run.plan, step))
         result = msgspec.structs.replace(result, stands=f"{result.stands}; {mixed}", next=(*result.next, *again))
-        if not result.next:
+        if not again:
             return result
         return msgspec.structs.replace(with_missing_members(run, result), exit_code=4)
 

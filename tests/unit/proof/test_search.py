@@ -183,3 +183,17 @@ def test_a_counterexample_does_without_unread_servers_if_it_can() -> None:
 )
 def test_a_choice_beats_one_that_needs_more_and_allows_less(other: ElectionChoice, is_beaten: bool) -> None:
     assert ElectionChoice(needs=0b01, knows=0b01, leads=0b01).beats(other) is is_beaten
+
+
+def test_without_assumptions_only_the_servers_that_were_read_have_a_choice() -> None:
+    read = ServerUnderProof("zk1", 1, (ObservedConfig(members({1, 2}), "zk1/zoo.cfg"),))
+    case = ProofCase([read, ServerUnderProof("zk2", 2, seen=False)])
+    assert [len(voter.choices) for voter in case.actors(assume=True)] == [1, 1]
+    assert [len(voter.choices) for voter in case.actors(assume=False)] == [1, 0]
+
+
+def test_in_a_counterexample_each_follower_knows_its_leader() -> None:
+    """zk1 does not accept zk2 as a voter, so zk2 cannot lead it. There is no budget to make the sides smaller."""
+    voters = {1: {1}, 2: {1, 2}, 3: {3}}
+    servers = [ServerUnderProof(f"zk{i}", i, (ObservedConfig(members(ids), "zoo.cfg"),)) for i, ids in voters.items()]
+    assert ProofCase(servers).witness((0b011, 0b100), False, Budget(0)).first.leader == 1

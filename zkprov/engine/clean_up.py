@@ -6,7 +6,7 @@ import sys
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
-from zkprov.checks.topology import topology_of
+from zkprov.checks.topology import ServerStanding, topology_of
 from zkprov.engine.active_run import RunContext
 from zkprov.engine.handler import Handler
 from zkprov.engine.left_fences import is_rebuild, last_attempt_of_ended, remedy_without_plan
@@ -135,7 +135,7 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
 
 
 def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> bool:
-    """Whether the plan starts a joiner on this host, and neither its id nor the host belongs to a member."""
+    """Whether the plan starts a joiner on this host, and the server there is still that joiner, and no member."""
     if plan.ensemble != runner.ensemble.inventory.ensemble:
         return False  # ensembles on one host share its fence, but the server there would be this ensemble's
     start = next((step for step in plan.steps if step.kind is StepKind.START and step.host == name), None)
@@ -145,4 +145,9 @@ def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> b
     live, host = ledger.live(), runner.ensemble.inventory_host(name)
     if start.server in live.ids or any(map(host.is_server, live.servers)):
         return False
-    return topology_of(runner.ensemble.survey(clients=False)).member_on(host) is None
+    topology = topology_of(runner.ensemble.survey(clients=False))
+    disk = topology.survey.disk(name)
+    # the fence may be old, and the operator may have given the host another server since
+    has_other_id = disk is not None and disk.my_id not in (None, start.server)
+    serves_elsewhere = topology.standing.get(name) in (ServerStanding.STRANGER, ServerStanding.ROGUE)
+    return topology.member_on(host) is None and not has_other_id and not serves_elsewhere

@@ -83,7 +83,7 @@ class CheckedStage(SimulatedStage):
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
         self._counts_newcomers = setup.without_rule != "R2"
         self._surveys_at_fault = -1
-        self._faults_at_last_end = 0
+        self.faults_seen = 0
         self._before = self._now()
         self._violation: Violation | None = None
         self._purpose: Sequence[str] = ()
@@ -91,8 +91,8 @@ class CheckedStage(SimulatedStage):
 
     @property
     def is_as_last_seen(self) -> bool:
-        """Whether no fault has happened since the last command ended, so that its suggestions still apply."""
-        return len(self.faults) == self._faults_at_last_end
+        """Whether the last command could know of all faults, so that its suggestions apply."""
+        return len(self.faults) == self.faults_seen
 
     @property
     def changes(self) -> int:
@@ -110,6 +110,9 @@ class CheckedStage(SimulatedStage):
         is_first_wipe = fault.verb == "wipe" and all(earlier.verb != "wipe" for earlier in self.faults)
         super().cause(fault)
         self.faults.append(fault)
+        if not truth.has_ledger(self.world):
+            # without a ledger, zkprov cannot know since when a disk has voted
+            self.newcomers.note(founders=True)
         self.fault_at = self.world.now
         self._may_lose_writes |= fault.verb in FOREIGN_CHANGES or (fault.verb == "wipe" and self._empty_servers_vote)
         if fault.verb in ("wipe", "restore"):
@@ -145,7 +148,9 @@ class CheckedStage(SimulatedStage):
                 [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]
             )
         self.outcomes.append(outcome)
-        self._faults_at_last_end = len(self.faults)
+        if outcome.exit_code or not outcome.events:
+            # a run that succeeds has last judged the ensemble at its last gates
+            self.faults_seen = len(self.faults)
         if self._violation is not None:
             raise self._violation
         self._check_writes()
@@ -163,7 +168,7 @@ class CheckedStage(SimulatedStage):
 
     def before_act(self, words: Sequence[str]) -> None:
         self.note_purpose(words)
-        self.newcomers.note(founders=truth.ledger(self.world) is None)
+        self.newcomers.note(founders=not truth.has_ledger(self.world))
         self._before = self._now()
 
     def after_act(self, act: str) -> bool:
@@ -307,6 +312,8 @@ class _Watcher:
 
     def on_event(self, event: Event, running: Running) -> None:
         self._running = running
+        if event.kind == "gates":
+            self._stage.faults_seen = len(self._stage.faults)
         self._listener.on_event(event, self)
 
     def on_time(self, seconds: float, running: Running) -> None:

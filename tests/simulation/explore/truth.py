@@ -23,6 +23,12 @@ def ledger(world: World) -> LedgerEntries | None:
     return found if isinstance(found, LedgerEntries) else None
 
 
+def has_ledger(world: World) -> bool:
+    """The lock alone is no ledger."""
+    entries = ledger(world)
+    return entries is not None and bool(entries.uuid)
+
+
 def open_run(world: World) -> str:
     """The id of the unfinished run in the ledger; empty if there is none."""
     entries = ledger(world)

@@ -6,6 +6,7 @@ import contextlib
 
 import msgspec
 
+from zkprov.checks.health import Condition, check_health
 from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.unread_hosts import how_to_reach
 from zkprov.checks.zoo_cfg_digests import renewed
@@ -88,7 +89,11 @@ class RepairRun(RepairSteps):
         evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
         self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
         headline, stands = f"Aborted run {self.plan.id}.", "the repair may be incomplete; restart no server"
-        serving = {facts.name for facts in self.ensemble.survey(clients=False).servers if facts.serving}
+        survey = self.ensemble.survey(clients=False)
+        if not evidence and check_health(survey).condition is Condition.SAFE:
+            repaired = Result(self.plan.id, State.ABORTED, 0, headline, stands="zoo.cfg is repaired on all members")
+            return emit_run_ended(self, repaired)
+        serving = {facts.name for facts in survey.servers if facts.serving}
         if disabled := [name for name in self.disabled_hosts if name not in serving]:
             evidence.append(f"{', '.join(disabled)} may still be disabled: a start could elect a second leader (R1)")
         following = (*how_to_reach(left), *(() if serving else ("zkprov status",)), COMMAND)

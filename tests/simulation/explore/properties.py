@@ -139,6 +139,7 @@ class CheckedStage(SimulatedStage):
         )
         faults_before, commands_before, config_before = len(self.faults), self.commands, live_config(world)
         self.commands += 1
+        self.faults_seen = faults_before
         watcher = _Watcher(self, words, listener)
         on_disks, ends = acknowledged_on_disks(world) if words[0] in REPAIRS else {}, tuple(world.acknowledged)
         outcome = super().run(words, operator, watcher)

@@ -123,8 +123,11 @@ class BootstrapRun(BaseRun):
         found = plan_founding(health, self.ensemble.inventory, self.plan.run)
         if isinstance(found, BootstrapPlan):
             return found
-        what = "every host is a member already" if found is None else f"{found} ({'; '.join(found.evidence)})"
-        raise NotHealthyError(what, place=self.plan.ensemble, remedy=CHECK_AGAIN)
+        if found is None:
+            raise NotHealthyError("every host is a member already", place=self.plan.ensemble, remedy=CHECK_AGAIN)
+        manual_steps = [what.removesuffix(", then:") for command, what in found.next if not command]
+        what = f"{found} ({'; '.join(found.evidence)})"
+        raise NotHealthyError(what, place=self.plan.ensemble, remedy="\n".join((*manual_steps, CHECK_AGAIN)))
 
     def _install(self, host: Host) -> None:
         plan = self.plan

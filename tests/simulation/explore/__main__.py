@@ -77,15 +77,14 @@ def _scenarios(kinds: Iterable[str]) -> list[Scenario]:
 
 
 def _do(jobs: Iterable[Job], processes: int) -> Findings:
-    """Reports each new finding at once. Ctrl-C ends it early, with what was found so far."""
+    """Reports each finding at once. Ctrl-C ends it early, with what was found so far."""
     findings, reported_at = Findings(), time.monotonic()
     with (
         Pool(processes, initializer=signal.signal, initargs=(signal.SIGINT, signal.SIG_IGN)) as pool,
         suppress(KeyboardInterrupt),
     ):
         for part in pool.imap_unordered(operator.call, jobs):
-            for kind in part.examples.keys() - findings.examples.keys():
-                scenario, _ = part.examples[kind]
+            for kind, scenario in part.broken:
                 print(f"{kind}\n    {'|'.join(scenario)}", file=sys.stderr)
             findings.add(part)
             if time.monotonic() - reported_at > REPORT_EVERY_S:

@@ -18,12 +18,14 @@ class Findings:
     """`changes`: commands that began or continued a run. A refused command is none.
 
     `examples`: a violation without its numbers → a scenario and what it printed. `counts`: how often each was found.
+    `broken`: each scenario that broke a promise, after its violation
     """
 
     scenarios: int = 0
     changes: int = 0
     examples: dict[str, tuple[Scenario, str]] = field(default_factory=dict)
     counts: Counter[str] = field(default_factory=Counter)
+    broken: list[tuple[str, Scenario]] = field(default_factory=list)
 
     def __str__(self) -> str:
         return f"{self.scenarios:,} scenarios with {self.changes:,} changes; {self.counts.total():,} broke a promise"
@@ -49,6 +51,7 @@ class Findings:
     def note(self, scenario: Scenario, text: str) -> None:
         kind = re.sub(r"zk\d+|\{[\d,]+\}( \+\d+o)*", "…", text.splitlines()[-1])
         self.counts[kind] += 1
+        self.broken.append((kind, scenario))
         self._keep(kind, scenario, text)
 
     def _keep(self, kind: str, scenario: Scenario, text: str) -> None:
@@ -60,6 +63,7 @@ class Findings:
         self.scenarios += other.scenarios
         self.changes += other.changes
         self.counts += other.counts
+        self.broken += other.broken
         for kind, example in other.examples.items():
             self._keep(kind, *example)
 

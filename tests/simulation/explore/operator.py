@@ -132,7 +132,8 @@ def _is_refused(outcome: Outcome) -> bool:
     has_begun = has_begun or (outcome.exit_code == 7 and _advice(outcome)[:1] == [None])
     # a recovery that finds its disks changed ends itself
     has_begun = has_begun or (outcome.exit_code == 6 and outcome.name in ("recover", "backup"))
-    return bool(outcome.exit_code) and not has_begun and outcome.name not in ONLY_LOOK
+    only_looks = outcome.name in ONLY_LOOK or "--plan" in outcome.words
+    return bool(outcome.exit_code) and not has_begun and not only_looks
 
 
 def _has_unseen_cut(stage: CheckedStage) -> bool:

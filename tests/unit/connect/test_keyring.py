@@ -164,7 +164,7 @@ SENDERS = {
     "add_auth_async": {"connect/kazoo_client.py"},
     "set_hosts": {"connect/kazoo_client.py"},
     "Keyring": {"ensemble/ensemble.py"},
-    "for_addresses": {"connect/keyring.py", "ensemble/brokers.py"},
+    "for_addresses": {"connect/keyring.py", "ensemble/kafka_look.py"},
 }
 """Calls that send credentials or choose where they go, and the modules that may make them."""
 

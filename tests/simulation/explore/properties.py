@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from enum import StrEnum
-from itertools import dropwhile
+from itertools import dropwhile, pairwise
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
@@ -139,6 +139,7 @@ class CheckedStage(SimulatedStage):
         )
         faults_before, commands_before, config_before = len(self.faults), self.commands, live_config(world)
         self.commands += 1
+        self._write_off(words)
         self.faults_seen = faults_before
         watcher = _Watcher(self, words, listener)
         on_disks, ends = acknowledged_on_disks(world) if words[0] in REPAIRS else {}, tuple(world.acknowledged)
@@ -161,6 +162,11 @@ class CheckedStage(SimulatedStage):
             if was_well and not watcher.was_interrupted:
                 _check_no_false_alarm(outcome)
         return outcome
+
+    def _write_off(self, words: Sequence[str]) -> None:
+        for option, value in pairwise(words):
+            if option == "--dead" and (machine := self.world.machines.get(value.partition("=")[0])):
+                machine.is_written_off = True
 
     def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
@@ -243,7 +249,7 @@ class CheckedStage(SimulatedStage):
             return
         # `heal` must be able to end without a quorum, and says that the ledger does not know that yet
         _require(
-            not is_open or (result.state is State.ABORTED and not world.leaders),
+            not is_open or (result.state is State.ABORTED and not truth.can_write(world)),
             f"the run is called {result.state}, but is unfinished",
         )
         # a start of too few servers is done, but its exit code says that there is still no quorum

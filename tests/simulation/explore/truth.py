@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tests.simulation.edges.znodes import ledger_of
 from tests.simulation.journal import JournalFile
+from tests.simulation.world.links import passes
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
@@ -59,6 +60,15 @@ def working_servers(world: World) -> frozenset[int]:
 def spare_voters(config: Members | None, working: frozenset[int]) -> int:
     """How many working voters may fail; -1 if they are no quorum."""
     return tolerated_failures(config.quorums, working) if config and config.servers else -1
+
+
+def can_write(world: World) -> bool:
+    """Whether zkprov reaches a server that can commit a write."""
+    for leader in (leader for leader in world.leaders if not leader.frozen):
+        group = [leader, *(link.learner for link in leader.links if link.is_synced and passes(world, link))]
+        if leader.has_quorum({server.id for server in group}) and any(server.machine.answers for server in group):
+            return True
+    return False
 
 
 def is_undisturbed(world: World) -> bool:

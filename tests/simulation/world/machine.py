@@ -65,6 +65,7 @@ class Machine:
     `backups`: by their names. `backup_given_up`: the name of the last one that was aborted.
     `sync_s`: how long its server needs to receive a snapshot
     `start_fails`: whether its server ends at once, as without its jars
+    `is_written_off`: whether the operator has confirmed that it is destroyed
     `last_failure`: why its last server ended by itself
     """
 
@@ -86,6 +87,7 @@ class Machine:
     backup_given_up: str = ""
     sync_s: float = SYNC_S
     start_fails: bool = False
+    is_written_off: bool = False
     shows_digests: bool = True
     last_failure: str = ""
     addresses: tuple[str, ...] = ()

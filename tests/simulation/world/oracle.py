@@ -23,6 +23,8 @@ def _two_leaders(servers: tuple[brute_force.Physical, ...]) -> bool:
 
 def _as_voter(machine: Machine) -> brute_force.Physical | None:
     """The server as it runs, and as it would start. None if it can do neither."""
+    if machine.is_written_off and not machine.powered:
+        return None
     acts, has_vote = [], machine.data is not None and machine.data.may_vote
     server_id, takes_over = 0, False
     if (server := machine.server) is not None:

@@ -94,6 +94,7 @@ def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered:
     led = [s for s in sides if s.leader]
     if not led:
         one_side(health)
+        _check_leaders_answer({facts.name for facts in survey.servers}, survey)
         remedy = "zkprov status  if members are lost for good: zkprov recover"
         raise NotHealthyError("no server leads", place=survey.ensemble, remedy=remedy)
     if len(led) > 1 and (gate := one_leader(topology, earlier=first)).verdict is Verdict.UNKNOWN:
@@ -117,7 +118,7 @@ def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered:
         sides = tuple(msgspec.structs.replace(s, members=kept.members if kept else s.members) for s in sides)
     if len(sides) < 2:
         return None
-    _check_leaders_answer(sides, survey)
+    _check_leaders_answer({name for side in sides if not side.leader for name in side.servers}, survey)
     unread = frozenset(
         s.name for s in sides if s.identity is None and not s.leader and not disks.keys() & set(s.servers)
     )
@@ -125,12 +126,11 @@ def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered:
     return HealSurvey(health, sides, proposal, told_by)
 
 
-def _check_leaders_answer(sides: Sequence[Side], survey: Survey) -> None:
-    """Raises NotHealthyError if servers follow a leader that does not answer.
+def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
+    """Raises NotHealthyError if one of these servers follows a leader that does not answer.
 
     That leader, and other servers of its configuration, would be left out of the repair.
     """
-    without_leader = {name for side in sides if not side.leader for name in side.servers}
     for facts in survey.servers:
         if facts.serving and facts.name in without_leader and (leader := _silent_leader_of(facts, survey)):
             what = f"{facts.name} follows {leader}, which does not answer, so their side cannot be judged"

@@ -20,6 +20,7 @@ from zkprov.engine.resume.uncommitted_reconfig import commit_pending
 from zkprov.engine.run_texts import member_name
 from zkprov.engine.time_limit import time_limit
 from zkprov.ensemble import reconfig
+from zkprov.ensemble.ledger_members import ensure_ledger, has_unrecorded_voter
 from zkprov.model.durations import short_duration
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.ledger_entries import LedgerMember
@@ -187,6 +188,9 @@ def season(run: ActiveRun, step: Step) -> str:
     while True:
         run.ledger.now_ms()
         health = run.gates.wait_until_passed()
+        if has_unrecorded_voter(health.topology):
+            # its newcomer period begins with its record, so without one this wait would never end
+            ensure_ledger(run.ensemble, run.ledger, run.plan, health.topology.survey)
         new = newcomers_in(health.topology, run.plan.options.season_s)
         young = {n.id for n in new} | promoted_recently(run)
         unseasoned = newcomers_rule(promotion.after, young | {promotion.server}) if promotion is not None else None

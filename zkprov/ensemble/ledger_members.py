@@ -64,6 +64,15 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
             ledger.update_member(server_id, now)
 
 
+def has_unrecorded_voter(topology: Topology) -> bool:
+    """Whether the ledger lacks a voter, or knows it by another disk."""
+    known, disks = ledger_of(topology.survey), disks_of(topology)
+    if known is None or topology.live is None:
+        return False
+    entries = {i: known.members.get(i) for i in topology.live.voters}
+    return any(entry is None or is_another_disk(entry, disks.get(i)) for i, entry in entries.items())
+
+
 def _needs_update(topology: Topology) -> bool:
     """Whether the ledger lacks a voter or its disk, knows it by another disk, or has it as a newcomer."""
     known, disks = ledger_of(topology.survey), disks_of(topology)

@@ -29,6 +29,8 @@ REMOVALS = frozenset({"remove-node", "replace-node", "set-role"})
 RISKS = frozenset({"--accept", "--override", "--season"})
 RECORDS = ("journal", "write", "lock", "create", "delete", "transaction", "backup", "mark-disk", "unfence", "test")
 """The acts that change neither a server nor the configuration."""
+LONGEST_S = 3 * 3600.0
+"""A command that takes longer counts as endless."""
 _MEMBERS = re.compile(r"members (\{[\d,]+\}(?: \+\d+o)*)")
 
 
@@ -168,6 +170,9 @@ class CheckedStage(SimulatedStage):
             if option == "--dead" and (machine := self.world.machines.get(value.partition("=")[0])):
                 machine.is_written_off = True
 
+    def note_endless_command(self) -> None:
+        self._violation = Violation(Promise.NO_DEAD_END, "the command does not end")
+
     def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
             self._purpose = words
@@ -303,7 +308,7 @@ class _Watcher:
 
     def __init__(self, stage: CheckedStage, words: Sequence[str], listener: Listener) -> None:
         self._stage, self._words, self._listener = stage, words, listener
-        self.times = listener.times
+        self.times = [*listener.times, LONGEST_S]
         self.acts: list[str] = []
         self.was_interrupted = False
         self._running: Running | None = None
@@ -325,6 +330,10 @@ class _Watcher:
 
     def on_time(self, seconds: float, running: Running) -> None:
         self._running = running
+        if seconds == LONGEST_S:
+            self._stage.note_endless_command()
+            running.kill()
+            return
         self._listener.on_time(seconds, self)
 
     def on_point(self, point: str, running: Running) -> None:

@@ -25,7 +25,7 @@ class JournalFile:
     """What outlives a process: the database, and the lock files beside it. `copy.deepcopy` copies it."""
 
     def __init__(self, content: bytes = _EMPTY) -> None:
-        self.database = sqlite3.connect(":memory:", isolation_level=None)
+        self.database = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         self.database.deserialize(content)
         self.locks: dict[tuple[str, int], tuple[Process, str] | None] = {}
         """Run and attempt → the process that took the lock and its operator; None if it is gone."""

@@ -11,6 +11,7 @@ from zkprov.checks.newcomers import ledger_of
 from zkprov.checks.overall import Condition
 from zkprov.cli.run_command import open_journal
 from zkprov.model.errors import ZkprovError
+from zkprov.model.facts import Outcome
 from zkprov.plan.plan import HEAL
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS
@@ -31,7 +32,8 @@ def runs_here(ctx: click.Context, health: Health) -> RunsHere:
     survey = health.topology.survey
     ledger = ledger_of(survey)
     has_open_run = ledger is not None and ledger.open_run is not None
-    if has_open_run or fence_holders(survey) or health.condition is not Condition.SAFE:
+    may_hide_fence = any(facts.disk.outcome is Outcome.TIMEOUT for facts in survey.servers)
+    if has_open_run or fence_holders(survey) or may_hide_fence or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
             return _read(journal, survey)
     return RunsHere()

@@ -36,6 +36,11 @@ class KeptWrites:
         """For disks that a fault has destroyed or replaced since."""
         self._kept = {name: last for name, last in self._kept.items() if name not in names}
 
+    def give_up_destroyed(self, world: World) -> None:
+        """For writes whose last disk a fault has destroyed."""
+        stored = [machine.data.last for machine in world.machines.values() if machine.data is not None]
+        self._given_up += tuple(end for end in world.acknowledged if not any(last.contains(end) for last in stored))
+
     def lost_from(self, world: World) -> list[str]:
         """The machines whose writes a healthy ensemble lacks. Writes that have continued their history count too."""
         if not self._kept or not is_healthy(world):

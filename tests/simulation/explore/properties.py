@@ -121,6 +121,7 @@ class CheckedStage(SimulatedStage):
             # a new ensemble has a single voter at first
             self._may_lose_writes |= self._is_founding
             self._kept_writes.forget(fault.servers)
+            self._kept_writes.give_up_destroyed(self.world)
         self._surveys_at_fault = self.world.surveys
         self._before = self._now()
         if is_first_wipe and of_newcomers:
@@ -148,9 +149,9 @@ class CheckedStage(SimulatedStage):
         outcome = super().run(words, operator, watcher)
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends)
-            self._kept_writes.forget(
-                [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]
-            )
+            if wiped := [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]:
+                self._kept_writes.forget(wiped)
+                self._kept_writes.give_up_destroyed(world)
         self.outcomes.append(outcome)
         if outcome.exit_code or not outcome.events:
             # a run that succeeds has last judged the ensemble at its last gates

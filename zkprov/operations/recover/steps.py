@@ -7,6 +7,7 @@ starts, so that no higher configuration can take it over.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
@@ -138,7 +139,17 @@ class RecoverRun(BaseRun):
     def _end(self, hosts: dict[str, Host]) -> None:
         for host in reversed(hosts.values()):
             host.unfence(self.recovery.run, self.attempt)
+        for gone in self.recovery.gone:
+            if gone.fate == "wiped" and gone.host not in hosts:
+                self._remove_earlier_fence(gone.host)
         self.journal.drop(UNFINISHED, self.recovery.ensemble)
+
+    def _remove_earlier_fence(self, name: str) -> None:
+        """An aborted recovery may have left its fence on an emptied host, which could then not be added again."""
+        with contextlib.suppress(ZkprovError):
+            host = self.ensemble.host(name)
+            if host.fenced_by() == self.recovery.run:
+                host.unfence(self.recovery.run, self.attempt)
 
     def _back_up(self, hosts: dict[str, Host]) -> None:
         recovery, backup, by = self.recovery, self.begun.backup, self.begun.by

@@ -5,6 +5,7 @@ from __future__ import annotations
 from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.handler import StepHandler
 from zkprov.engine.run_texts import NOTHING_CHANGED, server_name
+from zkprov.engine.step_tools import take_fence
 from zkprov.engine.undo import config_line_of
 from zkprov.model.members import Members
 from zkprov.operations.add_node.steps import promote
@@ -12,6 +13,12 @@ from zkprov.operations.remove_node.steps import RemoveHandler, hand_over
 from zkprov.operations.remove_node.undo import undo_leaver
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
+
+
+def promote_member(run: ActiveRun, step: Step) -> str:
+    """Takes the host's fence first. If the promotion gets stuck, only a run that has it may restart the server."""
+    take_fence(run, run.ensemble.host(step.host), step)
+    return promote(run, step)
 
 
 def undo_promotion(run: ActiveRun, step: Step, asked: bool) -> str | None:
@@ -22,7 +29,7 @@ def undo_promotion(run: ActiveRun, step: Step, asked: bool) -> str | None:
 
 
 STEPS = {
-    StepKind.PROMOTE: StepHandler(promote, undo_promotion),
+    StepKind.PROMOTE: StepHandler(promote_member, undo_promotion),
     StepKind.DEMOTE: StepHandler(hand_over, undo_leaver),
 }
 

@@ -32,7 +32,8 @@ from zkprov.engine.notify.attempt import deliver
 from zkprov.engine.notify.message import Message, Summary
 from zkprov.engine.notify.receiver import Receiver
 from zkprov.engine.subprocesses import run
-from zkprov.engine.zkprov_process import Child, this_zkprov
+from zkprov.engine.this_zkprov import this_zkprov
+from zkprov.engine.zkprov_process import Child
 from zkprov.ensemble import znode_writes
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays, _log_task
 from zkprov.hosts.local.host import LocalHost

@@ -6,19 +6,18 @@ import contextlib
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import msgspec
 
-import zkprov
 from zkprov import debug_log
 from zkprov.debug_log import Exchange, Shown
 from zkprov.engine.event_file import EventFile
 from zkprov.engine.events import Event
 from zkprov.engine.result import Result
+from zkprov.engine.this_zkprov import this_zkprov
 from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.environment import for_zkprov
 from zkprov.model.errors import BadInput
@@ -27,16 +26,6 @@ from zkprov.plan.plan import Plan, Refusal
 
 GIVE_UP_S = 4.5
 """After SIGTERM, a zkprov ends sooner than this. If not, it is killed, and `resume` can continue its run."""
-# -P keeps modules in the current folder from being imported; the path is that of this zkprov
-_CODE = (
-    "import sys; p = sys.argv.pop(1); p in sys.path or sys.path.insert(0, p); from zkprov.__main__ import main; main()"
-)
-
-
-def this_zkprov(arguments: Sequence[str], module: str = "zkprov.__main__") -> list[str]:
-    """The command line that calls this installation of zkprov. `module`: whose `main` is called."""
-    code = _CODE.replace("zkprov.__main__", module)
-    return [sys.executable, "-P", "-c", code, str(Path(zkprov.__file__).parents[1]), *arguments]
 
 
 class ChangeOutput(msgspec.Struct, frozen=True):

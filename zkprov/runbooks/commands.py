@@ -11,7 +11,8 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.zkprov_process import ChangeOutput, this_zkprov
+from zkprov.engine.this_zkprov import this_zkprov
+from zkprov.engine.zkprov_process import ChangeOutput
 
 
 def zkprov(words: Sequence[str], journal: Path) -> list[str]:

@@ -49,7 +49,7 @@ def _to_command(command: tuple[str, ...], body: bytes, stop: threading.Event, ti
 
 def _to_service(address: str, summary: Summary, stop: threading.Event, timeout_s: float) -> Failure | None:
     from zkprov.engine.notify import service
-    from zkprov.engine.zkprov_process import this_zkprov
+    from zkprov.engine.this_zkprov import this_zkprov
 
     # credentials in ~/.netrc would replace those of the address
     environment = for_others(os.environ, {"NETRC": os.devnull})

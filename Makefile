@@ -30,7 +30,7 @@ test-all: $(STAMP)
 explore: $(STAMP)
 	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
 
-# How many wrong changes of the safety core the fast tests catch: FILES=zkprov/engine/gates.py SAMPLE=25 make mutants.
+# How many wrong changes of the safety core the fast tests catch: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.
 mutants: $(STAMP) $(VENV)/.mutants-installed
 	@$(PY) -m tests.mutants $(FILES) $(if $(SAMPLE),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(EFFORT),--effort $(EFFORT))

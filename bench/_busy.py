@@ -18,7 +18,7 @@ from zkprov.lab import traffic
 from zkprov.lab.busy.sizes import DEFAULT_ZNODE_BYTES, Data
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 SERVES_S = 600.0
 STOP_S = 10.0

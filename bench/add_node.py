@@ -91,13 +91,13 @@ def script(made) -> tuple[float, float, float, float]:
     The server votes once the leader counts it. Its own `srvr` does not show that: it still says
     follower for a moment after reconfig, then nothing, then follower again.
     """
-    from zkprov.checks.rendered_config import joiner_list
+    from zkprov.checks.gates.rendered_config import joiner_list
     from zkprov.hosts.local.host import LocalHost
     from zkprov.hosts.templates import render_host
     from zkprov.inventory.read import read_auth
     from zkprov.lab.founding import server_of
     from zkprov.model.config.dynamic_config import parse_members
-    from zkprov.model.release import Release
+    from zkprov.model.release.release import Release
 
     inventory_host = made.host(4)
     local = LocalHost(inventory_host)

@@ -37,7 +37,7 @@ def load(port: int, seconds: float) -> None:
 
     from zkprov.connect.keyring import NO_KEYS
     from zkprov.ensemble.canary.member_session import MemberSession
-    from zkprov.model.server import HostPort
+    from zkprov.model.cluster.server import HostPort
     from zkprov.observe.sessions import Sessions
 
     async def write(sessions: Sessions) -> None:

@@ -26,8 +26,8 @@ from zkprov.lab import traffic
 from zkprov.lab.busy.record import SHORTEST_PAUSE_S
 from zkprov.lab.founding import server_of
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import Role
+from zkprov.model.cluster.server import Role
+from zkprov.model.inventory.hosts import InventoryHost
 
 SIZES = (1_000, 100_000, 1_000_000)
 LONG_PAUSE_S = 0.1

@@ -51,8 +51,8 @@ def removed(number: int) -> tuple[float, float, int]:
 
 def asked() -> tuple[list[float], float]:
     """`ok-to-stop` for one of nine servers: surveys with their answers, and the whole command, in seconds."""
+    from zkprov.checks.changes.stop_or_remove import ok_to_stop
     from zkprov.checks.health import check_health
-    from zkprov.checks.stop_or_remove import ok_to_stop
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.inventory.read import read_inventory
 

@@ -9,8 +9,8 @@ import statistics
 import time
 from collections.abc import Callable
 
-from zkprov.model.members import Members
-from zkprov.model.server import Server, ServerAddress
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 from zkprov.proof.prove import Proof, prove
 

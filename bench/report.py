@@ -17,7 +17,7 @@ from pathlib import Path
 
 from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told
-from zkprov.engine.journal import Journal
+from zkprov.engine.journal.store import Journal
 from zkprov.plan.plan import ROLLING
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind

@@ -65,7 +65,7 @@ async def stubs(count: int, sessions: bool) -> None:
 
 
 def survey(ports: list[int], timeout_s: float) -> None:
-    from zkprov.model.server import HostPort
+    from zkprov.model.cluster.server import HostPort
     from zkprov.observe.survey import take_survey
     from zkprov.observe.target import Target
 

@@ -41,7 +41,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import end
 from zkprov.lab.lab import Lab
 from zkprov.lab.ready import mode
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "applications.md"
 PLACE = re.compile(r"(<!-- losses: .*? -->\n).*?(<!-- end of losses -->)", re.DOTALL)

@@ -15,7 +15,7 @@ from typing import NamedTuple
 CODE = Path(__file__).resolve().parent.parent / "zkprov"
 REMEDIES = Path(__file__).with_name("remedies.toml")
 PAGE = "refusals.md"
-_TEMPLATES = "zkprov/checks/rendered_config.py"
+_TEMPLATES = "zkprov/checks/gates/rendered_config.py"
 """Checks the files that templates make. Its messages have a table of their own."""
 ANY = "…"
 """Replaces the parts of a headline that are filled in."""
@@ -72,7 +72,7 @@ def refusals() -> list[Told]:
 def gates() -> set[str]:
     """The names of all gates."""
     found = set[str]()
-    for file in sorted((CODE / "checks").glob("*.py")):
+    for file in sorted((CODE / "checks").rglob("*.py")):
         for call, scope in _calls(_tree(file)):
             if _name(call) in _GATES and (given := _argument(call, 0, "gate")):
                 found.update(words for words in _texts(given, scope, file) if ANY not in words)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zkprov.model.release import TABLE, Concern, Release
+from zkprov.model.release.release import TABLE, Concern, Release
 
 
 def page() -> str:

@@ -12,9 +12,9 @@ import msgspec
 
 from zkprov.inventory import host_variables
 from zkprov.inventory.validators import READERS
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import Role
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.cluster.server import Role
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
 
 
 def _choices(kind: type[StrEnum]) -> str:

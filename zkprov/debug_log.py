@@ -23,7 +23,7 @@ from zkprov import log_writer
 from zkprov.log_writer import LogWriter, MakeRoom
 from zkprov.model.disclosure import public_text
 from zkprov.model.errors import ZkprovError
-from zkprov.model.printable import harmless
+from zkprov.model.text.printable import harmless
 
 PIPE = "ZKPROV_LOG_PIPE"
 """Set for a child zkprov only: the descriptor to which it writes its log, and the verbosity."""

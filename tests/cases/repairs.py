@@ -6,8 +6,8 @@ import msgspec
 
 from tests.unit.facts_made import FakeSurvey, host, inventory
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.topology import topology_of
-from zkprov.model.inventory import STOPPED
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.model.inventory.hosts import STOPPED
 from zkprov.operations.adopt.repair_findings import Digest, Rights, may_have_stranded_writes
 from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
 from zkprov.plan.plan import Options, Plan, Refusal

@@ -26,15 +26,15 @@ from tests.unit.facts_made import (
     serving,
     woken,
 )
-from zkprov.model.certificates import KeyForm, KeyStore, Stores, TrustStore, tls_settings
-from zkprov.model.disk_facts import DiskSpace, FailedWrite, History
-from zkprov.model.facts import Digests, Fact, Mode, Outcome, Srvr, ZabState
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort
-from zkprov.model.starting import StartProblem
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.config.starting import StartProblem
+from zkprov.model.host.certificates import KeyForm, KeyStore, Stores, TrustStore, tls_settings
+from zkprov.model.host.disk_facts import DiskSpace, FailedWrite, History
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.survey.facts import Digests, Fact, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.host.key_stores import certificates_of
 
 NOTHING = members(())

@@ -12,10 +12,10 @@ from tests.cases import test_plan_cases as plans
 from tests.cases.cases import check
 from tests.cases.surveys import survey_of
 from tests.unit.facts_made import SETTINGS, FakeSurvey
-from zkprov.checks.data_size import data_size
-from zkprov.model.capacity import HostCapacity
-from zkprov.model.facts import Conf
-from zkprov.model.inventory import InventoryHost
+from zkprov.checks.changes.data_size import data_size
+from zkprov.model.host.capacity import HostCapacity
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Conf
 from zkprov.plan.capacity import started_hosts, with_capacity
 from zkprov.plan.next_start import NextStart, next_start
 from zkprov.plan.plan import Plan, Refusal

@@ -14,8 +14,8 @@ from tests.cases.cases import check
 from tests.cases.surveys import WORDS, survey_of
 from tests.unit.facts_made import host
 from zkprov.model.config.secrets import Seal
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.installed import Installed, InstalledUnit
+from zkprov.model.host.installed import Installed, InstalledUnit
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations.configure.diff import WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, configure_plan, files_to_write, remaining_differences
 from zkprov.plan.plan import Refusal

@@ -18,7 +18,8 @@ from tests.cases.cases import read
 from tests.cases.test_judge_cases import FILES, health_of
 from tests.unit.facts_made import healthy
 from zkprov.checks.health import Health
-from zkprov.cli import status, zkprov
+from zkprov.cli import zkprov
+from zkprov.cli.inspect import status
 from zkprov.reports.documents import status_document
 from zkprov.reports.fleet import seen_row
 from zkprov.reports.monitoring import SHAKY_S, Changes

@@ -13,22 +13,22 @@ from tests.cases.repairs import repaired
 from tests.cases.surveys import seconds, survey_of
 from tests.unit.facts_made import FakeSurvey, host, inventory
 from tests.unit.plans_made import PROVENANCE
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.health import check_health
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.releases import running_releases
-from zkprov.checks.sides import by_data, sides_of
-from zkprov.checks.stop_or_remove import member_named
+from zkprov.checks.incidents.sides import by_data, sides_of
 from zkprov.checks.verdict import Purpose
 from zkprov.cli import zkprov
-from zkprov.cli.suggested import _TYPED, completed
-from zkprov.model.boot import Boot
+from zkprov.cli.common.suggested import _TYPED, completed
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import STOPPED, ReleaseSource
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
-from zkprov.model.split_brain import Split
+from zkprov.model.host.boot import Boot
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import STOPPED, ReleaseSource
+from zkprov.model.release.release import Release
+from zkprov.model.repair.split_brain import Split
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.operations.adopt.findings import find_gaps, members_behind
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt

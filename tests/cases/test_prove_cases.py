@@ -16,7 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from tests.cases.cases import check
-from zkprov.cli.prove import prove
+from zkprov.cli.inspect.prove import prove
 from zkprov.model.errors import ZkprovError
 
 FILES = sorted((Path(__file__).parent / "prove").glob("*.txt"))

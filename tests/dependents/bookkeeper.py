@@ -12,7 +12,7 @@ from tests.pace import patient
 from tests.real.driver import client
 from tests.real.maven_jars import SMALL_JVM, classpath_of
 from zkprov.lab.provision import java
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 JARS = Path(__file__).with_name("bookkeeper_jars.txt")
 OPENS = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in ("java.io", "java.nio", "sun.nio.ch")]

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from tests.debian import unpack
 from tests.dependents.system import MEMBERS, System
 from tests.pace import patient
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 CONFIG = """<yandex>
   <logger><level>information</level><console>1</console></logger>

@@ -14,7 +14,7 @@ from tests.dependents.system import MEMBERS, System
 from tests.pace import patient
 from tests.real.driver import client
 from tests.real.kafka_brokers import KafkaBroker, classpath
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 TOPIC = {"events": {"num_partitions": 2, "replication_factor": 2, "configs": {"min.insync.replicas": "2"}}}
 

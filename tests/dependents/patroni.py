@@ -15,7 +15,7 @@ import yaml
 from tests.debian import dependency_of, unpack
 from tests.dependents.system import MEMBERS, System
 from tests.pace import patient
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 class Patroni(System):

@@ -10,7 +10,7 @@ from typing import Any
 
 from tests.real.driver import wait_for
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 MEMBERS = (1, 2)
 START_S = 90.0

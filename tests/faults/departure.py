@@ -10,7 +10,7 @@ from tests.faults.scene import QUICK, Instant, Scene, admin, instants
 from tests.real.driver import Done, Running, Zkprov, live_config, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 # every event of a removal, in order, each of them next to a different act, write or wait
 LEAVING = (

@@ -30,8 +30,8 @@ from tests.real.driver import (
 )
 from zkprov.hosts.local.processes import ServerProcess, await_end, running_servers
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Seat
+from zkprov.model.cluster.members import Seat
+from zkprov.model.inventory.hosts import InventoryHost
 
 QUICK = ("--yes", "--settle", "0.3", "--samples", "2", "--sample-interval", "0.1", "--step-timeout", "15")
 NEW = 4

@@ -15,7 +15,7 @@ from tests.pace import patient
 from tests.real.driver import Zkprov, client, events_in, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 SAMPLES = ("--samples", "1", "--sample-interval", "0.1", "--step-timeout", "8")

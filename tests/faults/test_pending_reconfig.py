@@ -17,7 +17,7 @@ from kazoo.exceptions import NoNodeError
 from tests.faults.scene import LISTS, NEW, Instant, Scene
 from tests.real.conftest import MakeLab
 from tests.real.driver import Running, client, events_in, live_config, mode, wait_for, word
-from zkprov.ensemble.ledger import LOCK
+from zkprov.ensemble.ledger.store import LOCK
 from zkprov.hosts.local.host import LocalHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]

@@ -36,7 +36,7 @@ from tests.real.driver import (
     wait_for,
 )
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.resources import resource_folder
 
 QUICK = (

@@ -12,7 +12,7 @@ from tests.hosts.machines import Machines
 from tests.real.driver import Zkprov
 from zkprov.inventory.read import read_inventory
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 PASSWORD = f"c4nary-of-the-super-user-{os.getpid()}"
 """Of this process alone: another one may search its own hosts for it at the same time."""

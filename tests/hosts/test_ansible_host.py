@@ -24,7 +24,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from zkprov.lab.busy.background import BackgroundLoad
 from zkprov.lab.busy.client import Access
 from zkprov.lab.busy.fill import fill
 from zkprov.lab.busy.sizes import Data, Load
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 LOAD = Load(writes_per_s=200, sessions=100)

@@ -12,7 +12,7 @@ from tests.hosts.by_hand import DIGEST, PASSWORD, Layout
 from tests.hosts.conftest import MakeMachines
 from tests.real.driver import Zkprov, mode, wait_for
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 PATIENT = ("--timeout", "20")

@@ -18,7 +18,7 @@ from tests.incidents.ways_out import SALVAGE, nothing_is_lost, on_no_disk, one_e
 from tests.pace import in_time
 from tests.real.driver import Done, events_in, mode, wait_for
 from zkprov.lab.writers import stop_writers
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.remote.backup_folder import GIVEN_UP

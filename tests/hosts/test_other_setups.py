@@ -14,7 +14,7 @@ import pytest
 
 from tests.hosts.operator import Operator
 from tests.real.driver import Zkprov, mode, wait_for
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 PATIENT = ("--timeout", "20")

@@ -11,7 +11,7 @@ from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machine
 from tests.hosts.operator import BRIEF, QUICK, Operator
 from zkprov.hosts.ansible.playbooks import Plays
-from zkprov.model.inventory import BECOME_PASSWORD
+from zkprov.model.inventory.hosts import BECOME_PASSWORD
 
 SUDO_PASSWORD = "c4nary of 'sudo' {{ $x"
 

@@ -18,7 +18,7 @@ from tests.hosts.machines import Machines
 from tests.hosts.operator import DIGEST, PASSWORD, QUICK, Operator
 from tests.real.driver import Load, Running, Sampler, Zkprov, epoch, events_in, mode, wait_for, word
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 ROLL = ("--yes", "--samples", "2", "--sample-interval", "0.2", "--reboot")

@@ -19,8 +19,8 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import Access, InventoryHost
+from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.remote import look_remote, read_remote
 
 LIST = "".join(f"server.{i}=zk{i}:2888:3888:participant;2181\n" for i in (1, 2, 3))

@@ -9,7 +9,7 @@ from tests.hosts.layouts import DEBIAN, LINKED, started_by, write
 from tests.hosts.operator import PASSWORD, QUICK, Operator
 from tests.hosts.test_upgrade import sources
 from tests.real.driver import Load, mode, wait_for
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 

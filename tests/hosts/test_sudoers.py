@@ -14,7 +14,7 @@ import pytest
 from tests.hosts.machines import Machine, MachineFailed, Machines
 from tests.hosts.test_ssh import host, refusal
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.remote import read_remote
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/security.md"

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import serialization
 
 from tests.hosts.machine import Machine
 from tests.hosts.operator import QUICK, Operator
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = pytest.mark.real
 STORE, TRUST = "/etc/zookeeper-tls/server.pem", "/etc/zookeeper-tls/ca.pem"

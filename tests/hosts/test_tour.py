@@ -13,7 +13,7 @@ from tests.hosts.test_upgrade import sources
 from tests.hosts.years import ADOPT, MakeMachines, Years
 from tests.real import tour
 from tests.real.driver import live_config
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(600)]
 

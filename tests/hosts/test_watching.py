@@ -16,7 +16,7 @@ from tests.hosts.machines import Machines
 from tests.hosts.operator import QUICK, Operator
 from tests.real.driver import Load, mode, wait_for
 from tests.real.watch import Watch, leader_of, up_again
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 

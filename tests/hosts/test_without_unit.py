@@ -18,7 +18,7 @@ from tests.hosts.operator import DIGEST, PASSWORD, QUICK
 from tests.hosts.without_unit import HOME, RELEASE, other_programs
 from tests.real.driver import Load, Zkprov, mode, wait_for
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 PATIENT = ("--timeout", "20")

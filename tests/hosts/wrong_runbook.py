@@ -15,7 +15,7 @@ from tests.hosts.machine import Machine
 from tests.hosts.operator import DIGEST, Operator
 from tests.real.driver import mode, wait_for
 from zkprov.lab.writers import start_writer
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 SETTINGS = {"tickTime": "500", "initLimit": "6", "syncLimit": "5"}
 _ZOO_CFG = """\

@@ -16,7 +16,7 @@ from tests.hosts.machines import Machines
 from tests.hosts.operator import PASSWORD, QUICK, Operator
 from tests.hosts.test_upgrade import sources
 from tests.real.driver import Done, mode, wait_for, word
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 ADOPT = ("adopt", "--no-backup", "--soak", "0s", *QUICK)
 MakeMachines = Callable[..., Machines]

@@ -14,7 +14,7 @@ from kazoo.exceptions import KazooException
 from tests.pace import patient
 from tests.real import driver
 from tests.real.driver import client, tree
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 LEADING = {"leader", "standalone"}
 

@@ -16,7 +16,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.shapes.registry import SHAPES
 from zkprov.lab.shapes.rolled import static_3_5
 from zkprov.lab.shapes.scene import Scene
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 START_S = 60.0

@@ -13,7 +13,7 @@ from tests.incidents.ways_out import QUICK, nothing_is_lost, one_ensemble, salva
 from tests.real.driver import Done, Zkprov, events_in, mode, wait_for
 from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.step import StepKind
 
 pytestmark = pytest.mark.real

@@ -18,7 +18,7 @@ from tests.real.driver import QUICK, Zkprov, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=2, of="ways out")]
 

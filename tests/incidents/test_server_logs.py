@@ -14,8 +14,8 @@ from tests.real.driver import Done, Zkprov, client, wait_for
 from zkprov.lab.lab import Lab
 from zkprov.lab.shapes.scene import Scene
 from zkprov.lab.writers import acknowledged, stop_writers
-from zkprov.model.dead_letter import CutOff
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.dead_letter import CutOff
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 
 pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=1, of="rarer ways out")]

@@ -11,7 +11,7 @@ from click.testing import CliRunner, Result
 from tests.incidents.asked import children, held, leader_of, leaders, mode, opens_no_session
 from tests.incidents.conftest import Broken
 from tests.real.driver import COMMAND, Zkprov, wait_for
-from zkprov.cli.lab_break import break_
+from zkprov.cli.lab.simulate import break_
 from zkprov.lab.breaking import break_lab
 from zkprov.lab.incident import Incident, incident_of
 from zkprov.lab.lab import Lab

@@ -12,7 +12,7 @@ from tests.real.driver import Zkprov, client, tree, wait_for
 from zkprov.lab.incident import Incident
 from zkprov.lab.lab import Lab
 from zkprov.lab.writers import Acknowledged, acknowledged
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.data_dir import find, transactions
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 

@@ -22,10 +22,10 @@ CORE = (
     "zkprov/operations/add_node/undo.py",
     "zkprov/operations/remove_node/steps.py",
     "zkprov/operations/remove_node/undo.py",
-    "zkprov/ensemble/reconfig.py",
-    "zkprov/engine/gates.py",
+    "zkprov/ensemble/write/reconfig.py",
+    "zkprov/engine/run/gates.py",
     "zkprov/engine/executor.py",
-    "zkprov/checks/newcomers.py",
+    "zkprov/checks/cluster/newcomers.py",
     *(str(file.relative_to(ROOT)) for file in sorted(ROOT.glob("zkprov/proof/[a-z]*.py"))),
 )
 KNOWN_EFFORT_S = 600.0

@@ -27,9 +27,9 @@ OWN_TESTS = {
     "zkprov/operations/add_node/": "test_add_steps.py",
     "zkprov/operations/remove_node/": "test_remove_steps.py",
     "zkprov/engine/executor.py": "test_run_ends.py",
-    "zkprov/engine/gates.py": "simulation/test_gates",
-    "zkprov/ensemble/reconfig.py": "test_reconfig.py",
-    "zkprov/checks/newcomers.py": "test_newcomers.py",
+    "zkprov/engine/run/gates.py": "simulation/test_gates",
+    "zkprov/ensemble/write/reconfig.py": "test_reconfig.py",
+    "zkprov/checks/cluster/newcomers.py": "test_newcomers.py",
     "zkprov/proof/": "tests/unit/proof/",
 }
 """Code → the tests that look at it most closely. They are tried first."""

@@ -17,7 +17,7 @@ from zkprov.lab.busy.background import BackgroundLoad, LoadReport
 from zkprov.lab.busy.record import Record
 from zkprov.lab.busy.sizes import LONGEST_S, Data, Load
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 PRODUCTION = Load(writes_per_s=200, sessions=300, duration_s=LONGEST_S)
 FORCE_SNAPSHOTS = {"forceSnapshotSync": "true"}

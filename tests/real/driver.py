@@ -27,9 +27,9 @@ from kazoo.exceptions import KazooException
 from tests.pace import paced, patient
 from zkprov.inventory.super_user import hashed
 from zkprov.lab.lab import Lab
-from zkprov.model.disk_mark import NOTE as MARK_NOTE
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_mark import NOTE as MARK_NOTE
+from zkprov.model.inventory.hosts import InventoryHost
 
 COMMAND = (sys.executable, "-m", "zkprov")
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "20")

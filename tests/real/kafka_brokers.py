@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.pace import paced
 from tests.real.maven_jars import SMALL_JVM, classpath_of
 from zkprov.lab.provision import java
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 RELEASE = "3.9.1"
 WANTED = (f"org.apache.kafka:kafka_2.13:{RELEASE}", "org.slf4j:slf4j-reload4j:1.7.36")

@@ -18,15 +18,15 @@ from tests.real.driver import at_pace, lists_on_disk, mode, wait_for
 from tests.simulation.language.script import Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
 from tests.simulation.outcome import Outcome
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import outage
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
+from zkprov.model.inventory.hosts import InventoryHost
 
 ROOT = Path(__file__).parents[2]
 COMMAND_S = 180.0

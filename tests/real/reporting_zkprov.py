@@ -13,8 +13,8 @@ from contextlib import contextmanager
 from multiprocessing.connection import Connection
 
 from zkprov.cli import main
-from zkprov.cli.surroundings import Surroundings
-from zkprov.engine.events import Event
+from zkprov.cli.common.surroundings import Surroundings
+from zkprov.engine.journal.events import Event
 from zkprov.model.errors import ZkprovError
 
 

@@ -16,7 +16,7 @@ from tests.real.busy import (
 from tests.real.busy_changes import DATA, LOAD, QUICK, SEASON, busy_change
 from tests.real.driver import Zkprov, edited_inventory, live_config, mode
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

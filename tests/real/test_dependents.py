@@ -11,8 +11,8 @@ from kazoo.security import make_digest_acl
 from tests.pace import patient
 from tests.real.driver import Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
 from tests.real.test_connect_string import held
-from zkprov.ensemble.dependents import look_at_clients, systems_to_watch
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.dependents import look_at_clients, systems_to_watch
 from zkprov.hosts.local.host import LocalHost
 from zkprov.inventory.read import read_inventory
 from zkprov.observe.znode_patterns import Most
@@ -147,7 +147,7 @@ def test_sessions_tell_a_lost_client_from_one_that_has_ended(make_lab, tmp_path)
 
 def test_known_systems_are_found_however_large_or_closed_they_are(make_lab, monkeypatch, tmp_path):
     lab = make_lab(1)
-    monkeypatch.setattr("zkprov.ensemble.client_look.MOST_IN_RUN", Most(folders=100, members=600))
+    monkeypatch.setattr("zkprov.ensemble.real.client_look.MOST_IN_RUN", Most(folders=100, members=600))
     with client(*lab.founders) as session:
         for path in ("/hbase-secure/hbaseid", "/service/pg/members", "/flink/default/leader", "/ledgers/available"):
             session.ensure_path(path)

@@ -12,8 +12,8 @@ from tests.real.driver import Load, Sampler, Touched, Zkprov, edited_inventory, 
 from tests.real.test_remove_node import gone_for_good, leader_of
 from tests.real.test_restart import pids
 from tests.real.test_upgrade import releases
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Seat
+from zkprov.model.cluster.members import Seat
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("groups")]
 ADD = ("--yes", "--settle", "0", "--samples", "1", "--step-timeout", "20")

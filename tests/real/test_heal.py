@@ -14,7 +14,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import end
 from zkprov.lab import founding
 from zkprov.lab.outage import make_outage
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("heal")]
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "30")

@@ -29,7 +29,7 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 
 pytestmark = pytest.mark.real
 
-COMMAND = [sys.executable, "-c", "from zkprov.cli.lab import lab; lab()"]
+COMMAND = [sys.executable, "-c", "from zkprov.cli.lab.command import lab; lab()"]
 
 
 def wait_for(fact: Callable[[], bool], timeout_s: float = 30.0) -> None:

@@ -19,7 +19,7 @@ from zkprov.hosts.local.processes import command_line
 from zkprov.lab import outage, traffic
 from zkprov.lab.busy.sizes import Data, Load
 from zkprov.lab.sasl import SaslUse
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = pytest.mark.real
 

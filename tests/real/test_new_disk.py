@@ -15,8 +15,8 @@ from tests.real.driver import Load, Sampler, Zkprov, epoch, lists_on_disk, mode,
 from tests.real.test_remove_node import leader_of, ledger, members
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import await_end, end
-from zkprov.model.disk_mark import DISK
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_mark import DISK
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("new disk")]
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--season", "20s", "--reason", "a lab", "--no-backup")

@@ -13,7 +13,7 @@ from kazoo.exceptions import KazooException
 from tests.real.driver import Touched, Zkprov, client, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("ok to")]
 DOWN = 5

@@ -19,7 +19,7 @@ from zkprov.inventory.read import read_inventory
 from zkprov.lab import ports
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import provision
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("old release")]
 OLD, NEW = "3.4.14", "3.5.10"

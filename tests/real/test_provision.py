@@ -107,7 +107,7 @@ def test_the_fast_start_is_prepared_once_and_again_when_it_is_damaged(
 
 
 def test_a_preparation_that_is_killed_is_ended_by_down(copied_cache: Path, lab_home: Path) -> None:
-    code = "from zkprov.cli.lab import lab; lab()"
+    code = "from zkprov.cli.lab.command import lab; lab()"
     command = subprocess.Popen([sys.executable, "-c", code, "up", "--servers", "1"], stderr=subprocess.DEVNULL)
     try:
         while not (running := [p for p in running_servers() if p.zoo_cfg.startswith(f"{lab_home}/lab/preparing/")]):

@@ -15,13 +15,13 @@ from tests.pace import patient
 from zkprov.lab.download import CheckedResolver
 from zkprov.lab.home import cache_home
 from zkprov.lab.provision import java, provision
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import read_list
 from zkprov.model.config.java_properties import scan
-from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.release import Release
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
 from zkprov.observe.host.disk import read_host
 
 pytestmark = [pytest.mark.real, pytest.mark.always]

@@ -36,8 +36,8 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, freeze, kill, thaw
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.ledger_entries import Retired
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, RetiredDocument
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("refusals")]

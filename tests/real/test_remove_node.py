@@ -32,7 +32,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import await_end, end
 from zkprov.lab.lab import Lab
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("remove node")]
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--drain", "0", "--step-timeout", "20")

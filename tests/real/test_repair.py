@@ -16,7 +16,7 @@ from tests.real.test_adopt import QUICK, broken_off, stopped
 from tests.real.test_restart import pids
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("repair")]
 repairs = pytest.mark.matrix(keep=1, of="repairs of zoo.cfg", among="long changes")

@@ -31,7 +31,7 @@ from tests.real.test_remove_node import leader_of
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, kill
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("restart")]
 QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.1", "--step-timeout", "20")

@@ -14,7 +14,7 @@ import pytest
 
 from tests.pace import paced
 from tests.real.driver import Load, Zkprov, epoch, mode, wait_for, word
-from zkprov.engine.journal import Journal
+from zkprov.engine.journal.store import Journal
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("runbook")]
 QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.1", "--step-timeout", "20")

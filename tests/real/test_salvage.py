@@ -19,11 +19,11 @@ from kazoo.security import make_digest_acl
 
 from tests.pace import patient
 from tests.real.driver import Done, Zkprov, client, some_instant, tree
-from zkprov.ensemble import znode_writes
+from zkprov.ensemble.write import znode_writes
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill, make_outage
 from zkprov.lab.provision import provision
-from zkprov.model.acls import ALL, ANYONE, Right
+from zkprov.model.security.acls import ALL, ANYONE, Right
 from zkprov.observe.host.data_dir import find, starting_tree, transactions
 from zkprov.storage.data_tree import Tree, sum_of
 from zkprov.storage.transactions import CONTAINER, TTL_MARK, Change

@@ -13,8 +13,8 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 from zkprov.lab.sasl import CLIENT_FILE, QUORUM_FILE, SaslUse
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("sasl")]
 PASSWORDS = (QUORUM_FILE, CLIENT_FILE)

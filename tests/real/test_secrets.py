@@ -19,7 +19,7 @@ from tests.real.planted import MEMBERS_LINES, SOURCES, Planted, Webhook
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.sasl import SaslUse
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("secrets"), pytest.mark.timeout(900), pytest.mark.always]
 RUN = " ".join(QUICK) + " --timeout 10"

@@ -33,7 +33,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.inventory.read import read_inventory
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("set address")]
 

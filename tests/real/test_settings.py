@@ -16,7 +16,7 @@ import pytest
 
 from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Done, Zkprov, client, edited_inventory, wait_for, word
-from zkprov.checks.digest_comparison import DIGEST_EVERY
+from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.local.host import LocalHost
 from zkprov.inventory.read import read_inventory
@@ -27,9 +27,9 @@ from zkprov.lab.home import cache_home
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 from zkprov.lab.sasl import SaslUse
-from zkprov.model.facts import Outcome
-from zkprov.model.members import Seat
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.cluster.members import Seat
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.survey.facts import Outcome
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("settings"), pytest.mark.timeout(400)]
 

@@ -6,7 +6,7 @@ from tests.real.busy import leader_among
 from tests.real.driver import Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.founding import server_of
-from zkprov.model.server import Role
+from zkprov.model.cluster.server import Role
 
 pytestmark = pytest.mark.real
 PACE = ("--yes", "--settle", "0", "--samples", "1", "--timeout", "20")

@@ -13,7 +13,7 @@ import pytest
 from tests.real.driver import Load, Zkprov, client, edited_inventory, mode, wait_for
 from tests.real.test_adopt import QUICK
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("standalone")]
 

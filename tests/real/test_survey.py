@@ -17,8 +17,8 @@ from kazoo.client import KazooClient
 from tests.pace import in_time, paced, patient
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import freeze, kill, thaw
-from zkprov.model.facts import Fact, Mode, Outcome, ServerFacts, Survey
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Mode, Outcome, ServerFacts, Survey
 from zkprov.observe import znodes
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.sessions import Sessions

@@ -14,9 +14,9 @@ from tests.real.driver import QUICK, Zkprov, edited_inventory, mode, nobody_gets
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import certificates
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
-from zkprov.model.tls_mode import ClientFiles, TlsMode
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import ClientFiles, TlsMode
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("tls")]
 

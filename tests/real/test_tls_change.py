@@ -9,7 +9,7 @@ import pytest
 from tests.real.driver import QUICK, Load, Sampler, Zkprov, edited_inventory, mode
 from tests.real.test_tls import speaks_tls
 from zkprov.lab import certificates
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("tls")]
 

@@ -12,7 +12,7 @@ from tests.real.conftest import MakeLab
 from tests.real.driver import Zkprov, edited_inventory
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(300)]
 

@@ -6,7 +6,7 @@ import re
 from typing import Protocol
 
 from tests.real.driver import Load, Zkprov, client, live_config, mode, wait_for, word
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "60")
 WITH_OUTAGE = ("--override", "R4", "--reason", "a test")

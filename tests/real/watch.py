@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.real.driver import Running, Zkprov, mode, wait_for
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 WAITED = re.compile(r"not know yet that it was replaced: for (\d+\.\d) s, limit (\d+(?:\.\d+)?) s$")
 """What is said while a deposed leader still says leader."""

@@ -19,18 +19,18 @@ from tests.simulation.process import Killed, Process
 from tests.simulation.transcript import Transcript
 from tests.simulation.world.build import inventory_of
 from zkprov.cli import run_command_line
-from zkprov.cli.interrupted import INTERRUPTED
-from zkprov.cli.signal_handler import GIVE_UP_S
-from zkprov.cli.surroundings import StopSignal, Surroundings
-from zkprov.engine.events import Event
-from zkprov.engine.journal import Journal
-from zkprov.ensemble.clock import Clock
+from zkprov.cli.common.interrupted import INTERRUPTED
+from zkprov.cli.common.signal_handler import GIVE_UP_S
+from zkprov.cli.common.surroundings import StopSignal, Surroundings
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ids import Ids
 from zkprov.live.line import hidden
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.reports.progress import Progress
+from zkprov.system.clock import Clock
+from zkprov.system.ids import Ids
 
 OUTSIDE_COMMANDS = frozenset({"lab", "runbook", "discover", "notify"})
 OUTSIDE_OPTIONS = frozenset({"--connect", "--all", "--limit", "--notify"})

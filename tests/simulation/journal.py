@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 from tests.simulation.process import Process
-from zkprov.engine import database
-from zkprov.engine.journal import LATER, SCHEMA, Journal
-from zkprov.engine.process_lock import busy_with
+from zkprov.engine.journal import database
+from zkprov.engine.journal.process_lock import busy_with
+from zkprov.engine.journal.store import LATER, SCHEMA, Journal
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 

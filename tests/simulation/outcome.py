@@ -10,15 +10,15 @@ from functools import cached_property
 from typing import TypeVar
 
 from zkprov.cli import COMMANDS
-from zkprov.engine.events import Event
-from zkprov.engine.result import Result
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import ChangeDocument, StatusDocument
 
 T = TypeVar("T")
 
 _COMMAND = re.compile(r"(?:^|: )zkprov (.+)$")
-"""As in `cli/suggested.py`: a command is a whole suggestion, or its end after a colon."""
+"""As in `cli/common/suggested.py`: a command is a whole suggestion, or its end after a colon."""
 
 
 def from_command_on(words: Sequence[str]) -> tuple[str, ...]:

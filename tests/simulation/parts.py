@@ -15,19 +15,19 @@ from tests.simulation.language.script import Operator
 from tests.simulation.process import Process
 from tests.simulation.scene import Scene
 from tests.simulation.world.build import inventory_of
-from zkprov.engine.events import Event, Value
 from zkprov.engine.executor import Executor
+from zkprov.engine.journal.events import Event, Value
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ids import Ids
-from zkprov.ensemble.ledger import Ledger
+from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.machines import PlaySettings
 from zkprov.ensemble.servers import Questions
 from zkprov.hosts.host import Host
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.plan import Plan
+from zkprov.system.ids import Ids
 
 
 def evidence_of(events: Iterable[Event], kind: str) -> list[dict[str, Value]]:

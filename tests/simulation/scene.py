@@ -17,8 +17,8 @@ from tests.simulation.outcome import Outcome
 from tests.simulation.process import Process
 from tests.simulation.world.build import ENSEMBLE
 from tests.simulation.world.machine import Machine
-from zkprov.engine.journal import Journal, Run
-from zkprov.model.recovery import UNFINISHED
+from zkprov.engine.journal.store import Journal, Run
+from zkprov.model.repair.recovery import UNFINISHED
 
 SERVER_ACTS = ("stop", "start", "restart", "switch", "reboot", "set-aside", "disable")
 

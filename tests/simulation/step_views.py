@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.simulation.explore import truth
 from tests.simulation.language.script import Operator
 from tests.simulation.scene import Scene
-from zkprov.engine.events import Value
+from zkprov.engine.journal.events import Value
 
 RECORDS = {"journal advance": "journal", "write /zkprov/run": "ledger"}
 ACTS = ("fence", "unfence", "install", "configure", "start", "reconfig", "disable", "stop", "set-aside", "hook")

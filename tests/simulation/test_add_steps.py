@@ -8,7 +8,7 @@ from tests.simulation.explore import truth
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
 from tests.simulation.world.oracle import live_config
-from zkprov.model import disk_mark
+from zkprov.model.host import disk_mark
 
 THREE = ("healthy 3", "spare zk4")
 JOINER_FAILS = ("add zk4 --step-timeout 5s", "before step 3: crash zk4")

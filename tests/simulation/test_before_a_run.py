@@ -13,13 +13,13 @@ from tests.simulation.scene import Scene
 from tests.unit.facts_made import FakeSurvey, disk_of, healthy, inventory, members, outage
 from tests.unit.plan.test_already_done import added, adding, known
 from tests.unit.plans_made import plan
-from zkprov.checks.time_limits import QUICK_S
-from zkprov.engine.staleness import already_applied, check_same_sources, check_unchanged
-from zkprov.ensemble.ledger import RunDocument
-from zkprov.ensemble.ledger_members import ensure_ledger
-from zkprov.ensemble.other_runs import LOOKS, plan_between_runs, wait_for_others
+from zkprov.checks.cluster.time_limits import QUICK_S
+from zkprov.engine.admission.staleness import already_applied, check_same_sources, check_unchanged
+from zkprov.ensemble.ledger.members import ensure_ledger
+from zkprov.ensemble.ledger.store import RunDocument
+from zkprov.ensemble.surveys.other_runs import LOOKS, plan_between_runs, wait_for_others
 from zkprov.model.errors import BadInput, StaleError
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 from zkprov.operations.heal.request import look_at_sides
 from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, ROLLING, UPGRADE, Options, Restarted
 from zkprov.plan.run_state import State

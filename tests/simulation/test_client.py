@@ -14,17 +14,17 @@ from tests.simulation.process import Killed, Process
 from tests.simulation.world import faults
 from tests.simulation.world.build import add_spare, config_of, healthy, inventory_of
 from tests.simulation.world.world import World
-from zkprov.checks.topology import topology_of
-from zkprov.ensemble import reconfig
-from zkprov.ensemble.compare_trees import compare
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ids import Ids
-from zkprov.ensemble.ledger import LOCK, Ledger
+from zkprov.ensemble.ledger.store import LOCK, Ledger
 from zkprov.ensemble.servers import SESSION_S
+from zkprov.ensemble.surveys.compare_trees import compare
+from zkprov.ensemble.write import reconfig
+from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.inventory import SUPER_PASSWORD
-from zkprov.model.server import Role
-from zkprov.model.znode_stats import Scope
+from zkprov.model.inventory.hosts import SUPER_PASSWORD
+from zkprov.model.survey.znode_stats import Scope
+from zkprov.system.ids import Ids
 
 
 class Operator:

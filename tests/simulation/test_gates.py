@@ -9,11 +9,11 @@ from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
 from tests.unit.facts_made import ZXID, healthy
 from zkprov.checks.verdict import Verdict
-from zkprov.engine.events import Events
-from zkprov.engine.gates import KEPT_S, GateFailed, GateWaiter, leader_fields
-from zkprov.ensemble.watch import Watcher
+from zkprov.engine.journal.events import Events
+from zkprov.engine.run.gates import KEPT_S, GateFailed, GateWaiter, leader_fields
+from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Options
 
 

@@ -9,10 +9,10 @@ from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
 from tests.simulation.test_gates import gates_of
 from tests.unit.facts_made import healthy, outage
-from zkprov.checks.data_size import time_for_data_s
-from zkprov.checks.time_limits import QUICK_S
+from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.gates import KEPT_S, REPORT_EVERY_S, GateFailed
+from zkprov.engine.run.gates import KEPT_S, REPORT_EVERY_S, GateFailed
 
 
 def test_the_age_of_a_kept_survey_counts_from_its_beginning() -> None:

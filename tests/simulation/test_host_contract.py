@@ -19,11 +19,11 @@ from tests.simulation.world.world import World
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model import disk_mark
-from zkprov.model.backup import BackupInfo
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host import disk_mark
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.backup import BackupInfo
 from zkprov.observe.host.disk import read_host
 
 RUN, OTHER = "aaaaaa", "bbbbbb"

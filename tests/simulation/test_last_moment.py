@@ -12,9 +12,9 @@ from tests.simulation.world.machine import Data
 from tests.simulation.world.server_files import initialize_path
 from tests.unit.facts_made import NOW_MS, OTHERS, FakeSurvey, healthy, inventory, server
 from tests.unit.plans_made import plan
-from zkprov.checks.newcomers import SEASON_S
+from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.engine.gates import GateFailed
+from zkprov.engine.run.gates import GateFailed
 from zkprov.operations.add_node import steps as add_steps
 from zkprov.operations.restart.handover import hand_over
 from zkprov.plan.plan import Options

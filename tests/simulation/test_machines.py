@@ -21,12 +21,12 @@ from zkprov.ensemble.machines import Machines
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.hosts.standalone import Standalone
-from zkprov.model.backup import BackupInfo
 from zkprov.model.config.secrets import Seal
-from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import InterruptedRun, NotHealthyError, NotSwitchable, UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.start_facts import StartChange
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartChange
+from zkprov.model.repair.backup import BackupInfo
+from zkprov.model.survey.facts import Outcome
 
 RUN = "aaaaaa"
 

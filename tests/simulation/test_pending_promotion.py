@@ -13,10 +13,10 @@ from tests.simulation.world.build import ENSEMBLE
 from tests.unit.engine.resume.test_uncommitted_reconfig import AFTER, BEFORE, STUCK, waiting
 from tests.unit.facts_made import VERSION, FakeSurvey, disk_of, ensemble, members
 from tests.unit.plans_made import plan
-from zkprov.engine.resume.uncommitted_reconfig import commit_pending
+from zkprov.engine.steps.uncommitted_reconfig import commit_pending
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.facts import Survey
-from zkprov.model.members import Members
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step, StepKind
 
 COMMITTED = ensemble(AFTER, 2).survey

@@ -11,8 +11,8 @@ from tests.simulation.edges import host_state
 from tests.simulation.scene import Scene
 from tests.simulation.world.machine import Machine
 from zkprov.hosts.ansible.playbooks import PlayFailed
-from zkprov.model.boot import Boot
 from zkprov.model.errors import NotHealthyError, UnreachableError
+from zkprov.model.host.boot import Boot
 from zkprov.operations.restart.reboot import GRACE_S
 from zkprov.plan.run_state import State
 from zkprov.remote.problem import Problem

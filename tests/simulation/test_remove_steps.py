@@ -9,9 +9,9 @@ from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
 from tests.simulation.world import faults
 from tests.simulation.world.oracle import live_config
-from zkprov.model.facts import ClientSession
-from zkprov.model.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import ClientSession
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 
 REMOVE = "remove zk1 --no-backup --step-timeout 5s"
 REMOVE_LEADER = "remove zk4 --no-backup --step-timeout 5s"

@@ -6,7 +6,7 @@ import pytest
 
 from tests.simulation.explore import truth
 from tests.simulation.scene import Scene
-from zkprov.model import disk_mark
+from zkprov.model.host import disk_mark
 from zkprov.plan.run_state import State
 
 SAME_HOST = "replace zk2 --same-host"

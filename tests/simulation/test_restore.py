@@ -7,8 +7,8 @@ import pytest
 from tests.simulation.scene import Scene
 from tests.simulation.world import faults
 from tests.simulation.world.build import add_spare
-from zkprov.model.clients import client_lines
 from zkprov.model.errors import BadInput, BusyError, StaleError
+from zkprov.model.survey.clients import client_lines
 from zkprov.plan.run_state import State
 
 FENCED, MOVING, MOVED, RESTORED = (f"after journal keep #{number}" for number in (2, 3, 4, 5))

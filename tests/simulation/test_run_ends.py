@@ -11,8 +11,8 @@ from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, state_in_journal, steps_in_records
 from tests.simulation.well_formed import check_well_formed
-from zkprov.engine.journal import NotRecorded
-from zkprov.engine.result import Result
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import NotRecorded
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.plan.run_state import State
 

@@ -12,19 +12,19 @@ from tests.unit.clients_made import look, state, system
 from tests.unit.facts_made import disk_of, facts, healthy
 from tests.unit.plan.test_watching import PLAN
 from tests.unit.plans_made import plan
-from zkprov.checks.data_size import DataSize
-from zkprov.engine import server_start
-from zkprov.engine.client_watch import ClientWatch
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.time_limit import TimeLimit
-from zkprov.ensemble import reconfig
+from zkprov.checks.changes.data_size import DataSize
+from zkprov.engine.run.client_watch import ClientWatch
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import TimeLimit
+from zkprov.engine.steps import server_start
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.model.client_look import ClientLook
-from zkprov.model.dependents import Watch
-from zkprov.model.disk_facts import ProcessFacts
+from zkprov.ensemble.write import reconfig
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.facts import Outcome
-from zkprov.model.server_failure import FailureKind, ServerFailure
+from zkprov.model.host.disk_facts import ProcessFacts
+from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.inventory.dependents import Watch
+from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.facts import Outcome
 from zkprov.plan.plan import Options
 from zkprov.plan.step import Step, StepKind
 

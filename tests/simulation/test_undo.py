@@ -13,11 +13,11 @@ from tests.simulation.scene import Scene
 from tests.simulation.world import build
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
-from zkprov.engine.undo import config_line_of
+from zkprov.engine.steps.undo import config_line_of
+from zkprov.model.cluster.members import Seat
+from zkprov.model.cluster.server import ClientAddress, Role
 from zkprov.model.errors import InterruptedRun, StaleError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.members import Seat
-from zkprov.model.server import ClientAddress, Role
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.plan import ADOPTION, ROLLING
 

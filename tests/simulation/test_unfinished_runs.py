@@ -12,12 +12,12 @@ from tests.simulation.scene import Scene
 from tests.simulation.world.build import ENSEMBLE
 from tests.unit.plans_made import plan
 from zkprov.engine.handler import Handler
-from zkprov.engine.journal import Run
+from zkprov.engine.journal.store import Run
 from zkprov.engine.resume.run_origin import same_change
-from zkprov.ensemble.ledger import RunDocument
-from zkprov.ensemble.ledger_members import ensure_ledger
+from zkprov.ensemble.ledger.members import ensure_ledger
+from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.model.recovery import UNFINISHED
+from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.plan import CONVERSION, HEAL, REPAIR, START
 from zkprov.plan.run_state import State

@@ -11,7 +11,7 @@ from tests.simulation.world import build, faults
 from tests.simulation.world.machine import ReplyState
 from tests.simulation.world.oracle import has_lost_writes, is_healthy, two_leaders_are_possible
 from tests.simulation.world.server_files import next_path
-from zkprov.model.server import Role
+from zkprov.model.cluster.server import Role
 
 
 def line(number, role="participant"):

@@ -7,7 +7,7 @@ import re
 import msgspec
 
 from tests.simulation.outcome import Outcome
-from zkprov.engine.result import Result
+from zkprov.engine.journal.result import Result
 
 _LEADER = {"leader": int | None, "epoch": int | None, "config": str | None}
 KEYS: dict[str, dict[str, object]] = {

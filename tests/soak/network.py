@@ -15,7 +15,7 @@ from types import TracebackType
 
 from zkprov.hosts.local.processes import ServerProcess
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 _INSIDE = "ZKPROV_SOAK_NAMESPACE"
 _TABLE = """

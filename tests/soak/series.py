@@ -38,7 +38,7 @@ from zkprov.lab import traffic
 from zkprov.lab.busy.sizes import DEFAULT_ZNODE_BYTES, Data
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 KINDS = ("add", "restart", "remove", "replace", "upgrade")
 OTHER_RELEASE = {"3.6": "3.7.2", "3.7": "3.8.6", "3.8": "3.9.5", "3.9": "3.8.6", "3.10": "3.9.5"}

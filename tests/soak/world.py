@@ -19,7 +19,7 @@ from tests.soak.members import Members
 from zkprov.hosts.local.processes import ServerProcess, running_servers
 from zkprov.lab import traffic
 from zkprov.lab.lab import Lab
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 DEPOSED_S = 12.0
 """A leader that was frozen, or lost its followers, may say for syncLimit x tickTime that it leads."""

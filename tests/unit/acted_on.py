@@ -17,7 +17,7 @@ from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 class Here:

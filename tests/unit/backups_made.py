@@ -15,8 +15,8 @@ from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.backup import BackupInfo, ServerFigures
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.backup import BackupInfo, ServerFigures
 from zkprov.remote import backup as program
 from zkprov.remote import backup_files as files
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.model.client_look import ClientLook, Connected
-from zkprov.model.dependents import PRESETS, Dependent, DependentState, Watch
+from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
+from zkprov.model.survey.client_look import ClientLook, Connected
 from zkprov.observe.dependents import addresses_in
 
 

@@ -10,12 +10,15 @@ from typing import Any
 
 import msgspec
 
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.topology import Topology, topology_of
 from zkprov.checks.verdict import Purpose
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
 from zkprov.model.config.jvm_flags import Flags
-from zkprov.model.disk_facts import Disk, DiskSpace, ListOnDisk
-from zkprov.model.facts import (
+from zkprov.model.host.disk_facts import Disk, DiskSpace, ListOnDisk
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import (
     Conf,
     Digests,
     Fact,
@@ -28,10 +31,7 @@ from zkprov.model.facts import (
     Survey,
     ZabState,
 )
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.ledger_entries import LedgerEntries, LedgerMember, Retired
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress, HostPort, Role, Server, ServerAddress
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember, Retired
 
 VERSION = 0x700000012
 ZXID = 0x7000004A1

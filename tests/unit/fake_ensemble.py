@@ -15,8 +15,8 @@ import msgspec
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines import DiskReader, PlaySettings
 from zkprov.ensemble.servers import Questions
-from zkprov.model.facts import Fact, Survey
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import Fact, Survey
 
 
 class FixedServers:

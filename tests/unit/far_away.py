@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 
 from tests.unit.peers import Stubs
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
 
 ROUND_TRIP_S = 0.3
 

@@ -9,7 +9,7 @@ import msgspec
 from kazoo.exceptions import BadVersionError, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError
 from kazoo.security import ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, Id
 
-from zkprov.model.acls import ADMIN, CREATE, DELETE, READ, WRITE, Identity
+from zkprov.model.security.acls import ADMIN, CREATE, DELETE, READ, WRITE, Identity
 
 SUPER = Identity("super", "")
 

@@ -13,8 +13,8 @@ from collections.abc import Iterable
 
 import msgspec
 
-from zkprov.model.members import Members, Seat
-from zkprov.model.server import Role, Server, ServerAddress
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.server import Role, Server, ServerAddress
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 

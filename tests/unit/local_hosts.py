@@ -10,7 +10,7 @@ import pytest
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, end, running_servers
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 # Stands for `java`: takes a server's arguments, and runs until it is told to end.
 FAKE_JAVA = """#!/bin/sh

@@ -13,8 +13,8 @@ import pytest
 from kazoo.protocol import serialization as wire
 
 from tests.pace import in_time, paced, patient
-from zkprov.model.facts import Fact, ServerFacts
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.plan.plan import Joiner, Options, Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.step import Proof, Step, StepKind

@@ -21,8 +21,8 @@ import pytest
 import trustme
 
 from tests.pace import patient
-from zkprov.engine.notify.authorities import VARIABLES
-from zkprov.engine.notify.message import Message, Summary
+from zkprov.system.notify.authorities import VARIABLES
+from zkprov.system.notify.message import Message, Summary
 
 MESSAGE = Message(b'{"n":1}\n', Summary("a title", ("a line",), opens="problem"))
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from tests.unit.plans_made import plan
-from zkprov.engine.events import Event, Value, rfc3339
-from zkprov.engine.journal import Run
+from zkprov.engine.journal.events import Event, Value, rfc3339
+from zkprov.engine.journal.store import Run
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 

@@ -13,10 +13,10 @@ import pytest
 
 from tests.unit.authorities import Authority, Key, key, key_pem, lay
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, healthy, host, server
-from zkprov.checks.certificates import certificates, joiner_certificates
+from zkprov.checks.security.certificates import certificates, joiner_certificates
 from zkprov.checks.verdict import GateResult, Purpose
-from zkprov.model.certificates import tls_settings
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.host.certificates import tls_settings
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.files import LocalFiles
 from zkprov.observe.host.key_stores import stores_of, wished_stores
 

@@ -20,7 +20,7 @@ import pytest
 from tests.pace import paced, patient
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import NotHealthyError, UnreachableError
-from zkprov.model.inventory import Access, InventoryHost
+from zkprov.model.inventory.hosts import Access, InventoryHost
 
 Behaviour = Callable[[paramiko.Channel, str], None]
 

@@ -11,7 +11,7 @@ from tests.unit.backups_made import NAME, Server, contents, host, log, server, t
 from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import backup as program
 from zkprov.remote import backup_files as files
 

@@ -10,15 +10,15 @@ import pytest
 from tests.unit.facts_made import ZXID, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage
 from tests.unit.fake_ensemble import fake_ensemble
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.backups import Check, check_loaded_backup, data_source, named_source, newest_first, passed
+from zkprov.checks.changes.backups import Check, check_loaded_backup, data_source, named_source, newest_first, passed
+from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.health import check_health
-from zkprov.checks.stop_or_remove import member_named
 from zkprov.checks.verdict import Purpose
 from zkprov.inventory.host_variables import host_of
-from zkprov.model.backup import Backup, LoadResult, ServerFigures, name_of
-from zkprov.model.disk_facts import History
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_facts import History
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.backup import Backup, LoadResult, ServerFigures, name_of
 from zkprov.operations.backup import result as backup_result
 from zkprov.operations.backup.manage import FoundBackups, choose_parts, create
 from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove

@@ -16,7 +16,7 @@ from zkprov.hosts.ansible.events import part_of
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayResult, Plays
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 ONE = ["before-configure", "configure_and_start", "after-start"]
 TWO = ["before-configure", "configure", "after-configure", "before-start", "start", "after-start"]

@@ -7,7 +7,7 @@ import ipaddress
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zkprov.model.certificates import Certificate
+from zkprov.model.host.certificates import Certificate
 
 LABEL = st.sampled_from(["a", "b", "A", "*", "zk1", "x-y"])
 NAME = st.lists(LABEL, min_size=1, max_size=4).map(".".join)

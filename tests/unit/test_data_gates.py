@@ -17,9 +17,9 @@ from tests.unit.facts_made import (
     serving,
     woken,
 )
-from zkprov.checks import data_consistency
+from zkprov.checks.gates import data_consistency
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.facts import Identity, Outcome, ZabState
+from zkprov.model.survey.facts import Identity, Outcome, ZabState
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE

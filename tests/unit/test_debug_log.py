@@ -21,24 +21,24 @@ from tests.unit.peers import SRVR, Stubs, config, one, says, stubs, tree
 from tests.unit.receivers import Webhook, hook_fixture, wait_for
 from tests.unit.ssh_peer import ECHO, Keys, Make, connections, keys, sshds
 from zkprov import cli, debug_log
-from zkprov.cli import lab_demo
-from zkprov.cli.failure import exit_code_of, print_failure
-from zkprov.cli.shared_options import with_subcommands
+from zkprov.cli.common.failure import exit_code_of, print_failure
+from zkprov.cli.common.shared_options import with_subcommands
+from zkprov.cli.lab import demo as lab_demo
 from zkprov.connect.logged_requests import log_requests, request_text
 from zkprov.connect.ssh.connections import Connections
 from zkprov.debug_log import Exchange, Shown
-from zkprov.engine.events import Events
-from zkprov.engine.notify.attempt import deliver
-from zkprov.engine.notify.message import Message, Summary
-from zkprov.engine.notify.receiver import Receiver
-from zkprov.engine.subprocesses import run
-from zkprov.engine.this_zkprov import this_zkprov
-from zkprov.engine.zkprov_process import Child
-from zkprov.ensemble import znode_writes
+from zkprov.engine.child_process import Child
+from zkprov.engine.journal.events import Events
+from zkprov.ensemble.write import znode_writes
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays, _log_task
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import UnreachableError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.system.notify.attempt import deliver
+from zkprov.system.notify.message import Message, Summary
+from zkprov.system.notify.receiver import Receiver
+from zkprov.system.subprocesses import run
+from zkprov.system.this_zkprov import this_zkprov
 
 __all__ = ["connections", "hook_fixture", "keys", "sshds", "stubs"]  # fixtures
 
@@ -321,7 +321,7 @@ _IO = re.compile(
 )
 _LOGGED_BY_CALLER = {
     "connect/ssh/connection.py",  # by connections.py
-    "engine/notify/webhook.py",  # by attempt.py
+    "system/notify/webhook.py",  # by attempt.py
     "hosts/local/server.py",  # by host.py
 }
 

@@ -16,7 +16,7 @@ from manual import variables
 from tests.unit.facts_made import healthy
 from zkprov.cli import man_page, zkprov
 from zkprov.inventory.host_variables import VARIABLES
-from zkprov.model.release import TABLE, Release
+from zkprov.model.release.release import TABLE, Release
 from zkprov.plan.plan import FORMAT as PLAN_FORMAT
 from zkprov.reports.documents import status_document
 from zkprov.reports.monitoring import metrics

@@ -12,9 +12,9 @@ from tests.unit.far_away import far_away
 from tests.unit.peers import SRVR, Stubs, deaf, says, stubs
 from tests.unit.ssh_peer import Keys, Make, keys, sshds
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import Outcome, ServerFacts
 
 __all__ = ["keys", "sshds", "stubs"]
 

@@ -14,7 +14,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 __all__ = ["either", "host", "server"]
 

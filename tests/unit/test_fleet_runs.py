@@ -18,9 +18,9 @@ from tests.unit.inventories import own_cache, write
 from tests.unit.operations.fleet.test_plan import FLEET
 from tests.unit.plans_made import plan
 from zkprov.cli import zkprov
-from zkprov.engine import zkprov_process
-from zkprov.engine.result import Result
-from zkprov.engine.zkprov_process import ChangeOutput, Child
+from zkprov.engine import child_process as zkprov_process
+from zkprov.engine.child_process import ChangeOutput, Child
+from zkprov.engine.journal.result import Result
 from zkprov.operations.fleet import change as fleet_change
 from zkprov.operations.fleet.change import EnsembleResult, Fleet, Planned
 from zkprov.operations.fleet.plan import FleetOptions

@@ -13,9 +13,9 @@ from tests.unit.acted_on import Here, either, host, put, remote
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.disk_mark import COPY
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_mark import COPY
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import file_changes
 
 __all__ = ["either", "host", "remote"]

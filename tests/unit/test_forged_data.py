@@ -11,14 +11,14 @@ import pytest
 
 from tests.unit.facts_made import disk_of, ensemble, found, inventory, members
 from tests.unit.plans_made import plan
-from zkprov.checks.disk_space import stop_command
-from zkprov.checks.removed_servers import can_finish_removal, was_checked_before
-from zkprov.checks.server_failure import remedy_for
-from zkprov.engine.plan_file import load_plan, save_plan
+from zkprov.checks.changes.removed_servers import can_finish_removal, was_checked_before
+from zkprov.checks.cluster.server_failure import remedy_for
+from zkprov.checks.gates.disk_space import stop_command
+from zkprov.engine.journal.plan_file import load_plan, save_plan
 from zkprov.model.errors import BadInput
-from zkprov.model.ledger_entries import LEFT_BEHIND, Retired, how_to_clear
-from zkprov.model.server_failure import FailureKind, ServerFailure
-from zkprov.model.shell import WITHHELD
+from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired, how_to_clear
+from zkprov.model.text.shell import WITHHELD
 from zkprov.observe.target import Target
 from zkprov.observe.znodes import InvalidEntry, RetiredDocument, decode
 from zkprov.plan.bounds import unsafe_name_in

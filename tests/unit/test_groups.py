@@ -12,16 +12,16 @@ from hypothesis import strategies as st
 from tests.unit.brute_force import List, is_quorum
 from tests.unit.facts_made import ensemble, host, inventory, members
 from tests.unit.recording_client import RecordingClient
-from zkprov.checks.joiner import joins_too_early
-from zkprov.checks.leader_handover import why_no_transfer
-from zkprov.checks.newcomers import newcomers_rule
-from zkprov.checks.one_quorum import prove_step
-from zkprov.checks.stop_or_remove import removal_margin, voters_in_sync
+from zkprov.checks.changes.leader_handover import why_no_transfer
+from zkprov.checks.changes.stop_or_remove import removal_margin, voters_in_sync
+from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.gates.joiner import joins_too_early
+from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.verdict import Purpose
-from zkprov.ensemble import reconfig
+from zkprov.ensemble.write import reconfig
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.config.dynamic_config import parse_members
-from zkprov.model.members import Members, Seat
-from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.plan.plan import Refusal
 from zkprov.plan.quorum_groups import GROUP, WEIGHT, seat_for
 

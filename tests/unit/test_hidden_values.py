@@ -11,21 +11,21 @@ import yaml
 
 from tests.unit.facts_made import disk_of, found, healthy, host, members
 from tests.unit.operations.discover.test_plan import LIVE, SETTINGS, drafted, setup, three
-from zkprov.checks.inventory_mismatch import settings_unlike_members
-from zkprov.checks.topology import topology_of
-from zkprov.checks.zoo_cfg_digests import digests, renewed
+from zkprov.checks.changes.inventory_mismatch import settings_unlike_members
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.zoo_cfg_digests import digests, renewed
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import inventory_of
 from zkprov.model.config.secrets import Seal
 from zkprov.model.disclosure import HIDDEN, Withheld, public_value, without_passwords
-from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Survey
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import Inventory
-from zkprov.model.jvm import Jvm
-from zkprov.model.kept_settings import kept_settings
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.installed import Installed
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.kept_settings import kept_settings
 from zkprov.observe.host.disk import read_host
 from zkprov.operations.add_node.member_defaults import with_defaults
 from zkprov.operations.configure.diff import WantedFiles, drift_of

@@ -12,9 +12,9 @@ import pytest
 
 from tests.unit.plans_made import plan
 from zkprov import cli
-from zkprov.cli.json_error import wants_json
-from zkprov.cli.surroundings import Surroundings
-from zkprov.engine.journal import Journal
+from zkprov.cli.common.json_error import wants_json
+from zkprov.cli.common.surroundings import Surroundings
+from zkprov.engine.journal.store import Journal
 from zkprov.model import errors
 from zkprov.reports.terminal import guarded
 

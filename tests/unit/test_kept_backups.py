@@ -16,7 +16,7 @@ from zkprov.hosts.backup_programs import backup_program
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import backup as program
 
 __all__ = ["either", "host", "server"]

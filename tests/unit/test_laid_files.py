@@ -14,7 +14,7 @@ from tests.unit.acted_on import either, host, put, remote
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import private_files
 
 __all__ = ["either", "host", "remote"]

@@ -15,10 +15,10 @@ import pytest
 from kazoo.exceptions import BadVersionError, ConnectionLoss, NodeExistsError, NoNodeError
 
 from tests.unit.plans_made import plan
-from zkprov.ensemble import ledger_requests
-from zkprov.ensemble.ledger import MAX_RUN_BYTES, RUN, Ledger, RunDocument
+from zkprov.ensemble.ledger import requests as ledger_requests
+from zkprov.ensemble.ledger.store import MAX_RUN_BYTES, RUN, Ledger, RunDocument
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.ledger_entries import LedgerEntries, LedgerMember, OpenRun
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember, OpenRun
 from zkprov.plan.plan import FORMAT
 from zkprov.plan.run_state import OPEN_STATES, State
 
@@ -134,7 +134,7 @@ def test_an_older_zkprov_takes_up_no_run_that_it_would_carry_out_half(monkeypatc
     tree = Tree()
     ledger(tree).claim(document(plan=plan(format=FORMAT)))
     assert ledger(tree).read_run()
-    monkeypatch.setattr("zkprov.ensemble.ledger.FORMAT", FORMAT - 1)
+    monkeypatch.setattr("zkprov.ensemble.ledger.store.FORMAT", FORMAT - 1)
     with pytest.raises(ZkprovError, match=f"format {FORMAT}; this zkprov reads formats up to {FORMAT - 1}"):
         ledger(tree).read_run()
 

@@ -11,18 +11,19 @@ import click
 import pytest
 
 from zkprov.cli import zkprov
-from zkprov.cli.duration_types import Duration
+from zkprov.cli.common.duration_types import Duration
 from zkprov.connect import dial
 from zkprov.connect.ssh import config as ssh_config
-from zkprov.engine.notify import sender
-from zkprov.ensemble import ledger
-from zkprov.model import durations, limits
+from zkprov.ensemble.ledger import store as ledger
+from zkprov.model import limits
 from zkprov.model.limits import Limit
+from zkprov.model.text import durations
 from zkprov.observe import admin_server, dependents, discovery, kafka, live_tree, znode_patterns, znode_stats, znodes
 from zkprov.observe.host import files
 from zkprov.remote import backup_files, backup_folder, safe_files, server_setup, shell_trace
 from zkprov.runbooks import document, yaml_reader
 from zkprov.storage import snapshot, txn_log
+from zkprov.system.notify import sender
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -83,7 +84,7 @@ LOADERS = {"json.load", "tomllib.load", "pickle.load", "sqlite3.connect"}
 NOT_FILES = re.compile(r"lab|self|[A-Z_]\w+\(.*\)")
 """Objects with their own method `read`."""
 ALLOWED = {
-    ("zkprov/engine/database.py", "sqlite3.connect"): "the one place that opens databases",
+    ("zkprov/engine/journal/database.py", "sqlite3.connect"): "the one place that opens databases",
     ("zkprov/resources.py", "read_text"): "files that come with zkprov",
     ("zkprov/observe/admin_server.py", "readline"): "asyncio limits a line to 64 KiB",
     ("zkprov/hosts/local/processes.py", "readall"): "the kernel limits a command line",

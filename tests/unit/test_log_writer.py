@@ -32,7 +32,7 @@ LATE_WRITER = f"""{START}
 log_writer.BEFORE_EXIT_S = log_writer.BEFORE_OUTPUT_S = {HANG_S}
 write = log_writer.LogWriter._write
 log_writer.LogWriter._write = lambda *given: (time.sleep(0.1), write(*given))
-from zkprov.cli import interrupted, signal_handler
+from zkprov.cli.common import interrupted, signal_handler
 from zkprov.reports.terminal import guarded, say
 debug_log.turn_on(1)
 debug_log.note("zk1", "the last line")

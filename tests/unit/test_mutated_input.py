@@ -16,15 +16,15 @@ from tests.unit.engine.test_journal import begun, event
 from tests.unit.observe.test_four_letter_words import CONF, CONS, MNTR, SRVR
 from tests.unit.operations.salvage.test_dead_letter_file import LETTERS, made
 from tests.unit.plans_made import plan
-from zkprov.cli.runbook_verbs import verbs
+from zkprov.cli.runbook.verbs import verbs
 from zkprov.connect.ssh.config import ConfigRefused, target_of_access
 from zkprov.connect.ssh.known_hosts import known_host
-from zkprov.engine.journal import Journal
-from zkprov.engine.plan_file import load_plan, save_plan
+from zkprov.engine.journal.plan_file import load_plan, save_plan
+from zkprov.engine.journal.store import Journal
 from zkprov.model.config.jaas import sections_of
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory import Access
+from zkprov.model.inventory.hosts import Access
 from zkprov.observe.four_letter_words import parse_conf, parse_cons, parse_mntr, parse_srvr
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.disk import read_folder

@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.facts_made import healthy
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.incidents import Incident, IncidentFindings, Shape, incidents_gate
+from zkprov.checks.incidents.recognize import Incident, IncidentFindings, Shape, incidents_gate
 from zkprov.checks.verdict import Evidence, Purpose
 from zkprov.model.errors import NotHealthyError
 from zkprov.operations.heal.request import one_side

@@ -14,13 +14,13 @@ import pytest
 from tests.unit.facts_made import healthy
 from tests.unit.observe.test_kafka import ask, broker
 from tests.unit.peers import AMPLE_S, Handler, Stubs, opened, request, says, stubs, tree  # noqa: F401
-from zkprov.checks import topology
+from zkprov.checks.cluster import topology
 from zkprov.connect.kazoo_client import close, connect
 from zkprov.lab import download
 from zkprov.model import limits
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.facts import Outcome
 from zkprov.model.limits import Limit, TooLarge
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe import kafka
 from zkprov.observe.live_tree import read_tree
 

@@ -23,20 +23,20 @@ from hypothesis import strategies as st
 from tests.unit.ensemble.test_dead_letter_file import left_by_a_crash, only, write
 from tests.unit.operations.salvage.test_dead_letter_file import LETTERS, made
 from zkprov.cli import zkprov
-from zkprov.cli.target_options import endpoints_of
+from zkprov.cli.common.target_options import endpoints_of
 from zkprov.connect.ssh import known_hosts
 from zkprov.connect.tls import context_of
-from zkprov.engine import database
-from zkprov.engine.journal import Journal
+from zkprov.engine.journal import database
+from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.canary.dead_letter_file import Settled, encoded
 from zkprov.hosts import templates
 from zkprov.model import limits
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.config.java_properties import scan
+from zkprov.model.config.line_diff import line_diff
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import Limit, TooLarge
-from zkprov.model.line_diff import line_diff
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.security.tls_mode import ClientFiles
 from zkprov.operations.add_node.member_defaults import plain
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.remote.failure_kinds import failure_kind

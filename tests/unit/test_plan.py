@@ -23,11 +23,11 @@ from tests.unit.facts_made import (
 )
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.verdict import Purpose
-from zkprov.model.durations import short_duration
+from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Conf, Mode, Outcome, Srvr
-from zkprov.model.ledger_entries import LedgerEntries, LedgerMember
-from zkprov.model.server import HostPort, Role
+from zkprov.model.survey.facts import Conf, Mode, Outcome, Srvr
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.admission import free_id
 from zkprov.plan.options import check_options, least_season_s

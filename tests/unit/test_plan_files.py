@@ -12,8 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.plans_made import plan
-from zkprov.engine import plan_file
-from zkprov.engine.plan_file import load_plan, save_plan
+from zkprov.engine.journal import plan_file
+from zkprov.engine.journal.plan_file import load_plan, save_plan
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import PLAN_FILE
 from zkprov.plan.plan import FORMAT, Options

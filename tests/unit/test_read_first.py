@@ -16,10 +16,10 @@ from tests.unit.operations.heal.test_steps import planned
 from zkprov.engine.runner import Runner
 from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
+from zkprov.model.cluster.server import Server as Line
 from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
-from zkprov.model.facts import Survey
-from zkprov.model.recovery import Recovery, Survivor
-from zkprov.model.server import Server as Line
+from zkprov.model.repair.recovery import Recovery, Survivor
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.heal import steps as heal_steps
 from zkprov.operations.recover import steps as recover_steps
 from zkprov.plan.plan import Plan

@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 
 from tests.unit.facts_made import healthy, outage
 from tests.unit.plans_made import plan
-from zkprov.cli.ci_reports import Reports, report_options
-from zkprov.engine.events import Event
-from zkprov.engine.result import Result
+from zkprov.cli.common.ci_reports import Reports, report_options
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInput, BadInputs, StaleError
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State

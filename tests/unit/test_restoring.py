@@ -13,8 +13,8 @@ from tests.unit.backups_made import NAME, Server, contents, either, host, log, m
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.backup import DataExtent
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.repair.backup import DataExtent
 
 __all__ = ["either", "host", "server"]
 

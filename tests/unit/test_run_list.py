@@ -15,10 +15,10 @@ from click.testing import CliRunner
 from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told
 from zkprov.cli import zkprov
-from zkprov.cli.runs import _print_json
-from zkprov.engine.events import Event, rfc3339
-from zkprov.engine.journal import Journal
-from zkprov.engine.process_lock import ProcessLock
+from zkprov.cli.change.runs import _print_json
+from zkprov.engine.journal.events import Event, rfc3339
+from zkprov.engine.journal.process_lock import ProcessLock
+from zkprov.engine.journal.store import Journal
 
 
 @pytest.mark.parametrize("count", [0, 1, 3])
@@ -68,7 +68,7 @@ def test_a_killed_run_is_not_shown_as_running(tmp_path: Path) -> None:
     with contextlib.closing(Journal(path)) as journal:
         for number, run in enumerate(("aaa", "bbb", "ccc")):
             journal.begin(plan(run), "hosts.yml", "you@here", number, attempt=number)
-    lock = "import sys, time; from pathlib import Path; from zkprov.engine.process_lock import ProcessLock; "
+    lock = "import sys, time; from pathlib import Path; from zkprov.engine.journal.process_lock import ProcessLock; "
     lock += "ProcessLock(Path(sys.argv[1])).take('aaa', 0, 'you@here'); print(flush=True); time.sleep(600)"
     with subprocess.Popen([sys.executable, "-c", lock, str(path)], stdout=subprocess.PIPE) as killed:
         assert killed.stdout

@@ -19,7 +19,7 @@ from click.testing import CliRunner, Result
 from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told, whole
 from zkprov.cli import zkprov
-from zkprov.engine.journal import Journal, Run
+from zkprov.engine.journal.store import Journal, Run
 from zkprov.model.errors import BadInput
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import State

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from tests.pace import in_time
 from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told, whole
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.reports.documents import as_json

@@ -12,7 +12,7 @@ from tests.unit.test_runbook_runs import PASS, START, WINDOW, outcomes, steps
 from tests.unit.test_runbook_taken_up import Stand, opens
 from zkprov.cli import zkprov as command
 from zkprov.model.errors import StaleError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.record import Outcome, State
 from zkprov.runbooks.select_run import UnfinishedChange, digest_of
@@ -96,8 +96,8 @@ def test_the_timer_notifies_once_and_fails(stand, hook, tmp_path, monkeypatch):
     (tmp_path / "r.yml").write_text(text)
     stand.clock.at = opens(1)
     read = Inventory("kafka", "hosts", (), "")
-    monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: read)
-    monkeypatch.setattr("zkprov.cli.runbook_run.SystemClock", lambda: stand.clock)
+    monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: read)
+    monkeypatch.setattr("zkprov.cli.runbook.run.SystemClock", lambda: stand.clock)
     monkeypatch.setattr("signal.signal", lambda *_: None)
     words = ["--journal", str(stand.records.journal.path), "runbook", "run", str(tmp_path / "r.yml"), "--scheduled"]
     assert [CliRunner().invoke(command, words).exception.exit_code for _ in range(2)] == [5, 5]

@@ -19,15 +19,15 @@ import msgspec
 import pytest
 
 from tests.pace import in_time, paced, patient
-from zkprov.cli.runbook_verbs import verbs
-from zkprov.engine.journal import Journal
-from zkprov.engine.subprocesses import run
+from zkprov.cli.runbook.verbs import verbs
+from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import BusyError
 from zkprov.runbooks.document import Runbook, runbook
 from zkprov.runbooks.lock import locked
 from zkprov.runbooks.record import Approval, Outcome, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.yaml_reader import parse
+from zkprov.system.subprocesses import run
 
 START = datetime(2026, 12, 1, tzinfo=UTC).timestamp()
 WINDOW = "window: {time_zone: UTC, start: 2026-12-01T01:00, length: 1h, recurrence: FREQ=DAILY;COUNT=3}\n"
@@ -313,7 +313,7 @@ class TestOneAtATime:
     def test_a_command_that_outlives_a_killed_runbook_holds_its_lock(self, tmp_path: Path) -> None:
         code = (
             "import sys, threading\nfrom pathlib import Path\nfrom zkprov.runbooks.lock import locked\n"
-            "from zkprov.engine.subprocesses import run\n"
+            "from zkprov.system.subprocesses import run\n"
             "with locked(Path(sys.argv[1]), 'r', 'kafka', 'hosts', 'me') as lock:\n"
             "    words = ['sh', '-c', 'echo $$ > \"$1/pid\"; read x < \"$1/fifo\"', 'x', sys.argv[1]]\n"
             "    run(words, stop=threading.Event(), keep_open=(lock,))\n"
@@ -383,7 +383,7 @@ class TestChildren:
         assert ended.late and len(ended.output) <= 9 * 1024 * 1024
 
     def test_one_that_does_not_heed_its_signal_is_killed(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr("zkprov.engine.subprocesses.STOPPED_WITHIN_S", 0.3)
+        monkeypatch.setattr("zkprov.system.subprocesses.STOPPED_WITHIN_S", 0.3)
         ended = run(
             ["sh", "-c", "trap '' TERM; while :; do sleep 0.1; done"], stop=threading.Event(), timeout_s=paced(0.2)
         )

@@ -11,15 +11,15 @@ import pytest
 
 from tests.unit.plan.test_time_window import ADD, ROLL
 from tests.unit.test_runbook_runs import FAIL, PASS, START, WINDOW, Scene, outcomes, steps
-from zkprov.engine.events import Event
-from zkprov.engine.subprocesses import ProgramResult
+from zkprov.engine.journal.events import Event
 from zkprov.model.errors import BusyError, StaleError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.record import Approval, Outcome, RunbookRecord, State
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.select_run import Call, choose_run, digest_of
+from zkprov.system.subprocesses import ProgramResult
 
 HOUR = 3600.0
 CHANGE = steps("{name: roll, restart: {}}", top=WINDOW)
@@ -315,7 +315,7 @@ class TestWindows:
 
 
 def test_a_file_that_is_replaced_while_it_is_read_is_known_by_what_was_read(stand: Stand, tmp_path: Path) -> None:
-    from zkprov.cli.runbook import book_of
+    from zkprov.cli.runbook.command import book_of
 
     file = tmp_path / "book.yml"
     file.write_text("runbook: r\nsteps: [{check: {}}]\n")

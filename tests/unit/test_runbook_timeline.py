@@ -12,17 +12,17 @@ import pytest
 
 from tests.unit.plans_made import plan
 from tests.unit.test_runbook_runs import PASS, START, WINDOW, steps
-from zkprov.cli.runbook_shown import planned_changes as shown_changes
-from zkprov.cli.runbook_shown import timeline
-from zkprov.cli.runbook_verbs import verbs
-from zkprov.engine.journal import Journal
-from zkprov.engine.subprocesses import ProgramResult
+from zkprov.cli.runbook.show import planned_changes as shown_changes
+from zkprov.cli.runbook.show import timeline
+from zkprov.cli.runbook.verbs import verbs
+from zkprov.engine.journal.store import Journal
 from zkprov.reports.documents import ChangeDocument, as_json
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.preview import PlannedChange, planned_changes
 from zkprov.runbooks.select_run import reboots, schedule_steps, timeline_of
 from zkprov.runbooks.windows import OpenWindow, open_from
 from zkprov.runbooks.yaml_reader import parse
+from zkprov.system.subprocesses import ProgramResult
 
 
 class TestTimeline:

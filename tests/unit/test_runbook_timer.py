@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from tests.unit.test_runbook_runs import PASS, WINDOW, steps
 from zkprov.cli import zkprov as command
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.runbooks.schedule import cron, systemd, timer_environment
 
 
@@ -48,7 +48,7 @@ class TestTimer:
             monkeypatch.setenv(name, value)
         book, read = tmp_path / "r.yml", Inventory("kafka", "hosts", (), "")
         book.write_text(steps(PASS, top=WINDOW.replace(";COUNT=3", "")))
-        monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: read)
+        monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: read)
         done = CliRunner().invoke(command, ["runbook", "schedule", str(book), "--print"])
         line = cron(["zkprov"], "/", "me", "r-kafka", timer_environment(secrets))
         assert done.exit_code == 0 and "hunter2" not in done.output + line

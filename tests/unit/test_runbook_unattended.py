@@ -20,11 +20,9 @@ from tests.unit.receivers import hook_fixture, wait_for  # noqa: F401
 from tests.unit.test_runbook_runs import FAIL, PASS, START, WINDOW, Hand, steps
 from tests.unit.test_runbook_taken_up import Stand, opens
 from zkprov.cli import zkprov as command
-from zkprov.cli.runbook_verbs import verbs
-from zkprov.engine.notify.message import Level
-from zkprov.engine.notify.receiver import Receiver
+from zkprov.cli.runbook.verbs import verbs
 from zkprov.model.errors import BadInput, StaleError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.notify import REMIND_S, Scheduled
@@ -33,6 +31,8 @@ from zkprov.runbooks.record import State
 from zkprov.runbooks.sealed_receiver import key_path, seal
 from zkprov.runbooks.select_run import changed_since
 from zkprov.runbooks.yaml_reader import parse
+from zkprov.system.notify.message import Level
+from zkprov.system.notify.receiver import Receiver
 
 
 @pytest.fixture
@@ -300,7 +300,7 @@ def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path,
     before = stand.record(stand.book(steps("wait: {for: 1s}")))
     stand.records.keep(msgspec.structs.replace(before, state=State.RESTING, inventory="/hosts"))
     read = Inventory("kafka", "/hosts", (), "")
-    monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: read)
+    monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: read)
     monkeypatch.setattr("signal.signal", lambda *_: None)
     words = ["--journal", str(stand.records.journal.path), "runbook", "run", str(tmp_path / "r.yml"), "--scheduled"]
     first, second = (CliRunner().invoke(command, words) for _ in range(2))

@@ -14,20 +14,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.facts_made import host, server
-from zkprov.checks.rendered_config import check_rendered_files
+from zkprov.checks.gates.rendered_config import check_rendered_files
 from zkprov.connect.digest_md5 import DigestMd5, Refused, pairs
 from zkprov.hosts.templates import render_host
 from zkprov.inventory import sasl_users as observed
 from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS, Listing
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.sasl_users import jaas_of, sasl_of, sasl_of_options
+from zkprov.model.cluster.members import Members
 from zkprov.model.config import jaas
 from zkprov.model.config.secrets import Seal, shown
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import PASSWORDS, QUORUM_SASL_PASSWORD, SASL_PASSWORD
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.hosts import PASSWORDS, QUORUM_SASL_PASSWORD, SASL_PASSWORD
+from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import TlsMode
 
 CANARY = "c4nary-S3cret"
 PRINTABLE = st.text(st.characters(min_codepoint=32, max_codepoint=126), min_size=1, max_size=30)

@@ -7,14 +7,14 @@ from typing import Any
 import pytest
 
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, healthy, host, server
-from zkprov.checks.sasl import NO_SASL, joiner_sasl, sasl
-from zkprov.checks.sasl_passwords import sasl_passwords
+from zkprov.checks.security.sasl import NO_SASL, joiner_sasl, sasl
+from zkprov.checks.security.sasl_passwords import sasl_passwords
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.config.secrets import Seal
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.installed import Installed
-from zkprov.model.sasl import CLIENTS, QUORUM, SUPER_USER
+from zkprov.model.host.installed import Installed
+from zkprov.model.security.sasl import CLIENTS, QUORUM, SUPER_USER
+from zkprov.model.survey.facts import Fact, Outcome
 
 ON = {**QUORUM, "fips-mode": "false"}
 KNOWN = {**CLIENTS, SUPER_USER: "zkprov", "fips-mode": "false"}

@@ -13,12 +13,12 @@ from tests.pace import paced
 from tests.unit.peers import TIMEOUT_S, Stubs, frame, opened, request, stubs
 from zkprov.connect.kazoo_client import connect
 from zkprov.connect.keyring import Credentials, Keyring
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import InterruptedRun, NotHealthyError
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.installed import Installed
-from zkprov.model.server import HostPort
+from zkprov.model.host.installed import Installed
+from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target

@@ -8,20 +8,20 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, ensemble, facts, healthy, host, inventory, members
-from zkprov.checks.inventory_mismatch import inventory_mismatches
-from zkprov.checks.rendered_config import check_rendered_files
-from zkprov.checks.server_reports import member_at
+from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
+from zkprov.checks.cluster.server_reports import member_at
+from zkprov.checks.gates.rendered_config import check_rendered_files
 from zkprov.hosts.templates import render_host
 from zkprov.inventory.host_variables import host_of
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, Role, Server
+from zkprov.model.cluster.server_ids import HIGHEST_ID, id_in, opened_by
 from zkprov.model.config.dynamic_config import parse_server_line
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Outcome, ZabState
-from zkprov.model.inventory import MULTI_ADDRESS_FLAG
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import HostPort, Role, Server
-from zkprov.model.server_ids import HIGHEST_ID, id_in, opened_by
+from zkprov.model.inventory.hosts import MULTI_ADDRESS_FLAG
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Outcome, ZabState
 from zkprov.observe.admin_owner import own_answers
 from zkprov.observe.discovery import in_network_of
 from zkprov.operations.set_address.plan import wanted_line

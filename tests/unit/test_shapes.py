@@ -13,7 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from tests.pace import patient
-from zkprov.cli.lab_break import break_
+from zkprov.cli.lab.simulate import break_
 from zkprov.lab import breaking
 from zkprov.lab import names as name_servers
 from zkprov.lab.incident import FILE, Incident, Side, incident_of, keep
@@ -23,8 +23,8 @@ from zkprov.lab.shapes.registry import SHAPES, shape_of
 from zkprov.lab.writer import Acknowledged
 from zkprov.lab.writers import FOLDER, acknowledged, records, running_writers, stop_writers
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
 
 NAMED = """
     outage static-3-5 blind-joiners paused-seed pair lonely promoted-rogue wiped-two wiped-and-stale restored-founders

@@ -16,8 +16,8 @@ from tests.pace import in_time
 from tests.unit.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, refusal, sshds
 from zkprov.connect.ssh.connection import SshConnection
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Outcome
 
 __all__ = ["connections", "keys", "sshds"]
 
@@ -37,7 +37,7 @@ def jumps(keys: Keys, sshds: Make, tmp_path: Path) -> tuple[list[Sshd], Connecti
 
 
 def jumped(jump: str, **access: Any) -> InventoryHost:
-    from zkprov.model.inventory import Access
+    from zkprov.model.inventory.hosts import Access
 
     return InventoryHost("zk1", "127.0.0.1", access=Access("zk1", options=(("ProxyJump", jump),), **access))
 
@@ -57,7 +57,7 @@ def test_jump_hosts(jumps: tuple[list[Sshd], Connections], jump: str) -> None:
 def test_hosts_share_the_connection_to_their_jump_host(jumps: tuple[list[Sshd], Connections]) -> None:
     (one, two, target), connections = jumps
     host = jumped("one")
-    from zkprov.model.inventory import Access
+    from zkprov.model.inventory.hosts import Access
 
     other = InventoryHost("zk2", "127.0.0.1", access=Access("two", options=(("ProxyJump", "one"),)))
     with connections, ThreadPoolExecutor(2) as pool:

@@ -11,9 +11,9 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli import zkprov
-from zkprov.engine.plan_file import load_plan
-from zkprov.engine.staleness import same_own_files
-from zkprov.ensemble.ledger import RunDocument
+from zkprov.engine.admission.staleness import same_own_files
+from zkprov.engine.journal.plan_file import load_plan
+from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.hosts.own_files import own_files_digest
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
 from zkprov.remote.backup_folder import manifest

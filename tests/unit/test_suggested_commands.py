@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.model.shell import WITHHELD, is_plain_name, plain_name, shell_command
+from zkprov.model.text.shell import WITHHELD, is_plain_name, plain_name, shell_command
 from zkprov.reports.words import commented
 
 PACKAGE = Path(__file__).resolve().parents[2] / "zkprov"
@@ -169,4 +169,4 @@ def test_no_command_is_formatted_manually() -> None:
         for line, value in formatted_manually(code, is_remote=name.startswith("remote/")):
             if value not in NOT_SUGGESTED.get(name, ()):
                 found.add(f"{name}:{line}: {value}")
-    assert not sorted(found), "build these commands with zkprov.model.shell.shell_command"
+    assert not sorted(found), "build these commands with zkprov.model.text.shell.shell_command"

@@ -34,9 +34,9 @@ from tests.unit.peers import (
     tree,
 )
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
+from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target, client_of
 

@@ -19,7 +19,7 @@ from zkprov.inventory.sasl_users import jaas_of
 from zkprov.inventory.super_user import credential_of
 from zkprov.inventory.templated_values import holds_template
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import SUPER_PASSWORD
+from zkprov.model.inventory.hosts import SUPER_PASSWORD
 
 pytestmark = pytest.mark.matrix(keep=8, of="templated values")
 

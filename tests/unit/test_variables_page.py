@@ -9,8 +9,8 @@ import yaml
 
 from manual import variables
 from zkprov.inventory.host_variables import VARIABLES, host_of
-from zkprov.model.server import Role
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.cluster.server import Role
+from zkprov.model.security.tls_mode import TlsMode
 
 ROWS = [row for _, rows in variables.variables() for row in rows]
 

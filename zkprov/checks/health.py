@@ -6,30 +6,32 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks import configuration_gates, data_consistency, gates
-from zkprov.checks.certificates import certificates
-from zkprov.checks.dependents import dependents_complete
-from zkprov.checks.digests import digests_equal
-from zkprov.checks.disk_space import enough_disk_space
-from zkprov.checks.incidents import Incident, find_incidents, incidents_gate
-from zkprov.checks.leaders import Leader, followers_elsewhere, leaders_of, one_leader
-from zkprov.checks.lost_history import LastHealthy
-from zkprov.checks.newcomers import Newcomer, ledger_of, newcomers_in
-from zkprov.checks.next_start import next_start
-from zkprov.checks.one_quorum import one_quorum
+from zkprov.checks.cluster.newcomers import Newcomer, ledger_of, newcomers_in
+from zkprov.checks.cluster.overwritten import with_repair_advice
+from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
+from zkprov.checks.cluster.releases import with_warnings
+from zkprov.checks.cluster.standalone import lone_standalone
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.dependents.complete import dependents_complete
+from zkprov.checks.gates import configuration as configuration_gates
+from zkprov.checks.gates import data_consistency
+from zkprov.checks.gates import membership as gates
+from zkprov.checks.gates.digests import digests_equal
+from zkprov.checks.gates.disk_space import enough_disk_space
+from zkprov.checks.gates.leaders import Leader, followers_elsewhere, leaders_of, one_leader
+from zkprov.checks.gates.next_start import next_start
+from zkprov.checks.gates.one_quorum import one_quorum
+from zkprov.checks.incidents.lost_history import LastHealthy
+from zkprov.checks.incidents.recognize import Incident, find_incidents, incidents_gate
+from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition as Condition  # noqa: PLC0414 — most callers need both names
 from zkprov.checks.overall import Overall
-from zkprov.checks.overwritten import with_repair_advice
-from zkprov.checks.quorum_state import QuorumState, quorum_state
-from zkprov.checks.releases import with_warnings
-from zkprov.checks.sasl import sasl
-from zkprov.checks.standalone import lone_standalone
-from zkprov.checks.topology import Topology, topology_of
-from zkprov.checks.tree_comparison import equal_trees
+from zkprov.checks.security.certificates import certificates
+from zkprov.checks.security.sasl import sasl
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.facts import Survey
-from zkprov.model.quorum import tolerated_failures
-from zkprov.model.znode_stats import Compared
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.znode_stats import Compared
 
 NO_WRITES = {QuorumState.LOST: "quorum lost", QuorumState.UNREACHABLE: "no member serves"}
 """How the headline begins if no client can write."""

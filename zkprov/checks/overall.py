@@ -10,7 +10,7 @@ from enum import StrEnum
 
 import msgspec
 
-from zkprov.checks.quorum_state import QuorumState
+from zkprov.checks.cluster.quorum_state import QuorumState
 
 
 class Condition(StrEnum):

@@ -15,64 +15,64 @@ from itertools import pairwise
 import click
 
 from zkprov import __version__
-from zkprov.cli.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
-from zkprov.cli.repeated_options import refuse_repeated
-from zkprov.cli.shared_options import HelpContext, prepare
-from zkprov.cli.sudo_option import sudo_option
-from zkprov.cli.suggested import completed, sources_option, target_option
-from zkprov.cli.surroundings import KEY, Surroundings
-from zkprov.cli.verbose_option import add_verbose_option
+from zkprov.cli.common.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
+from zkprov.cli.common.repeated_options import refuse_repeated
+from zkprov.cli.common.shared_options import HelpContext, prepare
+from zkprov.cli.common.sudo_option import sudo_option
+from zkprov.cli.common.suggested import completed, sources_option, target_option
+from zkprov.cli.common.surroundings import KEY, Surroundings
+from zkprov.cli.common.verbose_option import add_verbose_option
 from zkprov.reports.terminal import guarded
 
 LOOKING = "Look, and change nothing"
 SECTIONS = {
     LOOKING: {
-        "status": ("zkprov.cli.status:status", "Show all servers, the leader and an overall verdict."),
-        "check": ("zkprov.cli.status:check", "Run all health checks once."),
-        "prove": ("zkprov.cli.prove:prove", "Check whether two leaders could be elected."),
-        "ok-to-stop": ("zkprov.cli.ok_to:ok_to_stop", "Check whether servers can be stopped together."),
-        "ok-to-remove": ("zkprov.cli.ok_to:ok_to_remove", "Check whether servers can be removed."),
-        "connect-string": ("zkprov.cli.connect_string:connect_string", "Print the connect string for clients."),
-        "discover": ("zkprov.cli.discover:discover", "Write an inventory of running servers, or check one."),
-        "render": ("zkprov.cli.render:render", "Preview a host's configuration files."),
+        "status": ("zkprov.cli.inspect.status:status", "Show all servers, the leader and an overall verdict."),
+        "check": ("zkprov.cli.inspect.status:check", "Run all health checks once."),
+        "prove": ("zkprov.cli.inspect.prove:prove", "Check whether two leaders could be elected."),
+        "ok-to-stop": ("zkprov.cli.inspect.ok_to:ok_to_stop", "Check whether servers can be stopped together."),
+        "ok-to-remove": ("zkprov.cli.inspect.ok_to:ok_to_remove", "Check whether servers can be removed."),
+        "connect-string": ("zkprov.cli.inspect.connect_string:connect_string", "Print the connect string for clients."),
+        "discover": ("zkprov.cli.inspect.discover:discover", "Write an inventory of running servers, or check one."),
+        "render": ("zkprov.cli.inspect.render:render", "Preview a host's configuration files."),
     },
     "Change an ensemble": {
-        "bootstrap": ("zkprov.cli.bootstrap:bootstrap", "Create an ensemble on empty hosts."),
-        "adopt": ("zkprov.cli.adopt:adopt", "Prepare an existing ensemble for changes by zkprov."),
-        "add-node": ("zkprov.cli.add_node:add_node", "Add servers, one at a time."),
-        "remove-node": ("zkprov.cli.remove_node:remove_node", "Remove servers, one at a time."),
-        "replace-node": ("zkprov.cli.replace_node:replace_node", "Replace a server, or its disk."),
-        "set-role": ("zkprov.cli.set_role:set_role", "Make a member a voter or an observer."),
-        "set-address": ("zkprov.cli.set_address:set_address", "Change a member's ports or host name."),
-        "restart": ("zkprov.cli.restart:restart", "Restart members one at a time, the leader last."),
-        "upgrade": ("zkprov.cli.upgrade:upgrade", "Upgrade ZooKeeper, one member at a time."),
-        "downgrade": ("zkprov.cli.upgrade:downgrade", "Return to an older ZooKeeper release, one step back."),
+        "bootstrap": ("zkprov.cli.change.bootstrap:bootstrap", "Create an ensemble on empty hosts."),
+        "adopt": ("zkprov.cli.change.adopt:adopt", "Prepare an existing ensemble for changes by zkprov."),
+        "add-node": ("zkprov.cli.change.add_node:add_node", "Add servers, one at a time."),
+        "remove-node": ("zkprov.cli.change.remove_node:remove_node", "Remove servers, one at a time."),
+        "replace-node": ("zkprov.cli.change.replace_node:replace_node", "Replace a server, or its disk."),
+        "set-role": ("zkprov.cli.change.set_role:set_role", "Make a member a voter or an observer."),
+        "set-address": ("zkprov.cli.change.set_address:set_address", "Change a member's ports or host name."),
+        "restart": ("zkprov.cli.change.restart:restart", "Restart members one at a time, the leader last."),
+        "upgrade": ("zkprov.cli.change.upgrade:upgrade", "Upgrade ZooKeeper, one member at a time."),
+        "downgrade": ("zkprov.cli.change.upgrade:downgrade", "Return to an older ZooKeeper release, one step back."),
     },
     "Repair an ensemble": {
-        "heal": ("zkprov.cli.heal:heal", "Repair a split: keep one side, fence the others."),
-        "recover": ("zkprov.cli.recover:recover", "Rebuild an ensemble that lost its quorum for good."),
-        "salvage": ("zkprov.cli.salvage:salvage", "Find and replay writes that only the losing side has."),
+        "heal": ("zkprov.cli.repair.heal:heal", "Repair a split: keep one side, fence the others."),
+        "recover": ("zkprov.cli.repair.recover:recover", "Rebuild an ensemble that lost its quorum for good."),
+        "salvage": ("zkprov.cli.repair.salvage:salvage", "Find and replay writes that only the losing side has."),
     },
     "Plan and control runs": {
-        "plan": ("zkprov.cli.plan:plan", "Show the steps of a change without making it."),
-        "apply": ("zkprov.cli.apply:apply", "Run a saved plan."),
-        "resume": ("zkprov.cli.runs:resume", "Continue an interrupted run."),
-        "abort": ("zkprov.cli.runs:abort", "End an interrupted run and undo what is safe to undo."),
-        "pause": ("zkprov.cli.runs:pause", "Block all changes by zkprov."),
-        "unpause": ("zkprov.cli.runs:unpause", "Allow changes by zkprov again."),
-        "history": ("zkprov.cli.runs:history", "List the runs started from this machine."),
-        "report": ("zkprov.cli.report:report", "Show what a run did."),
-        "runbook": ("zkprov.cli.runbook:runbook", "Run maintenance steps in scheduled windows."),
+        "plan": ("zkprov.cli.change.plan:plan", "Show the steps of a change without making it."),
+        "apply": ("zkprov.cli.change.apply:apply", "Run a saved plan."),
+        "resume": ("zkprov.cli.change.runs:resume", "Continue an interrupted run."),
+        "abort": ("zkprov.cli.change.runs:abort", "End an interrupted run and undo what is safe to undo."),
+        "pause": ("zkprov.cli.change.runs:pause", "Block all changes by zkprov."),
+        "unpause": ("zkprov.cli.change.runs:unpause", "Allow changes by zkprov again."),
+        "history": ("zkprov.cli.change.runs:history", "List the runs started from this machine."),
+        "report": ("zkprov.cli.inspect.report:report", "Show what a run did."),
+        "runbook": ("zkprov.cli.runbook.command:runbook", "Run maintenance steps in scheduled windows."),
     },
     "More": {
-        "lab": ("zkprov.cli.lab:lab", "Run a test ensemble on this machine."),
-        "canary": ("zkprov.cli.canary:canary", "Check during maintenance that no write is lost."),
+        "lab": ("zkprov.cli.lab.command:lab", "Run a test ensemble on this machine."),
+        "canary": ("zkprov.cli.inspect.canary:canary", "Check during maintenance that no write is lost."),
         "notify": ("zkprov.cli.notify:notify", "Test the receivers of notifications."),
-        "backup": ("zkprov.cli.backup:backup", "Create, list, verify, fetch or restore backups."),
-        "retired": ("zkprov.cli.retired:retired", "List removed servers; confirm that disks are wiped."),
-        "grant": ("zkprov.cli.grant:grant", "Allow a user other than the super user to change members."),
+        "backup": ("zkprov.cli.repair.backup:backup", "Create, list, verify, fetch or restore backups."),
+        "retired": ("zkprov.cli.change.retired:retired", "List removed servers; confirm that disks are wiped."),
+        "grant": ("zkprov.cli.change.grant:grant", "Allow a user other than the super user to change members."),
         "config": ("zkprov.cli.config:config", "Check the configuration file, and show its defaults."),
-        "completion": ("zkprov.cli.completion:completion", "Print the shell completion script."),
+        "completion": ("zkprov.cli.common.completion:completion", "Print the shell completion script."),
         "help": ("zkprov.cli.about:help_", "Show the help of zkprov, or of a command."),
         "version": ("zkprov.cli.about:version", "Show the version of zkprov."),
     },
@@ -212,7 +212,7 @@ def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, jour
     ctx.obj = {**(ctx.obj or {}), "inventory": inventory, "ensemble": ensemble, "journal": journal}
     # a broken configuration file must not hide the help
     if ctx.invoked_subcommand and not ctx.meta[ASKS_FOR_HELP]:
-        from zkprov.cli.config_file import use_defaults
+        from zkprov.cli.common.config_file import use_defaults
 
         use_defaults(ctx, ctx.invoked_subcommand)
 
@@ -244,7 +244,7 @@ def run_command_line(words: list[str], around: Surroundings) -> int:
         sys.stderr.close()
         return 1
     except (Exception, KeyboardInterrupt) as wrong:
-        from zkprov.cli.failure import exit_code_of, print_failure
+        from zkprov.cli.common.failure import exit_code_of, print_failure
 
         around.show(wrong, partial(print_failure, wrong, words))
         return exit_code_of(wrong, words)

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 import click
 
 from zkprov.cli import COMMANDS, zkprov
-from zkprov.cli.config_file import VARIABLE, WITHOUT_DEFAULTS, configured, default_map, places
-from zkprov.cli.output import warn
+from zkprov.cli.common.config_file import VARIABLE, WITHOUT_DEFAULTS, configured, default_map, places
+from zkprov.cli.common.output import warn
 
 OVERRIDING = {"inventory": "ZKPROV_INVENTORY", "ensemble": "ZKPROV_ENSEMBLE"}
 

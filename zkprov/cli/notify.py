@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from zkprov.cli.runbook import book_of, set_option
+from zkprov.cli.runbook.command import book_of, set_option
 from zkprov.model.errors import BadInput, NotHealthyError
 
 if TYPE_CHECKING:
-    from zkprov.engine.notify.receiver import Receiver
+    from zkprov.system.notify.receiver import Receiver
 
 
 @click.group()
@@ -40,11 +40,11 @@ def test(receiver: str | None, runbook: Path | None, values: tuple[str, ...]) ->
     import threading
     import time
 
-    from zkprov.engine.notify.attempt import TIMEOUT_S, deliver
     from zkprov.ensemble.operator import operator_name
     from zkprov.live.line import working
     from zkprov.reports.notifications import trial_message
     from zkprov.reports.terminal import say
+    from zkprov.system.notify.attempt import TIMEOUT_S, deliver
 
     if receiver and runbook:
         raise click.UsageError("name a receiver or --runbook, not both")
@@ -68,9 +68,9 @@ def _receivers(typed: str | None, runbook: Path | None, values: tuple[str, ...])
     """Raises `BadInput`."""
     import os
 
-    from zkprov.engine.notify.receiver import Receiver, receiver_of, resolved
-    from zkprov.model.environment import NOTIFY
     from zkprov.runbooks.notify import receivers_of
+    from zkprov.system.environment import NOTIFY
+    from zkprov.system.notify.receiver import Receiver, receiver_of, resolved
 
     if typed:
         return [receiver_of(typed, "")]

@@ -24,9 +24,9 @@ from zkprov.connect.threads import CallQueue, in_thread
 from zkprov.connect.tls import Tls, untrusted
 from zkprov.connect.tunnels import NO_TUNNELS, Tunnels
 from zkprov.debug_log import Exchange, Shown
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome
 
 T = TypeVar("T")
 

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 from zkprov import debug_log
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import log_requests
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun, NotAllowed, NotHealthyError
-from zkprov.model.server import HostPort
 
 if TYPE_CHECKING:
     import ssl

@@ -18,9 +18,9 @@ from kazoo.handlers.threading import SequentialThreadingHandler
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_answers import connect_text
 from zkprov.debug_log import Exchange, Shown
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import CLIENT_ANSWER
-from zkprov.model.server import HostPort
 
 if TYPE_CHECKING:
     from zkprov.connect.tunnels import Tunnels

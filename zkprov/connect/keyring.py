@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
 
 
 class Credentials(NamedTuple):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import IN_WORDS, Conf, Digests, Fact, Identity, LeaderView, Outcome, Srvr, ZabState
-from zkprov.model.kafka import BrokerFacts
-from zkprov.model.ledger_entries import LedgerEntries
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.kafka import BrokerFacts
+from zkprov.model.survey.facts import IN_WORDS, Conf, Digests, Fact, Identity, LeaderView, Outcome, Srvr, ZabState
+from zkprov.model.survey.ledger_entries import LedgerEntries
 
 _QUESTIONS = {
     "zabstate": "AdminServer zabstate",

@@ -23,7 +23,7 @@ _READS = {
 _OPERATIONS = _READS | {
     "Create": "create",
     "Create2": "create",
-    "CreateOfAnyKind": "create",  # of `ensemble/znode_writes.py`
+    "CreateOfAnyKind": "create",  # of `ensemble/write/znode_writes.py`
     "Delete": "delete",
     "SetData": "set",
     "SetACL": "setAcl",
@@ -78,7 +78,7 @@ def log_requests(client: KazooClient, handler: Handler) -> None:
 def _when_shown(request: Any) -> Shown:
     kind = type(request).__name__
     if kind == "Reconfig":
-        return Shown.DETAIL  # `ensemble/reconfig.py` logs it, with its arguments
+        return Shown.DETAIL  # `ensemble/write/reconfig.py` logs it, with its arguments
     if kind in _READS or getattr(request, "path", "").startswith(_PROBES):
         return Shown.IF_CHANGED
     return Shown.ALWAYS

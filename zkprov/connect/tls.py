@@ -8,12 +8,12 @@ from pathlib import Path
 import msgspec
 
 from zkprov.limited_read import check_file
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.limits import KEY_FILE
-from zkprov.model.server import HostPort
-from zkprov.model.shell import shell_command
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.security.tls_mode import ClientFiles
+from zkprov.model.text.shell import shell_command
 
 
 class Tls(msgspec.Struct, frozen=True):

@@ -6,8 +6,8 @@ import socket
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.hosts import InventoryHost
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections

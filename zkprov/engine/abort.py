@@ -6,14 +6,14 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.topology import how_to_bring_back
 from zkprov.checks.health import check_health
-from zkprov.checks.topology import how_to_bring_back
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.result import Result
-from zkprov.model.disk_facts import CONTROL
-from zkprov.model.facts import Outcome
-from zkprov.model.members import Members
-from zkprov.model.shell import plain_name, shell_command
+from zkprov.engine.journal.result import Result
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.model.cluster.members import Members
+from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
 from zkprov.plan.refusals import start_members
 from zkprov.plan.run_state import State

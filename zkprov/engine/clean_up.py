@@ -6,23 +6,23 @@ import sys
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
-from zkprov.checks.topology import ServerStanding, topology_of
-from zkprov.engine.active_run import RunContext
+from zkprov.checks.cluster.topology import ServerStanding, topology_of
+from zkprov.engine.admission.left_fences import is_rebuild, last_attempt_of_ended, remedy_without_plan
+from zkprov.engine.admission.write_access import acting_on, locked, not_paused
 from zkprov.engine.handler import Handler
-from zkprov.engine.left_fences import is_rebuild, last_attempt_of_ended, remedy_without_plan
-from zkprov.engine.result import Result
+from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
-from zkprov.engine.run_texts import remedy_before
-from zkprov.engine.write_access import acting_on, locked, not_paused
-from zkprov.ensemble.ledger import Ledger
-from zkprov.ensemble.tasks import at_once
+from zkprov.engine.run.active_run import RunContext
+from zkprov.engine.run.texts import remedy_before
+from zkprov.ensemble.ledger.store import Ledger
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
-from zkprov.model.shell import shell_command
+from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind
+from zkprov.system.tasks import at_once
 
 
 class _Runner(RunContext, Protocol):

@@ -11,25 +11,25 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from zkprov.checks.overwritten import REPAIR
+from zkprov.checks.cluster.overwritten import REPAIR
 from zkprov.checks.verdict import GateResult
-from zkprov.engine.active_run import ActiveRun, RunContext
-from zkprov.engine.closing_events import emit_write_pauses
-from zkprov.engine.dependents import DependentChecks
-from zkprov.engine.events import rfc3339
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler
-from zkprov.engine.journal import Journal, NotRecorded
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import remedy_before, remedy_of, stop_text
-from zkprov.ensemble.clock import Clock
-from zkprov.ensemble.endpoints import endpoints_of
-from zkprov.ensemble.ledger import Ledger
+from zkprov.engine.journal.events import rfc3339
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Journal, NotRecorded
+from zkprov.engine.run.active_run import ActiveRun, RunContext
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_before, remedy_of, stop_text
+from zkprov.engine.steps.closing_events import emit_write_pauses
+from zkprov.engine.steps.dependents import DependentChecks
+from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.time_window import too_late
+from zkprov.system.clock import Clock
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

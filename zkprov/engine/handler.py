@@ -10,16 +10,16 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Literal, NamedTuple, Protocol
 
 from zkprov.engine.abort import aborted_result
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.journal import Run
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import server_name
-from zkprov.ensemble.ledger_members import ensure_ledger
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import server_name
+from zkprov.ensemble.ledger.members import ensure_ledger
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.shell import plain_name
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import Survey
+from zkprov.model.text.shell import plain_name
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 

@@ -10,50 +10,50 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.topology import topology_of
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.abort import with_missing_members
-from zkprov.engine.canary import with_writes, writing
-from zkprov.engine.closing_events import emit_run_ended
-from zkprov.engine.events import Event
-from zkprov.engine.executor import Executor, why_too_late
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.handler import Handler, OwnRun, handler_of
-from zkprov.engine.journal import Journal, Run
-from zkprov.engine.left_fences import holder_after_release, remedy_of_unknown_run, remedy_without_plan
-from zkprov.engine.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
-from zkprov.engine.result import Result
-from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
-from zkprov.engine.resume.repair import repair_leftovers
-from zkprov.engine.resume.run_origin import as_recorded
-from zkprov.engine.run_texts import remedy_before
-from zkprov.engine.staleness import (
+from zkprov.engine.admission.left_fences import holder_after_release, remedy_of_unknown_run, remedy_without_plan
+from zkprov.engine.admission.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
+from zkprov.engine.admission.staleness import (
     already_applied,
     check_rendering,
     check_same_place,
     check_same_sources,
     check_unchanged,
 )
-from zkprov.engine.time_limit import NewLimits
-from zkprov.engine.write_access import acting_on, locked, not_paused
-from zkprov.ensemble import reconfig
-from zkprov.ensemble.clock import Clock
-from zkprov.ensemble.endpoints import endpoints_of
+from zkprov.engine.admission.write_access import acting_on, locked, not_paused
+from zkprov.engine.executor import Executor, why_too_late
+from zkprov.engine.handler import Handler, OwnRun, handler_of
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Journal, Run
+from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
+from zkprov.engine.resume.repair import repair_leftovers
+from zkprov.engine.resume.run_origin import as_recorded
+from zkprov.engine.run.canary import with_writes, writing
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_before
+from zkprov.engine.run.time_limit import NewLimits
+from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger import Ledger, RunDocument
-from zkprov.ensemble.ledger_members import ensure_ledger
-from zkprov.ensemble.moved_members import look_where_it_is, look_where_they_are
-from zkprov.ensemble.reconfig_rights import rights_remedy
+from zkprov.ensemble.ledger.members import ensure_ledger
+from zkprov.ensemble.ledger.store import Ledger, RunDocument
 from zkprov.ensemble.servers import RunCanary
-from zkprov.ensemble.tasks import at_once
+from zkprov.ensemble.surveys.moved_members import look_where_it_is, look_where_they_are
+from zkprov.ensemble.write import reconfig
+from zkprov.ensemble.write.endpoints import endpoints_of
+from zkprov.ensemble.write.reconfig_rights import rights_remedy
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
-from zkprov.model.facts import Survey
-from zkprov.model.ledger_entries import OpenRun
-from zkprov.model.server import HostPort
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.time_window import leaves_server_unfinished
+from zkprov.system.clock import Clock
+from zkprov.system.tasks import at_once
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

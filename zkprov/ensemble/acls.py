@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from zkprov.model.acls import Acl, Identity, Right
+from zkprov.model.security.acls import Acl, Identity, Right
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

@@ -11,38 +11,38 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
-from zkprov.checks.data_size import DataSize, data_size
-from zkprov.checks.time_limits import QUICK_S, cut_short
+from zkprov.checks.changes.data_size import DataSize, data_size
+from zkprov.checks.cluster.time_limits import QUICK_S, cut_short
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
-from zkprov.ensemble.clock import SYSTEM_CLOCK, Clock
-from zkprov.ensemble.ids import SYSTEM_IDS, Ids
 from zkprov.ensemble.machines import DiskReader, Machines, PlaySettings, is_accessible, why_inaccessible
-from zkprov.ensemble.network_servers import NetworkServers
-from zkprov.ensemble.real_machines import RealMachines
+from zkprov.ensemble.real.network_servers import NetworkServers
+from zkprov.ensemble.real.real_machines import RealMachines
 from zkprov.ensemble.recent_starts import RecentStarts
 from zkprov.ensemble.servers import Questions, Servers
-from zkprov.ensemble.tasks import THREADS, Tasks
 from zkprov.hosts.host import Host
 from zkprov.inventory.identities import digest_of, known_identities
 from zkprov.inventory.sasl_users import sasl_of
 from zkprov.inventory.super_user import acting_credential, credential_of
-from zkprov.model.acls import Identity
-from zkprov.model.admin_access import AdminAccess
-from zkprov.model.dependents import unsigned
-from zkprov.model.disk_facts import Disk
+from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import BadInput, ZkprovError
-from zkprov.model.facts import Fact, ServerFacts, Survey
-from zkprov.model.inventory import SUPER_PASSWORD, Inventory, InventoryHost
-from zkprov.model.ledger_entries import LedgerEntries, Retired
-from zkprov.model.sasl import Sasl
-from zkprov.model.server import HostPort, Server
-from zkprov.model.start_facts import UNCHANGED, StartChange, StartFacts
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import UNCHANGED, StartChange, StartFacts
+from zkprov.model.inventory.dependents import unsigned
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
+from zkprov.model.security.acls import Identity
+from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.security.sasl import Sasl
+from zkprov.model.security.tls_mode import ClientFiles
+from zkprov.model.survey.facts import Fact, ServerFacts, Survey
+from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.observe.questions import WORDS
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target
+from zkprov.system.clock import SYSTEM_CLOCK, Clock
+from zkprov.system.ids import SYSTEM_IDS, Ids
+from zkprov.system.tasks import THREADS, Tasks
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.errors import BusyError, InterruptedRun
-from zkprov.model.printable import printable
+from zkprov.model.text.printable import printable
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence, Set
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from zkprov.model.connection_kinds import ConnectionKind, connection_kind
+from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -14,18 +14,18 @@ if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
     from zkprov.hosts.host import Host
     from zkprov.hosts.standalone import Standalone
-    from zkprov.model.boot import Boot
-    from zkprov.model.capacity import HostCapacity
-    from zkprov.model.certificates import Stores
+    from zkprov.model.cluster.server import HostPort
     from zkprov.model.config.secrets import Seal
-    from zkprov.model.disk_facts import Disk
-    from zkprov.model.facts import Fact, Reach
-    from zkprov.model.installed import Installed
-    from zkprov.model.inventory import InventoryHost
-    from zkprov.model.jvm import Jvm
-    from zkprov.model.server import HostPort
-    from zkprov.model.server_failure import ServerFailure
-    from zkprov.model.start_facts import StartChange, StartFacts
+    from zkprov.model.host.boot import Boot
+    from zkprov.model.host.capacity import HostCapacity
+    from zkprov.model.host.certificates import Stores
+    from zkprov.model.host.disk_facts import Disk
+    from zkprov.model.host.installed import Installed
+    from zkprov.model.host.jvm import Jvm
+    from zkprov.model.host.server_failure import ServerFailure
+    from zkprov.model.host.start_facts import StartChange, StartFacts
+    from zkprov.model.inventory.hosts import InventoryHost
+    from zkprov.model.survey.facts import Fact, Reach
 
 DiskReader = Callable[["InventoryHost"], "Fact[Disk]"]
 """Reads the files and the process of a host. Never raises for what the host does."""

@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact
-from zkprov.model.start_facts import StartFacts
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.survey.facts import Fact
 
 KEPT_S = 30.0
 

@@ -17,17 +17,17 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
     from kazoo.recipe.lock import Lock
 
-    from zkprov.checks.topology import Topology
+    from zkprov.checks.cluster.topology import Topology
     from zkprov.connect.keyring import Keyring
     from zkprov.ensemble.canary.numbers import Account
     from zkprov.ensemble.canary.pauses import Pause
     from zkprov.ensemble.view import EnsembleView
-    from zkprov.model import znode_stats
-    from zkprov.model.client_look import ClientLook
-    from zkprov.model.dependents import Dependent
-    from zkprov.model.facts import Fact, Survey
-    from zkprov.model.kafka import BrokerAccess, KafkaCluster
-    from zkprov.model.server import HostPort
+    from zkprov.model.cluster.server import HostPort
+    from zkprov.model.inventory.dependents import Dependent
+    from zkprov.model.inventory.kafka import BrokerAccess, KafkaCluster
+    from zkprov.model.survey import znode_stats
+    from zkprov.model.survey.client_look import ClientLook
+    from zkprov.model.survey.facts import Fact, Survey
     from zkprov.observe.dependents import Found
     from zkprov.observe.target import Target
 

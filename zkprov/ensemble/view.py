@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from zkprov.connect.keyring import Keyring
-    from zkprov.model.facts import Survey
-    from zkprov.model.inventory import Inventory
+    from zkprov.model.inventory.hosts import Inventory
+    from zkprov.model.survey.facts import Survey
     from zkprov.observe.sessions import Sessions
 
 

@@ -12,12 +12,12 @@ import msgspec
 from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.hosts.backups import MANIFEST, PIECE, DataHistory
 from zkprov.hosts.host import Host
-from zkprov.model.backup import Backup, BackupContent, DataExtent, Manifest, readable
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.facts import Identity
-from zkprov.model.members import Members
+from zkprov.model.repair.backup import Backup, BackupContent, DataExtent, Manifest, readable
+from zkprov.model.survey.facts import Identity
 from zkprov.remote import backup as program
 from zkprov.remote.backup_files import COMPRESSED
 from zkprov.remote.backup_folder import NAME, RECEIVED

@@ -12,10 +12,10 @@ from typing import Any
 import msgspec
 
 from zkprov.debug_log import Exchange
-from zkprov.model.environment import for_others
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.resources import program
+from zkprov.system.environment import for_others
 
 QUICK_S, SLOW_S = 60.0, 3600.0
 """Time limits for programs that read a manifest, and for those that read all data."""

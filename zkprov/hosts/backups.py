@@ -13,8 +13,8 @@ from typing import BinaryIO
 import msgspec
 
 from zkprov.hosts.host import Host
-from zkprov.model.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, readable
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, readable
 
 PIECE = 2_000_000
 """Bytes of a file that are read at once. In base64, this is far below the limit for an answer."""

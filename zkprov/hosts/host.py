@@ -8,12 +8,12 @@ from pathlib import PurePosixPath
 from threading import Event
 from typing import Any, Protocol
 
-from zkprov.model.boot import Boot
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.ledger_entries import ASIDE
-from zkprov.model.members import Members
+from zkprov.model.host.boot import Boot
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.ledger_entries import ASIDE
 
 # Files outside the folder of zoo.cfg. `initialize` is in dataLogDir, next to version-2, whatever the documentation of ZooKeeper says.
 MYID = "myid"

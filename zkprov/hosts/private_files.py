@@ -9,7 +9,7 @@ from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.model.config.secrets import holds_secret
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import names_password
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 ZOO_CFG = "zoo.cfg"
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from zkprov.model.boot import Boot
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.boot import Boot
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 def boot_here() -> Boot:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.hosts.host import folders_of, place_aside
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.used_folders import is_used
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.ledger_entries import Retired
+from zkprov.model.survey.used_folders import is_used
 
 
 def moved_folders(host: InventoryHost, retired: Retired, hosts: Sequence[InventoryHost]) -> tuple[str, ...]:

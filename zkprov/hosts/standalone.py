@@ -12,7 +12,7 @@ from zkprov.debug_log import Exchange
 from zkprov.hosts.ansible.programs import ProgramRunner
 from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.hosts.host import Host
-from zkprov.model.standalone import QuorumPorts
+from zkprov.model.host.standalone import QuorumPorts
 from zkprov.remote import standalone
 from zkprov.resources import program
 

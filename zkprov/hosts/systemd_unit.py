@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.java import heap_of
 from zkprov.resources import resource_folder
 

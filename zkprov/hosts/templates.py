@@ -1,6 +1,6 @@
 """Renders the files of one host from Jinja2 templates: ours, or the operator's with the same names.
 
-`zkprov.checks.rendered_config.check_rendered_files` checks the result before it is written to a host.
+`zkprov.checks.gates.rendered_config.check_rendered_files` checks the result before it is written to a host.
 
 The dynamic configuration of a new server is called `zoo.cfg.dynamic`, without a version, which ZooKeeper reads as version 0. The joiner
 then takes the current one from the first member that it hears (`FastLeaderElection`: a LOOKING server takes over a strictly higher
@@ -17,17 +17,17 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from zkprov.model.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, adopted_settings
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.zoo_cfg import RULES, why_not_settable
-from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, adopted_settings
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import TooLarge
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import Role, Server
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.resources import resource_folder
 
 if TYPE_CHECKING:

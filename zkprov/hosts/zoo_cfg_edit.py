@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key
 from zkprov.model.config.zoo_cfg import POINTER, scan_zoo_cfg
-from zkprov.model.members import Members
 
 CHARSET = "latin-1"
 """Java's encoding of properties. It keeps every byte of the file."""

@@ -24,11 +24,11 @@ from zkprov.inventory.search_settings import search_settings, settings_files
 from zkprov.inventory.source_files import SourceFile, absolute_sources, source_files
 from zkprov.inventory.ssh_access import OPTIONS
 from zkprov.inventory.ssh_access import VARIABLES as ACCESS
-from zkprov.model.durations import duration_s
-from zkprov.model.environment import for_others
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import ANSIBLE_CFG
+from zkprov.model.text.durations import duration_s
 from zkprov.resources import resource_folder
+from zkprov.system.environment import for_others
 
 TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
@@ -75,7 +75,7 @@ _latest: dict[str, _Remembered] = {}
 
 
 def listing(path: str, *, as_last_read: bool = False) -> Listing:
-    """What Ansible reads from the sources in `path`; see `model/inventory_sources.py`.
+    """What Ansible reads from the sources in `path`; see `model/inventory/sources.py`.
 
     `as_last_read`: if no file has changed, the last answer will do, even an old one or that of a program.
     Raises `BadInput` if a source is missing, or if Ansible cannot read one.

@@ -10,8 +10,8 @@ from zkprov.inventory.file_faults import fault_of, is_yaml
 from zkprov.inventory.findings import Finding, looks_like_inventory, skipped
 from zkprov.inventory.source_files import Kind, SourceFile
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory_sources import inventory_options
-from zkprov.model.saved_text import is_utf16
+from zkprov.model.inventory.sources import inventory_options
+from zkprov.model.text.saved_text import is_utf16
 
 _LABEL = re.compile(r"^\[?(?:ERROR|WARNING)\]?[:!]?\s*", re.MULTILINE)
 _TELLING = re.compile(r"(?i)\b(error|failed|unable|invalid|expected|could not)\b")

@@ -13,8 +13,8 @@ from zkprov.inventory.host_variables import problem_with
 from zkprov.inventory.kafka import ACCESS_KEYS, broker_access
 from zkprov.inventory.text_values import structured, unquoted
 from zkprov.inventory.validators import checked_name
-from zkprov.model.dependents import PRESETS, VARIABLE, Dependent, Paths, Watch
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory.dependents import PRESETS, VARIABLE, Dependent, Paths, Watch
 
 KEYS = ("preset", "name", "chroot", "members", "brokers", "watch", "command", "paths", *ACCESS_KEYS)
 PATHS = Paths.__struct_fields__

@@ -21,8 +21,8 @@ from zkprov.inventory.source_files import VAULT_HEADER, YAML_SUFFIXES, Kind, Sou
 from zkprov.inventory.yaml_limits import Node, load_yaml, nodes_of
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import HOSTS_IN_RANGES
-from zkprov.model.saved_text import ODD, SAVE_AS_UTF8, decoded, is_utf16, odd_character
-from zkprov.model.shell import shell_command
+from zkprov.model.text.saved_text import ODD, SAVE_AS_UTF8, decoded, is_utf16, odd_character
+from zkprov.model.text.shell import shell_command
 
 _OURS = re.compile(r"\b(zkprov|ansible)_")
 _RANGE = re.compile(r"\[([0-9]{0,100}|[A-Za-z]):([0-9]{1,100}|[A-Za-z])(?::([0-9]{1,100}))?\]")

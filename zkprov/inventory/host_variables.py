@@ -11,11 +11,11 @@ from zkprov.inventory.ssh_access import access_of
 from zkprov.inventory.text_values import structured, truth_of, unquoted
 from zkprov.inventory.validators import READERS, REMEDIES, address_of, checked_name, is_host_name
 from zkprov.model.config.jaas import LOGIN_CONFIG
-from zkprov.model.connection_kinds import KNOWN_NAMES, ConnectionKind, connection_kind
 from zkprov.model.errors import BadInput, BadInputs
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.saved_text import odd_character
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.connection_kinds import KNOWN_NAMES, ConnectionKind, connection_kind
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.text.saved_text import odd_character
 
 _CONNECTION_NAME = re.compile(r"[A-Za-z0-9_.]{1,100}")
 MAX_TOLD = 50

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from zkprov.inventory.read import read_auth
 from zkprov.inventory.super_user import USER, algorithm_of, credential_of, hashed
 from zkprov.limited_read import read_bytes
-from zkprov.model.acls import Identity
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.limits import KEY_FILE
+from zkprov.model.security.acls import Identity
 
 
 def identities_of(inventory: Inventory) -> tuple[Identity, ...]:

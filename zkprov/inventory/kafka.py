@@ -7,8 +7,8 @@ from pathlib import Path
 
 from zkprov.inventory.text_values import structured, unquoted
 from zkprov.inventory.validators import checked_name
-from zkprov.model.kafka import BrokerAccess, ControllerAccess, Login, parse_voter
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.inventory.kafka import BrokerAccess, ControllerAccess, Login, parse_voter
+from zkprov.model.security.tls_mode import ClientFiles
 
 ACCESS_KEYS = ("tls", "sasl", "controllers", "controller_tls", "controller_sasl")
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")

@@ -20,13 +20,13 @@ from zkprov.inventory.templated_values import with_values
 from zkprov.inventory.text_values import unquoted
 from zkprov.inventory.validators import checked_name
 from zkprov.model.config.jaas import unfit
-from zkprov.model.dependents import Watch
 from zkprov.model.errors import BadInput, BadInputs
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory.dependents import Watch
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.limits import PASSWORD_FILE
-from zkprov.model.saved_text import decoded, odd_character
-from zkprov.model.shell import shell_command
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.security.tls_mode import ClientFiles
+from zkprov.model.text.saved_text import decoded, odd_character
+from zkprov.model.text.shell import shell_command
 
 _SECURITY = ("posture", "super_dn", "enforce_auth")
 _SASL = ("quorum_sasl", "quorum_sasl_user", "client_sasl", "sasl_user", "sasl_super")

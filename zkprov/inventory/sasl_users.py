@@ -13,8 +13,8 @@ from zkprov.inventory.read import read_password
 from zkprov.inventory.validators import READERS, REMEDIES
 from zkprov.model.config.jaas import jaas, unfit
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import QUORUM_SASL_PASSWORD, SASL_PASSWORD, Inventory, InventoryHost
-from zkprov.model.sasl import Sasl
+from zkprov.model.inventory.hosts import QUORUM_SASL_PASSWORD, SASL_PASSWORD, Inventory, InventoryHost
+from zkprov.model.security.sasl import Sasl
 
 _ENVIRONMENT = {QUORUM_SASL: QUORUM_SASL_PASSWORD, SASL: SASL_PASSWORD}
 

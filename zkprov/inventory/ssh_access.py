@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from zkprov.inventory.text_values import truth_of
-from zkprov.model.inventory import CONFIG_FILE, PYTHON, Access
+from zkprov.model.inventory.hosts import CONFIG_FILE, PYTHON, Access
 
 OPTIONS = {
     "host": ("ansible_host", "ansible_ssh_host"),

@@ -11,7 +11,7 @@ import threading
 from zkprov.inventory.ansible import BECOME_PASSWORDS, configured_become_password, listing
 from zkprov.inventory.templated_values import rendered_secrets
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import BECOME_PASSWORD, Inventory, InventoryHost, SudoPassword
+from zkprov.model.inventory.hosts import BECOME_PASSWORD, Inventory, InventoryHost, SudoPassword
 
 
 class SudoPasswords:

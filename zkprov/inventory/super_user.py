@@ -15,7 +15,7 @@ from zkprov.inventory.ansible import PASSWORD, password
 from zkprov.inventory.read import read_auth
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import SUPER_PASSWORD, Inventory
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory
 
 SETTING = SUPER_DIGEST
 USER = "super"

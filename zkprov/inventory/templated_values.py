@@ -34,9 +34,9 @@ from zkprov.inventory.process_limits import limit_memory
 from zkprov.inventory.ssh_access import effective
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory_sources import inventory_options
+from zkprov.model.inventory.sources import inventory_options
 from zkprov.model.limits import INVENTORY_ANSWER, SYSTEM_FILE
-from zkprov.model.saved_text import odd_character
+from zkprov.model.text.saved_text import odd_character
 from zkprov.resources import resource_folder
 
 LIMIT_S = 30.0

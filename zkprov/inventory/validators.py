@@ -10,12 +10,12 @@ from enum import StrEnum
 from typing import Any
 
 from zkprov.inventory.text_values import truth_of, unquoted
+from zkprov.model.cluster.server import Role, ServerAddress
+from zkprov.model.cluster.server_ids import HIGHEST_ID
 from zkprov.model.disclosure import passes_password, public_text
-from zkprov.model.inventory import STOPPED, ReleaseSource, further_address
-from zkprov.model.saved_text import odd_character
-from zkprov.model.server import Role, ServerAddress
-from zkprov.model.server_ids import HIGHEST_ID
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.hosts import STOPPED, ReleaseSource, further_address
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.text.saved_text import odd_character
 
 _LABEL = re.compile(r"(?!-)[A-Za-z0-9_-]{1,63}(?<!-)")
 _SETTING = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")

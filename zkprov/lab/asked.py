@@ -11,7 +11,7 @@ from zkprov.lab.lab import DEFAULT_SERVERS, DEFAULT_TICK_MS, Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.errors import BadInput
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 
 def make_or_open(

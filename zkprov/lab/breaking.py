@@ -19,7 +19,7 @@ from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.lab.shapes.scene import Scene
 from zkprov.lab.shapes.shape import Shape
 from zkprov.model.errors import BadInput
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 OLD = "old"
 _QUICK = {"fastleader.maxNotificationInterval": "2000"}

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from zkprov.connect.tls import context_of
 from zkprov.lab.record import write_private
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import ClientFiles
 
 SERVER, CA, CERT, KEY = "server.pem", "ca.pem", "client.pem", "client.key"
 

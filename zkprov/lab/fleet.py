@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, labs_home
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory_sources import joined_sources, sources_of
+from zkprov.model.inventory.sources import joined_sources, sources_of
 
 if TYPE_CHECKING:
     from zkprov.inventory.fleet import Fleet, FleetEnsemble
@@ -104,7 +104,7 @@ def read_labs(labs: Labs, limit: str | None = None, *, named: str | None = None)
     """
     from zkprov.inventory.ansible import Listing
     from zkprov.inventory.fleet import Fleet, hosts_matched
-    from zkprov.model.fleet import only_whole
+    from zkprov.model.inventory.fleet import only_whole
 
     names = tuple(labs)
     if limit is not None:

@@ -10,11 +10,11 @@ import msgspec
 
 from zkprov.hosts.templates import OF_VOTERS
 from zkprov.lab import sasl
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import Role, Server
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import ClientFiles
 
 # A server takes 100 MB and starts fast: no profiling compiler, one collector thread, nothing written for jps.
 JVM_FLAGS = (

@@ -29,11 +29,11 @@ from zkprov.lab.record import LabStatus, State, write_private
 from zkprov.lab.sasl import SaslUse
 from zkprov.lab.writers import LOAD_MODULE, stop_writers
 from zkprov.limited_read import read_bytes, read_text
+from zkprov.model.cluster.members import Seat
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
-from zkprov.model.inventory import STOPPED, InventoryHost, ReleaseSource
+from zkprov.model.inventory.hosts import STOPPED, InventoryHost, ReleaseSource
 from zkprov.model.limits import PASSWORD_FILE, STATE_FILE
-from zkprov.model.members import Seat
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.security.tls_mode import TlsMode
 
 DEFAULT_NAME = "lab"
 DEFAULT_SERVERS = 3

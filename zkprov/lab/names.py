@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from zkprov.model.inventory import LOCAL, InventoryHost
+from zkprov.model.inventory.hosts import LOCAL, InventoryHost
 
 _NOTHING_KEPT = "names.security"
 

@@ -15,9 +15,9 @@ from zkprov.lab import founding, sasl
 from zkprov.lab.certificates import context_for
 from zkprov.lab.lab import Lab, write_files
 from zkprov.lab.ready import await_modes, check_runs, mode
-from zkprov.model import disk_mark
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host import disk_mark
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.server_processes import process_state
 
 _ANSWER_S = 10.0

@@ -14,7 +14,7 @@ from zkprov.lab.certificates import context_for
 from zkprov.limited_read import read_tail
 from zkprov.model.disclosure import public_text
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import LOG_TAIL
 
 _EVERY_S = 0.05

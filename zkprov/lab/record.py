@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 class State(msgspec.Struct, frozen=True):

@@ -16,7 +16,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.ready import await_modes, mode
 from zkprov.lab.record import write_private
 from zkprov.limited_read import read_bytes, read_text
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import INVENTORY_FILE, STATE_FILE
 
 _HEAP = re.compile(r"-Xmx(\d+)m")

@@ -10,7 +10,7 @@ from typing import Any
 from zkprov.lab.record import write_private
 from zkprov.limited_read import read_text
 from zkprov.model.config.jaas import NAME, jaas
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import PASSWORD_FILE
 
 QUORUM_FILE, CLIENT_FILE = "quorum-password", "client-password"

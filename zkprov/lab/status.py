@@ -12,7 +12,7 @@ from zkprov.lab.busy.background import BackgroundLoad
 from zkprov.lab.record import LabList, LabStatus, LabSummary, ServerStatus
 from zkprov.lab.writers import LOAD_FOLDER, records
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory_sources import ensemble_options
+from zkprov.model.inventory.sources import ensemble_options
 
 if TYPE_CHECKING:
     from zkprov.lab.lab import Lab

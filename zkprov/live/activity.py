@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.model.durations import duration_text
-from zkprov.model.printable import printable, uncommanding
+from zkprov.model.text.durations import duration_text
+from zkprov.model.text.printable import printable, uncommanding
 
 LOG_MARK = "... "
 """Begins each line of progress in a log."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from zkprov.model.errors import BadInput
-from zkprov.model.sizes import short_size
+from zkprov.model.text.sizes import short_size
 
 BYTES = "bytes"
 KB, MB, GB = 1_000, 1_000_000, 1_000_000_000

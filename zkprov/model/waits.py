@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.model.durations import short_duration
+from zkprov.model.text.durations import short_duration
 
 
 class Wait(msgspec.Struct, frozen=True):

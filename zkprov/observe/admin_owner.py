@@ -11,9 +11,9 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.model.facts import Fact, Outcome, ServerFacts
-from zkprov.model.server import HostPort
-from zkprov.model.server_ids import session_byte
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.cluster.server_ids import session_byte
+from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 
 ANSWERS = ("zabstate", "leader", "voting_view", "hash")
 

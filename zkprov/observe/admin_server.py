@@ -16,11 +16,11 @@ from typing import Annotated, TypeVar
 import msgspec
 
 from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered, read_all
-from zkprov.model.admin_access import AdminAccess
-from zkprov.model.dependents import unsigned
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import ClientSession, Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
-from zkprov.model.server import HostPort
+from zkprov.model.inventory.dependents import unsigned
+from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.survey.facts import ClientSession, Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
 from zkprov.observe.four_letter_words import NOT_SERVING, excerpt, release_in
 
 T = TypeVar("T")

@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from zkprov.model.facts import Fact, Outcome, ServerFacts
-from zkprov.model.members import Members
-from zkprov.model.server_ids import opened_by
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server_ids import opened_by
+from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 from zkprov.observe.target import client_of
 
 NEAR = 1 << 20

@@ -8,10 +8,10 @@ from typing import Any
 import msgspec
 
 from zkprov.connect.dial import CUT, Dialer
-from zkprov.model.facts import BY_ADMIN_SERVER, Fact, Outcome, ServerFacts
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort, ServerAddress
-from zkprov.model.server_settings import may_lead_unseen
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, ServerAddress
+from zkprov.model.survey.facts import BY_ADMIN_SERVER, Fact, Outcome, ServerFacts
+from zkprov.model.survey.server_settings import may_lead_unseen
 from zkprov.observe import znodes
 from zkprov.observe.target import Target, client_of
 

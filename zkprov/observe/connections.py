@@ -6,7 +6,7 @@ The AdminServer is asked first, because it lists both client ports. `cons` lists
 from __future__ import annotations
 
 from zkprov.connect.dial import Dialer
-from zkprov.model.facts import ClientSession, Fact, ServerFacts
+from zkprov.model.survey.facts import ClientSession, Fact, ServerFacts
 from zkprov.observe.admin_server import parse_connections
 from zkprov.observe.four_letter_words import parse_cons
 from zkprov.observe.sessions import Sessions

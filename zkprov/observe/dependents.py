@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from zkprov.model.dependents import PRESETS, Dependent, DependentState, Watch
+from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
 from zkprov.observe.session import Session
 from zkprov.observe.znode_patterns import Most, Search
 

@@ -9,12 +9,12 @@ from collections.abc import Callable, Collection, Coroutine, Iterable
 import msgspec
 
 from zkprov.connect.dial import Dialer
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Outcome
-from zkprov.model.members import Members
-from zkprov.model.own_line import means_itself
-from zkprov.model.server import HostPort, Server, loopback
-from zkprov.model.shell import plain_name
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, Server, loopback
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.own_line import means_itself
+from zkprov.model.text.shell import plain_name
 from zkprov.observe import four_letter_words
 from zkprov.observe.answers import Answers
 from zkprov.observe.sessions import Sessions

@@ -12,11 +12,11 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered, read_all
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.errors import ZkprovError
-from zkprov.model.facts import ClientSession, Conf, Fact, Mode, Outcome, Srvr
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort
+from zkprov.model.survey.facts import ClientSession, Conf, Fact, Mode, Outcome, Srvr
 from zkprov.observe.cache import cached
 
 T = TypeVar("T")

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 from zkprov.connect.dial import NO_TLS, Dialer, Unanswered
 from zkprov.connect.tls import Tls
 from zkprov.debug_log import Exchange, Shown
-from zkprov.model.facts import Outcome
-from zkprov.model.kafka import BrokerFacts, ControllerFacts, Login, Mode, parse_voter
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode, parse_voter
+from zkprov.model.survey.facts import Outcome
 
 if TYPE_CHECKING:
     from kafka.protocol.parser import KafkaProtocol

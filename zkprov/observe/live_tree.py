@@ -8,9 +8,9 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any
 
-from zkprov.model.acls import Identity, Right
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.limits import CLIENT_ANSWER
+from zkprov.model.security.acls import Identity, Right
 from zkprov.storage.acls import vector_of
 from zkprov.storage.data_tree import NO_ACL, STAT, Tree
 

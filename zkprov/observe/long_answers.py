@@ -12,8 +12,8 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.four_letter_words import VALUE, classify
 
 T = TypeVar("T")

@@ -15,8 +15,8 @@ from collections.abc import Mapping
 from typing import NamedTuple, Protocol, TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered
-from zkprov.model.facts import MISMATCHES, Fact, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import MISMATCHES, Fact, Outcome
 from zkprov.observe.four_letter_words import ask, parse_mntr, parse_srvr
 from zkprov.observe.long_answers import LongAnswers
 from zkprov.observe.session import Session

@@ -11,13 +11,13 @@ import msgspec
 
 from zkprov import debug_log
 from zkprov.connect.threads import in_thread
-from zkprov.model.admin_access import AdminAccess
-from zkprov.model.dependents import Dependent, DependentState
-from zkprov.model.facts import Fact, Mode, Outcome, ServerFacts
-from zkprov.model.members import Members
-from zkprov.model.own_line import with_own_addresses
-from zkprov.model.server import HostPort
-from zkprov.model.start_facts import StartFacts
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.inventory.dependents import Dependent, DependentState
+from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.survey.facts import Fact, Mode, Outcome, ServerFacts
+from zkprov.model.survey.own_line import with_own_addresses
 from zkprov.observe import admin_server, four_letter_words, znodes
 from zkprov.observe.admin_owner import own_answers
 from zkprov.observe.aliases import merge_aliases, server_id_of

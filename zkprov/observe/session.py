@@ -21,9 +21,9 @@ from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import request_text
 from zkprov.debug_log import Exchange, Shown
-from zkprov.model.acls import Acl, Identity, Right
-from zkprov.model.facts import NO_RIGHT, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.security.acls import Acl, Identity, Right
+from zkprov.model.survey.facts import NO_RIGHT, Outcome
 
 PING_XID = -2
 AUTH_XID = -4

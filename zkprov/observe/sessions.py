@@ -16,8 +16,8 @@ from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls
 from zkprov.connect.tunnels import Tunnels
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.admin_server import Connection, TlsSource
 from zkprov.observe.long_answers import END_S, LongAnswers
 from zkprov.observe.mismatch_growth import MismatchGrowth

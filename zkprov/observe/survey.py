@@ -15,8 +15,8 @@ import msgspec
 
 from zkprov import debug_log
 from zkprov.debug_log import Shown
-from zkprov.model.dependents import Dependent
-from zkprov.model.facts import ClientSession, ServerFacts, Survey
+from zkprov.model.inventory.dependents import Dependent
+from zkprov.model.survey.facts import ClientSession, ServerFacts, Survey
 from zkprov.observe.questions import WORDS, Questions
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target

@@ -9,12 +9,12 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from zkprov.model.admin_access import AdminAccess
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact
-from zkprov.model.server import WILDCARDS, HostPort, Server, ServerAddress, loopback
-from zkprov.model.shell import plain_name
-from zkprov.model.start_facts import StartFacts
+from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, ServerAddress, loopback
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.survey.facts import Fact
+from zkprov.model.text.shell import plain_name
 
 DiskReader = Callable[[], Fact[Disk]]
 

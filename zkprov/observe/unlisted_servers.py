@@ -10,9 +10,9 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator, Mapping
 
-from zkprov.model.disk_facts import Peer
-from zkprov.model.facts import CONNECTED, Outcome, ServerFacts
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import Peer
+from zkprov.model.survey.facts import CONNECTED, Outcome, ServerFacts
 from zkprov.observe.target import Target
 
 USUAL_PORT = 2181

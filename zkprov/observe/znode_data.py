@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from zkprov.connect.dial import Unanswered
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.sessions import Sessions
 
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from zkprov.connect.dial import Unanswered
-from zkprov.model.facts import NO_RIGHT, Outcome
+from zkprov.model.survey.facts import NO_RIGHT, Outcome
 from zkprov.observe.session import Session
 
 T = TypeVar("T")

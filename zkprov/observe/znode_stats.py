@@ -10,9 +10,9 @@ from kazoo.protocol import serialization as wire
 
 from zkprov.connect.dial import Unanswered
 from zkprov.debug_log import Exchange, Shown
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
-from zkprov.model.znode_stats import Reading, Unread, Znode
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.znode_stats import Reading, Unread, Znode
 from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
 from zkprov.observe.sessions import Sessions
 

@@ -15,15 +15,15 @@ from typing import Any, Self, TypeVar
 import msgspec
 
 from zkprov.connect.dial import Dialer, Unanswered
-from zkprov.model.acls import is_open
-from zkprov.model.facts import LASTING, Fact, Identity, Outcome
-from zkprov.model.kafka import RegisteredBroker
-from zkprov.model.ledger_entries import Absent, LedgerEntries, LedgerMember, MovedBrokers, Retired
-from zkprov.model.members import Members
-from zkprov.model.printable import printable
-from zkprov.model.server import HostPort
-from zkprov.model.server_ids import id_in
-from zkprov.model.shell import is_plain_name, plain_name
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.cluster.server_ids import id_in
+from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.security.acls import is_open
+from zkprov.model.survey.facts import LASTING, Fact, Identity, Outcome
+from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, MovedBrokers, Retired
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import is_plain_name, plain_name
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.session import Session
 from zkprov.observe.sessions import Sessions

@@ -7,10 +7,10 @@ from functools import partial
 
 import msgspec
 
-from zkprov.checks.data_size import DataSize, data_size
+from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.health import Health, check_health
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_capacities
+from zkprov.ensemble.hosts.host_files import read_capacities
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from zkprov.checks.digests import NOT_COMPARED
+from zkprov.checks.gates.digests import NOT_COMPARED
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
-from zkprov.ensemble.dependents import look_at_clients, systems_to_watch
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.model.client_look import ClientLook
+from zkprov.ensemble.surveys.dependents import look_at_clients, systems_to_watch
+from zkprov.model.survey.client_look import ClientLook
 from zkprov.plan.plan import Plan
 from zkprov.plan.watching import stops_servers, unchecked_gates, watches_clients, with_watching
 

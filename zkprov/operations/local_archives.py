@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator
 from functools import cache
 
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_installed
+from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.model.config.secrets import Seal
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.host_changes import STARTING
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step import StepKind

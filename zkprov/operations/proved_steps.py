@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Set
 
 from zkprov.checks.health import Health
-from zkprov.model.members import Members
-from zkprov.model.quorum import tolerated_failures
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.plan.plan import Refusal
 from zkprov.plan.quorum_groups import advice_for_weights
 from zkprov.plan.step import Proof, Step, StepKind

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import server_names
+from zkprov.engine.journal.result import Result
+from zkprov.engine.run.texts import server_names
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
-from zkprov.model.release import Release
-from zkprov.model.upgrade_path import may_downgrade
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_downgrade
 from zkprov.operations.adopt.request import request_revert
 from zkprov.operations.restart.releases import runs_now
 from zkprov.operations.upgrade.request import request_downgrade

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from zkprov.checks.next_start import GATE
-from zkprov.checks.topology import Topology, topology_of
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.next_start import GATE
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
-from zkprov.engine.active_run import PlanRun
-from zkprov.engine.gates import GateFailed
+from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.tasks import at_once
-from zkprov.model.facts import Fact
-from zkprov.model.start_facts import StartFacts
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.survey.facts import Fact
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.start_checks import PlannedStart, judge_planned, not_accepted, planned_starts, with_start_checks
+from zkprov.system.tasks import at_once
 
 
 def check_starts(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:

@@ -11,19 +11,19 @@ from collections.abc import Iterator, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import leads
-from zkprov.checks.topology import ServerStanding, Topology
-from zkprov.model.disk_facts import Disk
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.cluster.server_ids import USUAL_IDS, session_byte
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Fact, Outcome, ServerFacts
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.ledger_entries import GONE, LedgerEntries, Retired
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server
-from zkprov.model.server_ids import USUAL_IDS, session_byte
-from zkprov.model.used_folders import is_used
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.ledger_entries import GONE, LedgerEntries, Retired
+from zkprov.model.survey.used_folders import is_used
 from zkprov.plan.plan import Joiner, Refusal
 from zkprov.plan.refusals import start_members
 from zkprov.plan.server_lines import refuse_line

@@ -14,15 +14,15 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.checks.gates import serving_voters
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.server_reports import client_of
-from zkprov.checks.topology import Topology
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.model.facts import ServerFacts, Survey
-from zkprov.model.ledger_entries import SET_ASIDE, LedgerEntries, Retired
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
+from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.model.survey.ledger_entries import SET_ASIDE, LedgerEntries, Retired
 from zkprov.plan.names import names_in
 from zkprov.plan.plan import SET_ROLE, Plan
 

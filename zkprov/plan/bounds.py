@@ -12,14 +12,14 @@ from collections.abc import Collection, Iterator
 
 import msgspec
 
-from zkprov.checks.releases import TRUST_EMPTY
-from zkprov.checks.topology import ServerStanding, Topology
-from zkprov.model.inventory import Inventory
-from zkprov.model.release import Release
-from zkprov.model.server import Server
-from zkprov.model.shell import is_plain_name
-from zkprov.model.split_brain import SideServer
-from zkprov.model.tls_mode import CHANGING
+from zkprov.checks.cluster.releases import TRUST_EMPTY
+from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.model.cluster.server import Server
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
+from zkprov.model.repair.split_brain import SideServer
+from zkprov.model.security.tls_mode import CHANGING
+from zkprov.model.text.shell import is_plain_name
 from zkprov.plan.plan import (
     ADOPTION,
     CONVERSION,

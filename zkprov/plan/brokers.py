@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from zkprov.checks.kafka import (
+from zkprov.checks.dependents.kafka import (
     ENOUGH,
     NAME_CONTROLLERS,
     client_endpoints,
@@ -19,12 +19,12 @@ from zkprov.checks.kafka import (
     unknown_brokers,
     unknown_controllers,
 )
-from zkprov.checks.misplaced_brokers import KEEP_PROPERTIES, brokers_on
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.kafka import KafkaCluster
-from zkprov.model.server import HostPort
-from zkprov.model.split_brain import Split
+from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_on
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.kafka import KafkaCluster
+from zkprov.model.repair.split_brain import Split
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import SET_ADDRESS, Joiner, Leaver, Moved, Plan, Refusal
 
 RULE = "R13"

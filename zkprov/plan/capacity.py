@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from zkprov.checks.data_size import EMPTY_HEAP_BYTES, DataSize
-from zkprov.checks.topology import Topology
+from zkprov.checks.changes.data_size import EMPTY_HEAP_BYTES, DataSize
+from zkprov.checks.cluster.topology import Topology
 from zkprov.plan import space_for_data, time_for_data
 from zkprov.plan.commands import command_of
 from zkprov.plan.next_start import NextStart

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from zkprov.model.printable import printable
-from zkprov.model.server import Role
-from zkprov.model.shell import shell_command
+from zkprov.model.cluster.server import Role
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import (
     ADOPTION,
     CONVERSION,

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Set
 import msgspec
 
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import ADOPTION, CONVERSION, REPAIR, HostChange, Plan
 from zkprov.plan.step import FORMER, Step, StepKind
 

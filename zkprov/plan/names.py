@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from zkprov.checks.topology import Topology
-from zkprov.model.members import Members
-from zkprov.model.quorum import Majority
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import Majority
 
 
 def names_in(topology: Topology) -> dict[int, str]:

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 import msgspec
 
-from zkprov.model.capacity import HostCapacity, heap_by, names_largest_heap
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
-from zkprov.model.disk_facts import Disk
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.capacity import HostCapacity, heap_by, names_largest_heap
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
 
 ZOO_CFG, FLAGS = "zoo.cfg", "jvm_flags"
 BY_HEAP = "set zkprov_heap of {host} to {heap}"

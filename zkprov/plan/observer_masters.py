@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.observer_masters import PORT_SETTING, has_observer_masters
-from zkprov.checks.topology import Topology
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
+from zkprov.checks.cluster.observer_masters import PORT_SETTING, has_observer_masters
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.plan import Refusal
 
 

@@ -5,10 +5,10 @@ A rule is overridden by name and with a reason; three rules never are.
 
 from __future__ import annotations
 
-from zkprov.checks.newcomers import SEASON_S, longest_join_s
-from zkprov.model.durations import short_duration
+from zkprov.checks.cluster.newcomers import SEASON_S, longest_join_s
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Options
 
 NEVER = {

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.data_size import DataSize
-from zkprov.checks.newcomers import SEASON_S
-from zkprov.model.members import Members, Seat
-from zkprov.model.server import Role, Server
-from zkprov.model.shell import plain_name
-from zkprov.model.split_brain import Split
+from zkprov.checks.changes.data_size import DataSize
+from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.repair.split_brain import Split
+from zkprov.model.text.shell import plain_name
 from zkprov.model.waits import Wait
 from zkprov.plan.step import LEAVING, RECONFIGURING, Step, StepKind
 

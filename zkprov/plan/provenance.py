@@ -6,13 +6,13 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from zkprov.checks.backups import data_source
-from zkprov.checks.gates import serving_voters
+from zkprov.checks.changes.backups import data_source
+from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.quorum import tolerated_failures
-from zkprov.model.release import Release
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.step import Step, StepKind

@@ -15,11 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
 
-from zkprov.checks.joiner import joins_too_early
-from zkprov.checks.newcomers import newcomers_rule
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members, Seat
-from zkprov.model.quorum import tolerated_failures
+from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.gates.joiner import joins_too_early
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import Joiner, Options, Refusal
 from zkprov.plan.step import Step, StepKind

@@ -6,19 +6,19 @@ from collections.abc import Mapping, Set
 
 import msgspec
 
-from zkprov.checks.configuration_gates import dynamic
+from zkprov.checks.changes.lost_quorum import ways_to_quorum
+from zkprov.checks.changes.stop_or_remove import Reason, current_blockers
+from zkprov.checks.cluster.newcomers import newcomers_to_await
+from zkprov.checks.cluster.server_reports import client_of, expected_elsewhere
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.configuration import dynamic
+from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_new, why_not_start
 from zkprov.checks.health import Health
-from zkprov.checks.lost_quorum import ways_to_quorum
-from zkprov.checks.newcomers import newcomers_to_await
-from zkprov.checks.own_disk import how_to_correct_id, why_not_new, why_not_start
-from zkprov.checks.server_reports import client_of, expected_elsewhere
-from zkprov.checks.stop_or_remove import Reason, current_blockers
-from zkprov.checks.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
-from zkprov.model.durations import short_duration
-from zkprov.model.facts import Outcome
-from zkprov.model.ledger_entries import OpenRun
-from zkprov.model.server import Server
+from zkprov.model.cluster.server import Server
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import OpenRun
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 import msgspec
 
-from zkprov.checks.releases import vulnerabilities_text
-from zkprov.model.release import TABLE, Release, nearest_secure, vulnerabilities
+from zkprov.checks.cluster.releases import vulnerabilities_text
+from zkprov.model.release.release import TABLE, Release, nearest_secure, vulnerabilities
 from zkprov.plan.plan import SET_ROLE, Plan
 
 

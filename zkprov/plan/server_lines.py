@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.cluster.server_ids import (
+    EXTENDED_TYPES,
+    HIGHEST_WITH_TTL,
+    USUAL_IDS,
+    has_extended_types,
+    session_byte,
+)
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.facts import ServerFacts
-from zkprov.model.inventory import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import Server
-from zkprov.model.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, USUAL_IDS, has_extended_types, session_byte
+from zkprov.model.inventory.hosts import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.plan import Refusal
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.topology import Topology
-from zkprov.model.durations import short_duration
-from zkprov.model.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import command_of
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import AGAIN

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from math import ceil
 
-from zkprov.checks.data_size import DataSize
-from zkprov.model.sizes import MIB, short_size
+from zkprov.checks.changes.data_size import DataSize
+from zkprov.model.text.sizes import MIB, short_size
 from zkprov.plan.commands import command_of, overriding
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal

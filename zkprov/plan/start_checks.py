@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.start_obstacles import StartVerdict, judge_start
-from zkprov.checks.topology import Topology
-from zkprov.model.facts import Fact
-from zkprov.model.release import Release
-from zkprov.model.start_facts import UNCHANGED, Obstacle, StartChange, StartFacts, StartPart
-from zkprov.model.upgrade_path import may_step
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
+from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, StartFacts, StartPart
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_step
+from zkprov.model.survey.facts import Fact
 from zkprov.plan.plan import REPAIR, ROLLING, START, Plan, Refusal
 from zkprov.plan.refusals import as_command
 from zkprov.plan.step import FORMER, Step, StepKind

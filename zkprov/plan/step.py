@@ -6,9 +6,9 @@ from enum import StrEnum
 
 import msgspec
 
-from zkprov.model.durations import short_duration
-from zkprov.model.members import Members
-from zkprov.model.tls_mode import CHANGING
+from zkprov.model.cluster.members import Members
+from zkprov.model.security.tls_mode import CHANGING
+from zkprov.model.text.durations import short_duration
 
 
 class StepKind(StrEnum):

@@ -15,11 +15,11 @@ from math import ceil
 
 import msgspec
 
-from zkprov.checks.data_size import DataSize, sync_s, write_s
-from zkprov.checks.topology import Topology
-from zkprov.model.durations import short_duration
-from zkprov.model.facts import ServerFacts
-from zkprov.model.members import Members
+from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import overriding
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zkprov.checks.data_size import time_for_data_s
-from zkprov.model.durations import duration_text
+from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from zkprov.checks.data_size import time_for_data_s
-from zkprov.checks.dependents import gaps_in, member_names, nothing_registered
+from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.checks.dependents.complete import gaps_in, member_names, nothing_registered
 from zkprov.checks.verdict import GateResult, Verdict, listed
-from zkprov.model.client_look import ClientLook
-from zkprov.model.dependents import Watch
-from zkprov.model.durations import short_duration
+from zkprov.model.inventory.dependents import Watch
+from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.text.durations import short_duration
 from zkprov.model.waits import Wait
 from zkprov.plan.brokers import takes_members
 from zkprov.plan.plan import CONVERSION, HEAL, REPAIR, START, Plan

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from math import exp
 from typing import NamedTuple
 
-from zkprov.model.quorum import Majority, QuorumSystem
+from zkprov.model.cluster.quorum import Majority, QuorumSystem
 
 
 class OutOfBudget(Exception):

@@ -7,7 +7,7 @@ from enum import StrEnum
 
 import msgspec
 
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
 
 
 class ObservedConfig(msgspec.Struct, frozen=True):

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.model.members import Members
-from zkprov.model.quorum import Majority, format_ids
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import Majority, format_ids
 from zkprov.proof.partition import Budget, OutOfBudget, QuorumTest, bits, union
 from zkprov.proof.possible_configs import How, Option, ServerUnderProof, options_of
 from zkprov.proof.search import ElectionChoice, Voter

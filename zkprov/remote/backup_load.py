@@ -285,7 +285,8 @@ def ask(port: int, question: str) -> str:
 
 
 def digests(port: int) -> Dict[str, int]:
-    """zxid in decimal → digest of the data, without zxids that have two (see `zkprov.model.facts.Digests`). Empty for old releases."""
+    """zxid in decimal → digest of the data, without zxids that have two (see `zkprov.model.survey.facts.Digests`).
+    Empty for old releases."""
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
         with urllib.request.urlopen(f"http://{HOST}:{port}/commands/hash", timeout=5.0) as answer:
             found = json.loads(answer.read(5_000_000).decode())

@@ -54,7 +54,7 @@ NOTED = "layout.next"
 
 
 def look_at_layout(a: Dict[str, Any]) -> Dict[str, Any]:
-    """The fields of `zkprov.model.layout.Layout`. Changes nothing."""
+    """The fields of `zkprov.model.host.layout.Layout`. Changes nothing."""
     known, pid = layout_record(a["control"]), running_server(a)
     dropped, linked = is_there(drop_in_path(a["unit"])), is_linked(a)
     places = former_places(a["unit"], 0, {}) if dropped else {}

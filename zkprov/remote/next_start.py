@@ -1,6 +1,6 @@
 """Prints what would start on this host now: Java, the release, and what would make that start fail. It changes nothing.
 
-`zkprov.observe.host.next_start` has the arguments, and `zkprov.model.start_facts` describes the answer.
+`zkprov.observe.host.next_start` has the arguments, and `zkprov.model.host.start_facts` describes the answer.
 """
 
 import json

@@ -184,7 +184,8 @@ def reload_units(places: "Iterable[str]", unit: str) -> None:
 def mark_disk(
     folders: "List[str]", write: "Callable[[str, bytes], None]" = write, spared: "Tuple[Type[OSError], ...]" = ()
 ) -> str:
-    """The mark of the disk (see `zkprov.model.disk_mark`). Writes a new one if there is none, or if the data that belonged to it is gone.
+    """The mark of the disk (see `zkprov.model.host.disk_mark`). Writes a new one if there is none, or if the data that
+    belonged to it is gone.
 
     It can be repeated after a crash. `folders`: dataDir and dataLogDir. `write`: writes a whole file. `spared`: errors to ignore when
     `version-2` gets its copy of the mark.

@@ -297,7 +297,7 @@ def log_dir_by_flags(pid: "int", words: "list[bytes]") -> "str":
 def start_script(
     pid: "int", words: "list[bytes]", classpath: "list[str]", data: "str", owner: "os.stat_result"
 ) -> "dict[str, Any]":
-    """How `zkServer.sh` starts the server again. No secret leaves the host. See `zkprov.model.server_setup.ServerSetup`."""
+    """How `zkServer.sh` starts the server again. No secret leaves the host. See `zkprov.model.host.server_setup.ServerSetup`."""
     script = script_beside(classpath)
     if not script:
         return {"script": "", "pid_file": "", "variables": {}, "secret_variables": []}

@@ -22,7 +22,7 @@ SUPERVISOR_S = 12.0
 
 
 def supervised_by(lineage: "List[int]") -> "Optional[Dict[str, Any]]":
-    """The fields of `zkprov.model.server_setup.Supervised`; None if no supervisord is among these processes.
+    """The fields of `zkprov.model.host.server_setup.Supervised`; None if no supervisord is among these processes.
 
     `lineage`: the server, then the processes above it. The name of the program comes from supervisord, not from the
     server's environment, which the server's user controls.

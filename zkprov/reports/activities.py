@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 from zkprov.live.activity import Activity
 from zkprov.reports.run.events import duration, text, whole
 from zkprov.reports.words import step_label

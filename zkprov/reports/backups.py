@@ -7,9 +7,9 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.checks.backups import Check, passed
-from zkprov.engine.events import rfc3339
-from zkprov.model.backup import Backup
+from zkprov.checks.changes.backups import Check, passed
+from zkprov.engine.journal.events import rfc3339
+from zkprov.model.repair.backup import Backup
 from zkprov.operations.backup.manage import FoundBackups, VerifiedBackup
 from zkprov.operations.backup.result import MadeBackup, mb
 from zkprov.reports.text import console, labelled, lines, table

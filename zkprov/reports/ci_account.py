@@ -12,9 +12,9 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.checks.verdict import Verdict
-from zkprov.engine.events import Event
-from zkprov.engine.progress import PROGRESS
-from zkprov.engine.result import Result
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.progress import PROGRESS
+from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import GateRow, StatusDocument

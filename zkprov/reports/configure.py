@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.checks.data_size import DataSize
+from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.health import Condition
 from zkprov.operations.configure.diff import RELEASE
 from zkprov.operations.configure.plan import Drift, HostDrift, Place

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.dependents import SystemHealth, health_of_systems
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.dependents.complete import SystemHealth, health_of_systems
 from zkprov.checks.verdict import Verdict
-from zkprov.model.dependents import Watch
+from zkprov.model.inventory.dependents import Watch
 
 MOST_NAMES = 12
 """How many members the text names. JSON has all."""

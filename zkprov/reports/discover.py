@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from zkprov.checks.server_reports import is_standalone
+from zkprov.checks.cluster.server_reports import is_standalone
 from zkprov.operations.discover.plan import Draft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
 from zkprov.reports.text import console, labelled, paragraph, table

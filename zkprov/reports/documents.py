@@ -8,26 +8,26 @@ import re
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import ways_to_quorum
+from zkprov.checks.changes.removed_servers import can_finish_removal
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.overwritten import REPAIR
+from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.checks.cluster.server_reports import is_at
+from zkprov.checks.cluster.standalone import how_to_convert, lone_standalone, stopped_standalone
+from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gates.next_start import GATE as NEXT_START
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.incidents import BESIDE_US, Incident, Shape
-from zkprov.checks.lost_quorum import ways_to_quorum
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.next_start import GATE as NEXT_START
+from zkprov.checks.incidents.recognize import BESIDE_US, Incident, Shape
+from zkprov.checks.incidents.sides import Side
 from zkprov.checks.overall import Overall, Severity
-from zkprov.checks.overwritten import REPAIR
-from zkprov.checks.quorum_state import QuorumState
-from zkprov.checks.removed_servers import can_finish_removal
-from zkprov.checks.server_reports import is_at
-from zkprov.checks.sides import Side
-from zkprov.checks.standalone import how_to_convert, lone_standalone, stopped_standalone
-from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.events import rfc3339
-from zkprov.engine.result import Result
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.ledger_entries import LEFT_BEHIND, Retired
-from zkprov.model.shell import shell_command
-from zkprov.model.znode_stats import Compared
+from zkprov.engine.journal.events import rfc3339
+from zkprov.engine.journal.result import Result
+from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.survey.znode_stats import Compared
+from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import start_members
 from zkprov.reports.dependent_rows import DependentRow, dependent_rows

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.overall import Severity
-from zkprov.checks.quorum_state import QuorumState
 from zkprov.checks.verdict import Verdict
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory_sources import ensemble_options
-from zkprov.model.printable import printable
+from zkprov.model.inventory.sources import ensemble_options
+from zkprov.model.text.printable import printable
 from zkprov.operations.fleet.plan import worst_exit_code
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.status import answered, missing_quorum

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.live.line import LiveLine
-from zkprov.model.clients import Clients, client_lines
-from zkprov.model.inventory_sources import ensemble_options
+from zkprov.model.inventory.sources import ensemble_options
+from zkprov.model.survey.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, EnsembleResult, Planned
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.activities import RunActivity
@@ -22,7 +22,7 @@ from zkprov.reports.text import console, labelled, table
 from zkprov.reports.words import counted, step_label, wrapped
 
 if TYPE_CHECKING:
-    from zkprov.engine.events import Event
+    from zkprov.engine.journal.events import Event
 
 NOT_BEGUN_WORD = "not begun"
 

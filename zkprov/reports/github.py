@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from zkprov.checks.verdict import Verdict
-from zkprov.model.printable import printable
+from zkprov.model.text.printable import printable
 from zkprov.reports.ci_account import MEANINGS, Account, Case
 from zkprov.reports.markdown import MOST_LINES, fenced, inline, table
 from zkprov.reports.plan import has_tolerance, leader_text

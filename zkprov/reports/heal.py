@@ -10,7 +10,7 @@ from zkprov.reports.text import console, paragraph, table
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from zkprov.model.split_brain import Split, Weighed
+    from zkprov.model.repair.split_brain import Split, Weighed
     from zkprov.operations.heal.proposal import HealSurvey
 
 VOTERS = "servers"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from zkprov.model.printable import printable
+from zkprov.model.text.printable import printable
 
 MOST_LINES = 60
 MARKDOWN = re.compile(r"([\\`*_\[\]<>|~#&$@]|:(?=//)|(?<=[wW]{3})\.)")

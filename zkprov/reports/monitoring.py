@@ -8,11 +8,11 @@ import math
 
 import msgspec
 
-from zkprov.checks.incidents import Shape
+from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition, Overall, Severity
-from zkprov.checks.quorum_state import QuorumState
-from zkprov.checks.tree_comparison import equal_trees
-from zkprov.model.printable import printable
+from zkprov.model.text.printable import printable
 from zkprov.reports.documents import StatusDocument
 
 QUORUM_VALUES = {QuorumState.HELD: 1, QuorumState.LOST: 0, QuorumState.UNREACHABLE: 0, QuorumState.UNKNOWN: math.nan}

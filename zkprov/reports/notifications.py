@@ -7,10 +7,10 @@ from collections.abc import Callable
 import msgspec
 
 from zkprov.checks.overall import Condition, Severity
-from zkprov.engine.events import rfc3339
-from zkprov.engine.notify.message import Level, Message, Summary
-from zkprov.model.printable import printable
+from zkprov.engine.journal.events import rfc3339
+from zkprov.model.text.printable import printable
 from zkprov.reports.monitoring import Notification
+from zkprov.system.notify.message import Level, Message, Summary
 
 LEVELS = {
     Severity.OK: Level.SUCCESS,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.stop_or_remove import Leave, Leaver, Reason
+from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
 from zkprov.reports.words import commented, tolerated
 
 

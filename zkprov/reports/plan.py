@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from itertools import groupby, pairwise
 
-from zkprov.checks.data_size import DataSize, sync_s, write_s
-from zkprov.checks.kafka import grouped
-from zkprov.model.durations import short_duration
-from zkprov.model.split_brain import SideSeen
+from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
+from zkprov.checks.dependents.kafka import grouped
+from zkprov.model.repair.split_brain import SideSeen
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import CONVERSION, RENEWAL, REPAIR, SET_ADDRESS, SET_ROLE, Plan
 from zkprov.plan.step import Step, StepKind
 from zkprov.reports.heal import show_split

@@ -7,14 +7,14 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from zkprov.engine.progress import Meters
+from zkprov.engine.journal.progress import Meters
 from zkprov.live.line import LiveLine
 from zkprov.reports.activities import RunActivity
 from zkprov.reports.text import console
 from zkprov.reports.words import step_label, wrapped
 
 if TYPE_CHECKING:
-    from zkprov.engine.events import Event
+    from zkprov.engine.journal.events import Event
 
 
 STEP = 14

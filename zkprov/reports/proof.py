@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-from zkprov.model.printable import printable
-from zkprov.model.quorum import format_ids
+from zkprov.model.cluster.quorum import format_ids
+from zkprov.model.text.printable import printable
 from zkprov.proof.prove import Proof, Verdict
 from zkprov.proof.witness import BY_ORACLE, Witness
 from zkprov.reports.words import commented, counted, wrapped

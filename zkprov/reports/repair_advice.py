@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from zkprov.checks.cluster.topology import how_to_bring_back
+from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
 from zkprov.checks.health import Health
-from zkprov.checks.topology import how_to_bring_back
-from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
 
 
 class UnfinishedRepair(NamedTuple):

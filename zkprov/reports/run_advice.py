@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from zkprov.checks.changes.lost_quorum import not_serving, ways_to_quorum
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.topology import how_to_bring_back
+from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
 from zkprov.checks.health import Health
-from zkprov.checks.lost_quorum import not_serving, ways_to_quorum
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.topology import how_to_bring_back
-from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
-from zkprov.model.facts import Survey
-from zkprov.model.ledger_entries import OpenRun
-from zkprov.model.shell import shell_command
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import OpenRun
+from zkprov.model.text.shell import shell_command
 from zkprov.reports.repair_advice import UnfinishedRepair, steps_before
 
 REBUILDS = ("zkprov recover", "zkprov backup restore")

@@ -6,7 +6,7 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator
 
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 from zkprov.live.line import LiveLine
 from zkprov.reports.activities import RunActivity
 

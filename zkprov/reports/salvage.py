@@ -8,9 +8,9 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from zkprov.engine.events import rfc3339
-from zkprov.model.dead_letter import DeadLetter, Fate, Origin, Outcome, Why
-from zkprov.model.shell import shell_command
+from zkprov.engine.journal.events import rfc3339
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, Origin, Outcome, Why
+from zkprov.model.text.shell import shell_command
 from zkprov.reports.text import console, labelled, lines, paragraph, print_lines, table_of_names
 from zkprov.reports.words import counted
 from zkprov.storage.acls import acl_of

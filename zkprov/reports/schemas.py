@@ -12,10 +12,10 @@ from typing import Any
 
 import msgspec
 
-from zkprov.engine.events import Event
-from zkprov.engine.journal import Run
-from zkprov.engine.plan_file import PlanFile
-from zkprov.ensemble.ledger import RunDocument
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.plan_file import PlanFile
+from zkprov.engine.journal.store import Run
+from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.reports.backups import BackupDocument
 from zkprov.reports.canary import CanaryDocument
 from zkprov.reports.configure import DriftDocument

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.cluster.observer_masters import leader_followed, observer_master
+from zkprov.checks.cluster.server_reports import client_of, leads
+from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.health import Health
-from zkprov.checks.observer_masters import leader_followed, observer_master
-from zkprov.checks.server_reports import client_of, leads
-from zkprov.checks.topology import ServerStanding
-from zkprov.model.durations import short_duration
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.server import Server
+from zkprov.model.cluster.server import Server
+from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.text.durations import short_duration
 
 KNOWN = (Outcome.OK, Outcome.ABSENT)
 

@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from zkprov.checks.quorum_state import QuorumState
-from zkprov.checks.tree_comparison import equal_trees
+from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.verdict import Verdict
-from zkprov.model.facts import Outcome
-from zkprov.model.ledger_entries import GONE
-from zkprov.model.printable import printable
-from zkprov.model.recovery import RECOVERED
+from zkprov.model.repair.recovery import RECOVERED
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import GONE
+from zkprov.model.text.printable import printable
 from zkprov.reports.dependent_rows import dependent_text
 from zkprov.reports.documents import GateRow, IncidentRow, RetiredRow, SideRow, StatusDocument
 from zkprov.reports.server_rows import ServerRow

@@ -9,7 +9,7 @@ from typing import IO, Any, TextIO
 
 from zkprov.live.area import AREA
 from zkprov.log_writer import drain_before_output
-from zkprov.model.printable import harmless, printable, uncommanding
+from zkprov.model.text.printable import harmless, printable, uncommanding
 
 
 class Guarded:

@@ -7,9 +7,9 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from typing import IO, TYPE_CHECKING, Any, cast
 
-from zkprov.model.clients import client_lines
 from zkprov.model.errors import BadInputs
-from zkprov.model.printable import printable
+from zkprov.model.survey.clients import client_lines
+from zkprov.model.text.printable import printable
 from zkprov.plan.plan import Refusal
 from zkprov.reports.terminal import coloured
 from zkprov.reports.words import COMMAND, LEAST, command_lines, wrapped
@@ -18,8 +18,8 @@ from zkprov.reports.writes import account_text
 if TYPE_CHECKING:
     from rich.console import Console, JustifyMethod
 
-    from zkprov.engine.result import Result
-    from zkprov.ensemble.ledger import RunDocument
+    from zkprov.engine.journal.result import Result
+    from zkprov.ensemble.ledger.store import RunDocument
     from zkprov.model.errors import ZkprovError
 
 COLOURS = {

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from zkprov.live.area import AREA, can_redraw, size_of
-from zkprov.model.printable import uncommanding
+from zkprov.model.text.printable import uncommanding
 from zkprov.reports.text import console
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import textwrap
 
-from zkprov.model.printable import printable
+from zkprov.model.text.printable import printable
 from zkprov.plan.step import StepKind
 
 LEAST = 24

@@ -10,18 +10,18 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from zkprov.engine.events import rfc3339
-from zkprov.engine.journal import Run
-from zkprov.engine.plan_file import load_plan
-from zkprov.engine.subprocesses import ProgramResult
-from zkprov.model.clients import client_lines
+from zkprov.engine.journal.events import rfc3339
+from zkprov.engine.journal.plan_file import load_plan
+from zkprov.engine.journal.store import Run
 from zkprov.model.errors import ZkprovError
+from zkprov.model.survey.clients import client_lines
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.plan.time_window import leaves_server_unfinished, too_late
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.record import Outcome, StepOutcome, WaitForWindow
 from zkprov.runbooks.windows import OpenWindow
+from zkprov.system.subprocesses import ProgramResult
 
 if TYPE_CHECKING:
     from zkprov.runbooks.document import Step

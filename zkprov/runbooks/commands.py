@@ -11,8 +11,8 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.this_zkprov import this_zkprov
-from zkprov.engine.zkprov_process import ChangeOutput
+from zkprov.engine.child_process import ChangeOutput
+from zkprov.system.this_zkprov import this_zkprov
 
 
 def zkprov(words: Sequence[str], journal: Path) -> list[str]:

@@ -9,16 +9,16 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import msgspec
 
-from zkprov.engine.notify.receiver import Receiver
-from zkprov.model.durations import duration_text
 from zkprov.model.errors import BadInput, BadInputs
-from zkprov.model.saved_text import odd_character
+from zkprov.model.text.durations import duration_text
+from zkprov.model.text.saved_text import odd_character
 from zkprov.runbooks import schema
 from zkprov.runbooks.receivers import ADDRESSES, WORDS, receiver_in, without_addresses
 from zkprov.runbooks.record import RunbookRecord
 from zkprov.runbooks.verbs import Kind, Value, Verb
 from zkprov.runbooks.windows import HORIZON, Freeze, Window, begins, open_from, overlap, rule_of
 from zkprov.runbooks.yaml_reader import MARK, Text, a_date, duration, fill_in, local_time, zone
+from zkprov.system.notify.receiver import Receiver
 
 MOST_STEPS = 200
 T = TypeVar("T")

@@ -12,11 +12,11 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from zkprov.engine.process_lock import HOLDER, lock
+from zkprov.engine.journal.process_lock import HOLDER, lock
 from zkprov.limited_read import read_text
 from zkprov.model.errors import BusyError
 from zkprov.model.limits import STATE_FILE
-from zkprov.model.shell import shell_command
+from zkprov.model.text.shell import shell_command
 
 
 class StillRunning(BusyError):

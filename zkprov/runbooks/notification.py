@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.engine.notify.message import Level, Message, Summary
-from zkprov.model.printable import printable
+from zkprov.model.text.printable import printable
 from zkprov.runbooks.record import RunbookRecord, State
+from zkprov.system.notify.message import Level, Message, Summary
 
 LONGEST_TITLE = 200
 

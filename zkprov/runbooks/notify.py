@@ -16,22 +16,22 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.events import rfc3339
-from zkprov.engine.journal import Journal
-from zkprov.engine.notify.outbox import Outbox, Waiting
-from zkprov.engine.notify.receiver import Receiver, resolved
-from zkprov.engine.notify.sender import Sender
-from zkprov.ensemble.clock import Clock
+from zkprov.engine.journal.events import rfc3339
+from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.operator import operator_name
 from zkprov.live.line import working
 from zkprov.model.errors import BadInput, ZkprovError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.notification import RunbookNotification, default_headline, message_of
 from zkprov.runbooks.outbox import JournalOutbox
 from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import OPEN, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.sealed_receiver import key_path, seal, unseal
+from zkprov.system.clock import Clock
+from zkprov.system.notify.outbox import Outbox, Waiting
+from zkprov.system.notify.receiver import Receiver, resolved
+from zkprov.system.notify.sender import Sender
 
 AT_EXIT_S = 30.0
 """How long a process tries to deliver its own notifications before it ends."""

@@ -9,12 +9,12 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from zkprov.engine.journal import Journal
-from zkprov.engine.notify.outbox import Outbox, Waiting
-from zkprov.engine.notify.receiver import Receiver
+from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import ZkprovError
 from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.sealed_receiver import fingerprint, seal, unseal
+from zkprov.system.notify.outbox import Outbox, Waiting
+from zkprov.system.notify.receiver import Receiver
 
 KIND = "notification"
 

@@ -6,12 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
-from zkprov.engine.subprocesses import ProgramResult
 from zkprov.plan.plan import Refusal
 from zkprov.runbooks.change_step import PENDING
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.verbs import Kind, Verb
+from zkprov.system.subprocesses import ProgramResult
 
 
 class PlannedChange(msgspec.Struct, frozen=True):

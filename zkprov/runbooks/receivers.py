@@ -6,9 +6,9 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from zkprov.engine.notify.receiver import Receiver, service_of, webhook_of
-from zkprov.model.environment import NOTIFY
 from zkprov.model.errors import BadInput
+from zkprov.system.environment import NOTIFY
+from zkprov.system.notify.receiver import Receiver, service_of, webhook_of
 
 ADDRESSES = ("webhook", "service")
 """The keys whose values are secret."""

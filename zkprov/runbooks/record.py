@@ -9,7 +9,7 @@ from enum import StrEnum
 
 import msgspec
 
-from zkprov.engine.journal import Journal
+from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import BadInput
 
 FORMAT = 1

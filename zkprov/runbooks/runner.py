@@ -19,16 +19,12 @@ from zoneinfo import ZoneInfo
 
 import msgspec
 
-from zkprov.engine.event_file import EventFile
-from zkprov.engine.events import Event, rfc3339
-from zkprov.engine.subprocesses import ProgramResult
-from zkprov.engine.subprocesses import run as run_child
-from zkprov.ensemble.clock import Clock
+from zkprov.engine.journal.event_file import EventFile
+from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.live.activity import Activity
 from zkprov.live.line import LiveLine, working
-from zkprov.model.durations import duration_s, duration_text
-from zkprov.model.environment import for_others, for_zkprov
 from zkprov.model.errors import InterruptedRun
+from zkprov.model.text.durations import duration_s, duration_text
 from zkprov.runbooks.change_step import Changes
 from zkprov.runbooks.commands import last_line, typed, zkprov
 from zkprov.runbooks.document import Runbook, Step
@@ -46,6 +42,10 @@ from zkprov.runbooks.record import (
 )
 from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Kind, Verb
 from zkprov.runbooks.windows import OpenWindow, open_from
+from zkprov.system.clock import Clock
+from zkprov.system.environment import for_others, for_zkprov
+from zkprov.system.subprocesses import ProgramResult
+from zkprov.system.subprocesses import run as run_child
 
 POLL_S = 0.5
 WITH_EVENTS = ("apply", "resume")

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from zkprov.model.environment import PRIVATE
+from zkprov.system.environment import PRIVATE
 
 _READ = re.compile(
     r"(ZKPROV|ANSIBLE|AWS|AZURE|GCP|GOOGLE|OS|VAULT|SSL|LC)_\w+"

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.notify.receiver import Receiver
 from zkprov.model.errors import BadInput
+from zkprov.system.notify.receiver import Receiver
 
 KEY_BYTES = 44
 

@@ -17,10 +17,10 @@ from typing import Any
 
 import msgspec
 
-from zkprov.engine.journal import Journal
-from zkprov.model.durations import duration_s
+from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import BadInput, BusyError, StaleError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.text.durations import duration_s
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState

@@ -10,8 +10,8 @@ from typing import Any
 
 import msgspec
 
-from zkprov.model.durations import EXAMPLES, duration_s
 from zkprov.model.errors import BadInput
+from zkprov.model.text.durations import EXAMPLES, duration_s
 from zkprov.runbooks.receivers import WORDS, receiver_in
 
 Value = str | int | float | bool | list[Any]

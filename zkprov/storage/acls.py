@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 
-from zkprov.model.acls import Acl, Identity, Right
+from zkprov.model.security.acls import Acl, Identity, Right
 
 INT = struct.Struct(">i")
 

@@ -6,7 +6,7 @@ import struct
 
 import msgspec
 
-from zkprov.model.acls import ALL, ANYONE, Right
+from zkprov.model.security.acls import ALL, ANYONE, Right
 from zkprov.storage.acls import vector_of
 from zkprov.storage.damage import DamagedData
 

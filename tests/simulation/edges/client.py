@@ -20,8 +20,8 @@ from tests.simulation.edges.session import Call, Read, Session
 from tests.simulation.process import Process
 from tests.simulation.world.machine import Change, Reconfig
 from tests.simulation.world.tree import ANY_VERSION, Stamp, Tree, parent_of
-from zkprov.ensemble.reconfig import NEVER_A_VERSION
-from zkprov.model.server import HostPort
+from zkprov.ensemble.write.reconfig import NEVER_A_VERSION
+from zkprov.model.cluster.server import HostPort
 
 WRITE_S = 0.001
 CONTENDER = re.compile(r"/[0-9a-f]+__lock__\d*$")

@@ -17,9 +17,9 @@ from tests.simulation.edges.host_data import last_logged, log_names
 from tests.simulation.world.machine import Data, Server
 from tests.simulation.world.world import World
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.disk_facts import READS_WITHIN_S, Disk, DiskSpace, History, Peer, ProcessFacts
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_facts import READS_WITHIN_S, Disk, DiskSpace, History, Peer, ProcessFacts
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import DataDirFacts, StoreFile
 

@@ -13,11 +13,11 @@ from tests.simulation.edges.host_state import Holder
 from tests.simulation.process import Process
 from tests.simulation.world.unit import control_dir
 from zkprov.hosts.host import checked_label, dynamic_file, place_of, places_of
-from zkprov.model.boot import Boot
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
+from zkprov.model.host.boot import Boot
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 class SimulatedHost:

@@ -13,7 +13,7 @@ from typing import Any
 from tests.simulation.edges.host_data import last_logged
 from tests.simulation.edges.znodes import identity_of
 from tests.simulation.world.machine import Data, Machine, StoredBackup
-from zkprov.model.facts import Identity
+from zkprov.model.survey.facts import Identity
 from zkprov.remote.disk_files import REMEDY
 from zkprov.remote.problem import Problem
 

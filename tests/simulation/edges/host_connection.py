@@ -10,7 +10,7 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.backup_programs import problem_of
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 from zkprov.remote.problem import Problem
 
 T = TypeVar("T")

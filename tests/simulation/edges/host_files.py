@@ -14,7 +14,7 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.unit import control_dir
 from tests.simulation.world.world import World
 from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
 from zkprov.remote.host_state import disk_problem
 from zkprov.remote.problem import Problem
 from zkprov.remote.repair_files import DYNAMIC_FILE

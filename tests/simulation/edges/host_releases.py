@@ -9,9 +9,9 @@ from tests.simulation.edges.host_state import Holder, check_fence, check_stopped
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.unit import JAVA_MAJOR, control_dir, unit_path, unit_text
 from zkprov.hosts.systemd_unit import OURS
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.release import Release
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
 from zkprov.remote.problem import Problem
 from zkprov.remote.start_paths import drop_in_path
 

@@ -8,11 +8,11 @@ from tests.simulation.edges.host_state import open_ports
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.unit import JAVA, JAVA_MAJOR, MEMORY_KB, SYSTEMD_VERSION, flags_of_start, unit_path
 from zkprov.hosts.host import place_of
-from zkprov.model.capacity import HostCapacity
 from zkprov.model.config.secrets import Seal
-from zkprov.model.installed import Installed, InstalledUnit
-from zkprov.model.jvm import Jvm
-from zkprov.model.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
+from zkprov.model.host.capacity import HostCapacity
+from zkprov.model.host.installed import Installed, InstalledUnit
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
 from zkprov.observe.host.installed import NAMES
 from zkprov.remote.java import heap_of
 from zkprov.remote.start_paths import drop_in_path

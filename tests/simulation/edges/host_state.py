@@ -8,7 +8,7 @@ from typing import NamedTuple
 from tests.simulation.world.machine import Machine, Phase
 from tests.simulation.world.unit import control_dir, unit_path
 from tests.simulation.world.world import World
-from zkprov.model.boot import Boot
+from zkprov.model.host.boot import Boot
 from zkprov.remote.boot import DELAY_S
 from zkprov.remote.host_state import fence_lost
 from zkprov.remote.problem import Problem

@@ -23,18 +23,18 @@ from zkprov.ensemble.machines import DiskReader, PlaySettings, PortsToTry
 from zkprov.hosts.host import Host
 from zkprov.hosts.own_files import own_files_digest
 from zkprov.hosts.standalone import Standalone
-from zkprov.model.boot import Boot
-from zkprov.model.capacity import HostCapacity
-from zkprov.model.certificates import Stores
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.secrets import Seal
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact, Outcome, Reach
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.jvm import Jvm
-from zkprov.model.server import HostPort
-from zkprov.model.server_failure import ServerFailure
-from zkprov.model.start_facts import StartChange, StartFacts
+from zkprov.model.host.boot import Boot
+from zkprov.model.host.capacity import HostCapacity
+from zkprov.model.host.certificates import Stores
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.installed import Installed
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.host.server_failure import ServerFailure
+from zkprov.model.host.start_facts import StartChange, StartFacts
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome, Reach
 from zkprov.observe.host.key_stores import unread_stores, wished_stores
 from zkprov.observe.host.next_start import SOURCE
 

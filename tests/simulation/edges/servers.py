@@ -13,20 +13,20 @@ from tests.simulation.edges.client import SimulatedClient
 from tests.simulation.edges.survey import Surveyor
 from tests.simulation.process import Process
 from tests.simulation.world.tree import Tree
-from zkprov.checks.time_limits import tick_s
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.time_limits import tick_s
+from zkprov.checks.cluster.topology import Topology
 from zkprov.connect.kazoo_client import no_session
 from zkprov.connect.keyring import Keyring
 from zkprov.ensemble.canary.pauses import Pause
 from zkprov.ensemble.servers import Questions
 from zkprov.ensemble.view import EnsembleView
-from zkprov.model.client_look import ClientLook
-from zkprov.model.dependents import Dependent, DependentState
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.facts import IN_WORDS, Fact, Mode, Outcome, Survey
-from zkprov.model.kafka import Broker, BrokerAccess, KafkaCluster
-from zkprov.model.server import HostPort
-from zkprov.model.znode_stats import Reading, Znode
+from zkprov.model.inventory.dependents import Dependent, DependentState
+from zkprov.model.inventory.kafka import Broker, BrokerAccess, KafkaCluster
+from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.facts import IN_WORDS, Fact, Mode, Outcome, Survey
+from zkprov.model.survey.znode_stats import Reading, Znode
 from zkprov.observe.dependents import Found
 
 CONNECT_S = 8.0

@@ -15,7 +15,7 @@ from tests.simulation.process import Process
 from tests.simulation.world.machine import Change, Reconfig, Reply, ReplyState, Server
 from tests.simulation.world.tree import Stamp, Tree
 from zkprov.ensemble.servers import SESSION_S
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
 
 SILENCE_S = SESSION_S * 2 / 3
 """After this time without an answer to its pings, kazoo gives up a connection."""

@@ -9,8 +9,8 @@ from tests.simulation.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import next_path
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.standalone import QuorumPorts
+from zkprov.model.host.standalone import QuorumPorts
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.repair_files import DYNAMIC_FILE
 from zkprov.remote.server_files import POINTER
 

@@ -13,8 +13,19 @@ from tests.simulation.world.history import DIGEST_EVERY
 from tests.simulation.world.machine import Phase, ReplyState, Server
 from tests.simulation.world.tree import Stamp, Tree
 from tests.simulation.world.world import World
-from zkprov.model.facts import Conf, Digests, Fact, LeaderView, Mode, Outcome, ServerFacts, Srvr, Survey, ZabState
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import (
+    Conf,
+    Digests,
+    Fact,
+    LeaderView,
+    Mode,
+    Outcome,
+    ServerFacts,
+    Srvr,
+    Survey,
+    ZabState,
+)
 from zkprov.observe.answers import server_of
 from zkprov.observe.four_letter_words import NOT_SERVING
 from zkprov.observe.questions import WORDS

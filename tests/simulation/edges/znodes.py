@@ -13,8 +13,8 @@ from kazoo.protocol.states import ZnodeStat
 from tests.simulation.world.tree import Tree
 from zkprov.connect.dial import Unanswered
 from zkprov.ensemble.acls import acl_of
-from zkprov.model.facts import Identity, Outcome
-from zkprov.model.ledger_entries import LedgerEntries
+from zkprov.model.survey.facts import Identity, Outcome
+from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.observe import znodes
 
 

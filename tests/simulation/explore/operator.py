@@ -17,7 +17,7 @@ from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Vi
 from tests.simulation.language.script import Fault
 from tests.simulation.outcome import Outcome
 from tests.simulation.world.oracle import is_healthy, live_config
-from zkprov.checks.incidents import BESIDE_US, TREES
+from zkprov.checks.incidents.recognize import BESIDE_US, TREES
 from zkprov.cli import LOOKING, SECTIONS
 
 READING_S = 15.0

@@ -17,8 +17,8 @@ from tests.simulation.language.stage import Listener, Running
 from tests.simulation.outcome import Outcome
 from tests.simulation.world.oracle import has_lost_writes, is_healthy, live_config, two_leaders_are_possible
 from zkprov.checks.overall import Condition
-from zkprov.engine.events import Event
-from zkprov.model.members import Members
+from zkprov.engine.journal.events import Event
+from zkprov.model.cluster.members import Members
 from zkprov.plan.run_state import OPEN_STATES, State
 
 FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge", "old list"})

@@ -10,8 +10,11 @@ from typing import Any
 
 import zkprov.operations.registry  # noqa: F401 — all users of the functions below must be loaded
 from tests.simulation.world.reconfig import ANY_CONFIG
-from zkprov.checks import joiner, newcomers, stop_or_remove
-from zkprov.ensemble import reconfig, server_files
+from zkprov.checks.changes import stop_or_remove
+from zkprov.checks.cluster import newcomers
+from zkprov.checks.gates import joiner
+from zkprov.ensemble.hosts import server_files
+from zkprov.ensemble.write import reconfig
 from zkprov.proof import prove
 
 Function = Callable[..., Any]

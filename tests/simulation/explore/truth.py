@@ -8,10 +8,10 @@ from tests.simulation.world.links import passes
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.ledger_entries import LedgerEntries
-from zkprov.model.members import Members
-from zkprov.model.quorum import tolerated_failures
+from zkprov.model.survey.ledger_entries import LedgerEntries
 
 NEWCOMER_S = 900.0
 

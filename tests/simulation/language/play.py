@@ -23,7 +23,7 @@ from tests.simulation.language.script import (
 from tests.simulation.language.stage import Running, Stage
 from tests.simulation.language.summary import summary
 from tests.simulation.outcome import Outcome
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 from zkprov.model.errors import ZkprovError
 
 STEP_EVENTS = {"step.begun": When.BEFORE_STEP, "step.done": When.AFTER_STEP}

@@ -30,7 +30,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum
 
-from zkprov.cli.duration_types import Duration
+from zkprov.cli.common.duration_types import Duration
 
 LEADER = "leader"
 NEWCOMERS = "newcomers"

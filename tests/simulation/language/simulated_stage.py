@@ -20,7 +20,7 @@ from tests.simulation.world import build, faults
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
-from zkprov.model.inventory import SUPER_PASSWORD
+from zkprov.model.inventory.hosts import SUPER_PASSWORD
 
 PLAN_FILE = "plan.json"
 

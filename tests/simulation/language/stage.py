@@ -7,7 +7,7 @@ from typing import Protocol
 
 from tests.simulation.language.script import Fault, Operator
 from tests.simulation.outcome import Outcome
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 
 
 class Running(Protocol):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.simulation.outcome import Outcome
 from zkprov.checks.verdict import Verdict
 from zkprov.cli import CHANGES
-from zkprov.engine.result import Result
+from zkprov.engine.journal.result import Result
 from zkprov.plan.run_state import State
 from zkprov.reports.documents import StatusDocument
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from tests.simulation.explore import truth
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.world.machine import Machine
-from zkprov.model.ledger_entries import LedgerMember
+from zkprov.model.survey.ledger_entries import LedgerMember
 
 RECORDS = ("journal", "write ", "delete ", "transaction", "test of", "set the ACL", "mark-disk", "fence", "unfence")
 """The points that change neither a server, nor its files, nor the configuration."""

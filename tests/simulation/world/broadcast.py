@@ -11,7 +11,7 @@ from tests.simulation.world.machine import Link, Phase, Reconfig, ReplyState, Re
 from tests.simulation.world.reconfig import next_config
 from tests.simulation.world.server_files import activate_config
 from tests.simulation.world.tree import Stamp
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
 
 if TYPE_CHECKING:
     from tests.simulation.world.world import World

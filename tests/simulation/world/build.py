@@ -9,13 +9,13 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import initialize_path
 from tests.simulation.world.unit import unit_path, unit_text
 from tests.simulation.world.world import World
-from zkprov.ensemble.server_files import as_static
+from zkprov.ensemble.hosts.server_files import as_static
 from zkprov.hosts.host import place_of
 from zkprov.hosts.templates import render_host
-from zkprov.model.inventory import STOPPED, Access, Inventory, InventoryHost, ReleaseSource
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import Role, Server
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import STOPPED, Access, Inventory, InventoryHost, ReleaseSource
+from zkprov.model.release.release import Release
 
 ENSEMBLE = "main"
 RELEASE = "3.9.5"

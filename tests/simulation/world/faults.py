@@ -15,9 +15,9 @@ from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import Mishap, World
-from zkprov.ensemble.server_files import as_static
-from zkprov.model import disk_mark
-from zkprov.model.server import Role
+from zkprov.ensemble.hosts.server_files import as_static
+from zkprov.model.cluster.server import Role
+from zkprov.model.host import disk_mark
 
 
 def crash(world: World, machine: Machine) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from tests.simulation.world.tree import Tree
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
 
 DIGEST_EVERY = 128
 KEPT_DIGESTS = 4

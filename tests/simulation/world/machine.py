@@ -9,10 +9,10 @@ from typing import Any
 
 from tests.simulation.world.history import NOTHING, Transaction
 from tests.simulation.world.tree import Stamp, Tree
-from zkprov.model.facts import ClientSession
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort, ServerAddress
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, ServerAddress
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import ClientSession
 
 SYNC_S = 0.1
 """How long a server usually needs to receive a snapshot."""

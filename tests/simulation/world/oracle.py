@@ -8,7 +8,7 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import DoesNotStart, Startup, read_startup
 from tests.simulation.world.world import World
 from tests.unit import brute_force
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
 
 
 def two_leaders_are_possible(world: World) -> bool:

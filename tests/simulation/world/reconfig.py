@@ -14,8 +14,8 @@ from kazoo.exceptions import (
 )
 
 from tests.simulation.world.machine import Reconfig, Server
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, parse_server_line
-from zkprov.model.members import Members
 
 ANY_CONFIG = -1
 RECONFIG_DISABLED = -123

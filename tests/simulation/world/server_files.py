@@ -6,10 +6,10 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from tests.simulation.world.machine import Machine, Server
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key, parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import POINTER, parse_zoo_cfg
 from zkprov.model.errors import BadInput
-from zkprov.model.members import Members
 
 
 class DoesNotStart(Exception):

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from zkprov.hosts.systemd_unit import render_unit
-from zkprov.model.disk_facts import CONTROL
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.inventory.hosts import InventoryHost
 
 JAVA, JAVA_MAJOR = "/usr/bin/java", 17
 MEMORY_KB = 8 << 20

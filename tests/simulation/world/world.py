@@ -17,7 +17,7 @@ from tests.simulation.world.machine import Change, Data, Machine, Phase, Reconfi
 from tests.simulation.world.server_files import DoesNotStart, initialize_path, read_startup
 from tests.simulation.world.tree import Stamp, Tree
 from tests.simulation.world.unit import flags_of_start
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
 
 BEGINNING = 1_790_000_000.0
 """The time at which every world begins, in seconds since 1970."""

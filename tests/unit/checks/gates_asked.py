@@ -10,7 +10,7 @@ from tests.unit.facts_made import (
     disk_of,
     healthy,
 )
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN

@@ -1,7 +1,7 @@
 """Whether a server that catches up makes progress."""
 
 from tests.unit.facts_made import ZXID, healthy
-from zkprov.checks.start_progress import Backlog
+from zkprov.checks.changes.start_progress import Backlog
 
 
 def test_only_a_backlog_that_shrinks_is_progress():

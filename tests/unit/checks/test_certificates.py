@@ -14,13 +14,13 @@ from cryptography.x509.oid import NameOID
 from tests.unit.authorities import NOW, PKCS1, YEAR, Authority, key, key_pem, lay, rsa_key
 from tests.unit.facts_made import FakeSurvey, disk_of, healthy, host, server
 from tests.unit.secured_hosts import CA, DAY, OTHER, Hosts, gate, hosts
-from zkprov.checks.certificate_chain import leads_to
-from zkprov.checks.certificates import certificates, day, founders_certificates, joiner_certificates
+from zkprov.checks.security.certificate_chain import leads_to
+from zkprov.checks.security.certificates import certificates, day, founders_certificates, joiner_certificates
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
-from zkprov.model.certificates import KeyForm, Stores, tls_settings
 from zkprov.model.config.jvm_flags import Flags, flags_of
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.host.certificates import KeyForm, Stores, tls_settings
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.key_stores import certificates_of, unread_stores, wished_stores
 from zkprov.reports.documents import status_document
 

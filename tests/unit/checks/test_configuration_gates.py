@@ -24,10 +24,11 @@ from tests.unit.facts_made import (
     healthy,
     members,
 )
-from zkprov.checks import configuration_gates, gates
+from zkprov.checks.gates import configuration as configuration_gates
+from zkprov.checks.gates import membership as gates
 from zkprov.checks.verdict import Verdict
-from zkprov.model.facts import Outcome
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
+from zkprov.model.survey.facts import Outcome
 
 
 class TestSameConfig:

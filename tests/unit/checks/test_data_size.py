@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.unit.facts_made import FakeSurvey, disk_of, healthy
-from zkprov.checks.data_size import DataSize, data_size, load_s, send_s, sync_s, write_s
-from zkprov.model.disk_facts import History
+from zkprov.checks.changes.data_size import DataSize, data_size, load_s, send_s, sync_s, write_s
+from zkprov.model.host.disk_facts import History
 
 
 def test_srvr_alone_gives_the_znodes() -> None:

@@ -8,8 +8,8 @@ import pytest
 from tests.unit.facts_made import FakeSurvey, healthy
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.dependents import PRESETS, Dependent, DependentState, Watch
-from zkprov.model.facts import Outcome, Survey
+from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
+from zkprov.model.survey.facts import Outcome, Survey
 from zkprov.reports.documents import status_document
 from zkprov.reports.status import show_status
 

@@ -7,13 +7,13 @@ import pytest
 
 from tests.unit.facts_made import SESSION, SETTINGS, WORDS, ZXID, FakeSurvey, disk_of, found, healthy, serving
 from tests.unit.test_data_gates import CHANGE, CLIENT_PORT_ONLY, FAIL, LOOK, PASS, UNKNOWN, of, told
-from zkprov.checks.digests import awaits_digest, digests_equal
+from zkprov.checks.gates.digests import awaits_digest, digests_equal
 from zkprov.checks.health import Condition
-from zkprov.checks.incidents import Shape
-from zkprov.checks.sides import by_data
+from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.sides import by_data
 from zkprov.checks.verdict import Verdict
 from zkprov.model.config.jvm_flags import Flags
-from zkprov.model.facts import IN_WORDS, MISMATCHES, Digests, Outcome
+from zkprov.model.survey.facts import IN_WORDS, MISMATCHES, Digests, Outcome
 
 EQUAL = Digests({ZXID - 33: 0xD16E57})
 FIRST, SECOND, THIRD = ZXID - 161, ZXID - 33, ZXID + 95

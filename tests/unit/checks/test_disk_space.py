@@ -10,11 +10,11 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import disk_of, healthy, members
-from zkprov.checks.disk_space import SOON, nearly_full
+from zkprov.checks.gates.disk_space import SOON, nearly_full
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.ensemble.local_disks import LocalDisks
-from zkprov.model.disk_facts import DiskSpace, FailedWrite
-from zkprov.model.inventory import InventoryHost
+from zkprov.ensemble.real.local_disks import LocalDisks
+from zkprov.model.host.disk_facts import DiskSpace, FailedWrite
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.disk_space import BEGINS, OVER_S, TAIL, failure, room_at, unwritten
 
 NOW = time.mktime((2026, 11, 29, 19, 5, 0, 0, 0, -1))

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, disk_of, members, outage
-from zkprov.checks.electorate import servers_of
-from zkprov.checks.one_quorum import one_quorum
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.gates.one_quorum import one_quorum
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 from zkprov.proof.possible_configs import ServerUnderProof
 
 

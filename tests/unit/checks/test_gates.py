@@ -30,10 +30,12 @@ from tests.unit.facts_made import (
     outage,
     woken,
 )
-from zkprov.checks import configuration_gates, data_consistency, gates
-from zkprov.checks.digests import digests_equal
+from zkprov.checks.gates import configuration as configuration_gates
+from zkprov.checks.gates import data_consistency
+from zkprov.checks.gates import membership as gates
+from zkprov.checks.gates.digests import digests_equal
 from zkprov.checks.verdict import Purpose
-from zkprov.model.facts import IN_WORDS, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import IN_WORDS, Mode, Outcome, Srvr, ZabState
 
 EVERY: dict[str, Gate] = {
     "members answer": gates.members_answer,

@@ -21,12 +21,12 @@ from tests.unit.facts_made import (
     serving,
     woken,
 )
-from zkprov.checks import gates
+from zkprov.checks.gates import membership as gates
+from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.health import Condition
-from zkprov.checks.joiner import joiner_follows
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, first_stop, gate_result
-from zkprov.model.facts import Fact, LeaderView, Mode, Outcome, Srvr, ZabState
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, LeaderView, Mode, Outcome, Srvr, ZabState
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE

@@ -12,16 +12,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.facts_made import ZXID, FakeSurvey, ensemble, healthy, members, outage, woken
-from zkprov.checks import stuck_leader
 from zkprov.checks.health import Condition
-from zkprov.checks.incidents import Shape
+from zkprov.checks.incidents import stuck_leader
+from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.ensemble import watch
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.watch import Watcher
-from zkprov.model.disk_facts import History
-from zkprov.model.facts import Identity, Outcome, Survey
-from zkprov.model.server import HostPort
+from zkprov.ensemble.surveys import watch
+from zkprov.ensemble.surveys.watch import Watcher
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import History
+from zkprov.model.survey.facts import Identity, Outcome, Survey
 
 PAGE = (Path(__file__).parents[3] / "docs/incidents.md").read_text()
 

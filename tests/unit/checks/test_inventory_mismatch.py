@@ -6,12 +6,12 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, ensemble, healthy, host
-from zkprov.checks.inventory_mismatch import inventory_mismatches, settings_unlike_members
+from zkprov.checks.changes.inventory_mismatch import inventory_mismatches, settings_unlike_members
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 
 RUNS = "/etc/zookeeper/zoo.cfg: missing, and a ZooKeeper server runs there on /srv/zk/zoo.cfg (zk.service)"
 

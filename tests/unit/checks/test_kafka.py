@@ -6,10 +6,10 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import host, members
-from zkprov.checks.kafka import connect_parts, disagreements, known_members, unknown_brokers
-from zkprov.model.kafka import Broker, BrokerFacts, KafkaCluster
-from zkprov.model.server import ClientAddress
-from zkprov.model.tls_mode import TlsMode
+from zkprov.checks.dependents.kafka import connect_parts, disagreements, known_members, unknown_brokers
+from zkprov.model.cluster.server import ClientAddress
+from zkprov.model.inventory.kafka import Broker, BrokerFacts, KafkaCluster
+from zkprov.model.security.tls_mode import TlsMode
 
 FACTS = BrokerFacts(1, "abc", 1, {1: "k1:9092", 2: "k2:9092"}, (), (), "10.0.0.1:2181,10.0.0.2:2181/kafka")
 

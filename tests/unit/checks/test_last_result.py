@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from zkprov.checks.last_result import keeps_last_result
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server, ServerAddress
+from zkprov.checks.cluster.last_result import keeps_last_result
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server, ServerAddress
 
 
 def test_computes_again_unless_both_arguments_are_the_last_ones():

@@ -19,12 +19,12 @@ from tests.unit.facts_made import (
     serving,
     woken,
 )
+from zkprov.checks.cluster.topology import ServerStanding
+from zkprov.checks.gates.leaders import deposed_limit_s, leaders_of, one_leader
 from zkprov.checks.health import Condition
-from zkprov.checks.leaders import deposed_limit_s, leaders_of, one_leader
-from zkprov.checks.topology import ServerStanding
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.facts import Conf, Identity, LeaderView, Mode, Outcome, Srvr
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Conf, Identity, LeaderView, Mode, Outcome, Srvr
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE

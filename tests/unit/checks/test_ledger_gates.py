@@ -14,10 +14,10 @@ from tests.unit.checks.gates_asked import (
 from tests.unit.facts_made import (
     healthy,
 )
-from zkprov.checks import gates
+from zkprov.checks.gates import membership as gates
 from zkprov.checks.verdict import Verdict
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.ledger_entries import LedgerEntries, LedgerMember
+from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.observe.znodes import EnsembleDocument, decode
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from tests.unit.clients_made import look, state, system
-from zkprov.checks.lost_clients import Interval, find_losses, undecided_s, without_closed_sessions
-from zkprov.model.dependents import Watch
+from zkprov.checks.dependents.lost_clients import Interval, find_losses, undecided_s, without_closed_sessions
+from zkprov.model.inventory.dependents import Watch
 
 BOTH = {"/brokers/ids/1": 1, "/brokers/ids/2": 2}
 FIRST = {"/brokers/ids/1": 1}

@@ -6,13 +6,13 @@ import msgspec
 
 from tests.unit.facts_made import NOW_MS, FakeSurvey, facts, healthy, outage
 from zkprov.checks.health import check_health
-from zkprov.checks.misplaced_brokers import KEEP_PROPERTIES, brokers_on
+from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_on
 from zkprov.checks.verdict import Purpose
-from zkprov.model.dependents import PRESETS, Dependent, DependentState, Watch
-from zkprov.model.facts import ClientSession, Outcome, Survey
-from zkprov.model.kafka import RegisteredBroker
-from zkprov.model.ledger_entries import LedgerEntries, MovedBrokers
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
+from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.survey.facts import ClientSession, Outcome, Survey
+from zkprov.model.survey.ledger_entries import LedgerEntries, MovedBrokers
 
 KAFKA = Dependent("kafka", PRESETS["kafka"], "/kafka", watch=Watch.DETECTED)
 OLD, NEW = ("zk1",), ("zk4", "zk5")

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.facts_made import NOW_MS, OTHERS, FakeSurvey, disk_of, ensemble, healthy, members, server
-from zkprov.checks.newcomers import (
+from zkprov.checks.cluster.newcomers import (
     SEASON_S,
     Newcomer,
     invalid_entries,
@@ -23,11 +23,11 @@ from zkprov.checks.newcomers import (
     why_season_too_short,
 )
 from zkprov.checks.verdict import Purpose
-from zkprov.model.disk_facts import History
-from zkprov.model.facts import Outcome
-from zkprov.model.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import History
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
 
 
 def ids(made: FakeSurvey, season_s: float | None = None) -> list[int]:

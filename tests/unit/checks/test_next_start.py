@@ -8,13 +8,13 @@ import pytest
 from tests.unit.facts_made import FakeSurvey, disk_of, healthy, members
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
+from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.health import Condition, check_health
-from zkprov.checks.stop_or_remove import ok_to_stop
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.cli.prove import prove_survey
-from zkprov.model.facts import Outcome
-from zkprov.model.release import Release
-from zkprov.model.starting import StartProblem
+from zkprov.cli.inspect.prove import prove_survey
+from zkprov.model.config.starting import StartProblem
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Outcome
 from zkprov.plan.plan import Plan, Refusal
 
 EVERYWHERE = StartProblem("zoo.cfg:6", "tickTime must not be 0")

@@ -8,12 +8,12 @@ from __future__ import annotations
 import pytest
 
 from tests.unit.facts_made import OTHERS, FakeSurvey, healthy, members, serving
-from zkprov.checks.joiner import joiner_follows
-from zkprov.checks.observer_masters import leader_followed
-from zkprov.checks.stop_or_remove import member_named, why_may_be_up
-from zkprov.checks.topology import ServerStanding
+from zkprov.checks.changes.stop_or_remove import member_named, why_may_be_up
+from zkprov.checks.cluster.observer_masters import leader_followed
+from zkprov.checks.cluster.topology import ServerStanding
+from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.verdict import Verdict
-from zkprov.model.facts import Mode
+from zkprov.model.survey.facts import Mode
 from zkprov.reports.documents import status_document
 
 

@@ -19,13 +19,13 @@ from tests.unit.facts_made import (
     server,
     serving,
 )
-from zkprov.checks.electorate import servers_of
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.gates.one_quorum import one_quorum, prove_step, state_within_step
 from zkprov.checks.health import Condition
-from zkprov.checks.one_quorum import one_quorum, prove_step, state_within_step
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.facts import Mode, Outcome
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.server import ClientAddress, HostPort, Role
+from zkprov.model.cluster.server import ClientAddress, HostPort, Role
+from zkprov.model.survey.facts import Mode, Outcome
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 from zkprov.proof.prove import prove
 

@@ -13,13 +13,13 @@ import pytest
 
 from tests.unit import facts_made
 from tests.unit.fake_ensemble import fake_ensemble, inventory_of
-from zkprov.checks.preflight import preflight
+from zkprov.checks.gates.preflight import preflight
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.ensemble.reachability import members_on_hosts
-from zkprov.model.facts import Reach
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import Server, ServerAddress
+from zkprov.ensemble.hosts.reachability import members_on_hosts
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server, ServerAddress
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Reach
 from zkprov.operations.add_node.request import hosts_to_add
 from zkprov.resources import program
 

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, Outcome, disk_of, ensemble, members, serving
-from zkprov.checks.second_voter import AwaitedVote, awaited_vote, is_second_vote
-from zkprov.model.disk_facts import Disk, ListOnDisk
+from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote, is_second_vote
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
 
 BEFORE = members((1,), version=0x100000000)
 AFTER = members((1, 2), version=0x100000019)

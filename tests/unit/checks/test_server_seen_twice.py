@@ -12,11 +12,11 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, disk_of, found, healthy, members
-from zkprov.checks.electorate import servers_of
-from zkprov.checks.server_seen_twice import serves_at
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.server_seen_twice import serves_at
 from zkprov.checks.verdict import Verdict
-from zkprov.model.facts import Fact, Outcome, ServerFacts
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 
 ADMIN = ("zabstate", "leader", "voting_view", "hash")
 

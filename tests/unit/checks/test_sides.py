@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from tests.unit.facts_made import ZXID, FakeSurvey, found, healthy, outage
-from zkprov.checks.sides import by_data, sides_of
-from zkprov.checks.topology import topology_of
-from zkprov.model.facts import Digests, Survey
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.incidents.sides import by_data, sides_of
+from zkprov.model.survey.facts import Digests, Survey
 
 
 def test_one_ensemble_is_one_side() -> None:

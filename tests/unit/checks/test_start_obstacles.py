@@ -10,13 +10,13 @@ import pytest
 from tests.unit.facts_made import FakeSurvey, healthy, server
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
+from zkprov.checks.changes.stop_or_remove import ok_to_stop, with_next_starts
+from zkprov.checks.gates.next_start import surveyed_start
+from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
-from zkprov.checks.next_start import surveyed_start
-from zkprov.checks.start_obstacles import ADOPT
-from zkprov.checks.stop_or_remove import ok_to_stop, with_next_starts
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.facts import Outcome
-from zkprov.model.start_facts import Listener, Obstacle, ServerJar, StartFacts, StartPart
+from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartFacts, StartPart
+from zkprov.model.survey.facts import Outcome
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.start_checks import judge_planned, planned_starts, with_start_checks
 from zkprov.plan.step import CURRENT, FORMER

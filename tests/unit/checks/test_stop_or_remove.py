@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.facts_made import ZXID, FakeSurvey, disk_of, ensemble, healthy, members, outage, serving
-from zkprov.checks.stop_or_remove import (
+from zkprov.checks.changes.stop_or_remove import (
     Leave,
     Leaver,
     in_removal_order,
@@ -18,7 +18,7 @@ from zkprov.checks.stop_or_remove import (
     ok_to_remove,
     ok_to_stop,
 )
-from zkprov.model.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.reports.ok_to import leave_document, leave_lines
 
 

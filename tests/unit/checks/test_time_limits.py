@@ -6,10 +6,10 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, healthy
-from zkprov.checks.same_state import what_changed
-from zkprov.checks.time_limits import allowed_age_s, answered_s, cut_short, patience_s, sync_limit_s
+from zkprov.checks.changes.same_state import what_changed
+from zkprov.checks.cluster.time_limits import allowed_age_s, answered_s, cut_short, patience_s, sync_limit_s
 from zkprov.checks.verdict import Purpose
-from zkprov.model.facts import Conf, Fact, Outcome, Survey
+from zkprov.model.survey.facts import Conf, Fact, Outcome, Survey
 
 
 def answering_after(seconds: float, made: FakeSurvey | None = None, **settings: str) -> Survey:

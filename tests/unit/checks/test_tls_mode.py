@@ -8,10 +8,10 @@ import pytest
 from tests.unit.authorities import NOW
 from tests.unit.facts_made import disk_of, healthy, host, server
 from tests.unit.secured_hosts import Hosts, gate, hosts
-from zkprov.checks.certificates import founders_certificates, joiner_certificates
+from zkprov.checks.security.certificates import founders_certificates, joiner_certificates
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.model.certificates import Stores, client_tls, quorum_tls, tls_settings
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.host.certificates import Stores, client_tls, quorum_tls, tls_settings
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.key_stores import wished_stores
 
 __all__ = ["hosts"]

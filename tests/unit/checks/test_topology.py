@@ -19,13 +19,13 @@ from tests.unit.facts_made import (
     outage,
     serving,
 )
-from zkprov.checks.gates import no_rogue
+from zkprov.checks.cluster.topology import ServerStanding, live_list
+from zkprov.checks.gates.membership import no_rogue
 from zkprov.checks.health import Condition
-from zkprov.checks.topology import ServerStanding, live_list
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.facts import Identity, LeaderView, Mode, Outcome, ServerFacts, Srvr
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Identity, LeaderView, Mode, Outcome, ServerFacts, Srvr
 
 MEMBER, JOINER, ROGUE, STRANGER, DOWN = (
     ServerStanding.MEMBER,

@@ -9,11 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.facts_made import healthy
-from zkprov.checks.tree_comparison import Suspect, equal_trees
+from zkprov.checks.incidents.tree_comparison import Suspect, equal_trees
 from zkprov.checks.verdict import Verdict
-from zkprov.ensemble import compare_trees
-from zkprov.ensemble.compare_trees import AT_ONCE, Comparison
-from zkprov.model.znode_stats import Compared, Difference, Reading, Scope, Unread, Znode
+from zkprov.ensemble.surveys import compare_trees
+from zkprov.ensemble.surveys.compare_trees import AT_ONCE, Comparison
+from zkprov.model.survey.znode_stats import Compared, Difference, Reading, Scope, Unread, Znode
 from zkprov.reports.documents import status_document
 from zkprov.reports.monitoring import nagios
 

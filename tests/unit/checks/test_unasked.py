@@ -5,9 +5,9 @@ import asyncio
 from msgspec.structs import replace
 
 from tests.unit.facts_made import healthy
-from zkprov.checks.topology import ASK_ALL, how_to_ask_all, topology_of
-from zkprov.model.facts import Outcome
-from zkprov.model.server import HostPort
+from zkprov.checks.cluster.topology import ASK_ALL, how_to_ask_all, topology_of
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.discovery import Discovery
 from zkprov.observe.target import Target
 

@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import healthy
+from zkprov.checks.changes.stop_or_remove import names_in_survey
 from zkprov.checks.health import check_health
-from zkprov.checks.stop_or_remove import names_in_survey
 from zkprov.model.errors import BadInput
 
 

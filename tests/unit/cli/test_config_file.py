@@ -12,11 +12,12 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from zkprov.cli import config_file, target_options, zkprov
-from zkprov.cli.options import LOCK_TIMEOUT
-from zkprov.model.defaults import KEYS
+from zkprov.cli import zkprov
+from zkprov.cli.common import config_file, target_options
+from zkprov.cli.common.options import LOCK_TIMEOUT
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.defaults import KEYS
+from zkprov.model.inventory.hosts import Inventory
 
 PAGE = Path(__file__).parents[3] / "docs/configuration.md"
 
@@ -246,6 +247,6 @@ def test_a_dry_run_of_a_runbook_reports_a_missing_inventory_of_the_file() -> Non
 def test_a_timer_keeps_the_file(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write(RUNBOOK, "r.yml")
     write("settle = 1", "own/zkprov/config.toml")
-    monkeypatch.setattr("zkprov.cli.runbook.inventory_for", lambda *_: Inventory("kafka", "hosts", (), ""))
+    monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: Inventory("kafka", "hosts", (), ""))
     printed = CliRunner().invoke(zkprov, ["runbook", "schedule", "r.yml", "--print", "--user", "other"]).stdout
     assert f'Environment="ZKPROV_CONFIG={folder}/own/zkprov/config.toml"' in printed

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from zkprov.cli import zkprov
-from zkprov.cli.discover import _stopped, discover
+from zkprov.cli.inspect.discover import _stopped, discover
 from zkprov.model.errors import BadInput
 
 

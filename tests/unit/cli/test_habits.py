@@ -11,12 +11,12 @@ from click.testing import CliRunner
 
 from zkprov import __version__
 from zkprov.cli import CHANGES, COMMANDS, zkprov
-from zkprov.cli.duration_types import Duration, Milliseconds
-from zkprov.cli.json_error import wants_json
-from zkprov.cli.runbook_verbs import verbs
-from zkprov.cli.shared_options import with_subcommands
-from zkprov.engine.journal_search import parse_time
-from zkprov.model.durations import duration_s, duration_text, short_duration
+from zkprov.cli.common.duration_types import Duration, Milliseconds
+from zkprov.cli.common.json_error import wants_json
+from zkprov.cli.common.shared_options import with_subcommands
+from zkprov.cli.runbook.verbs import verbs
+from zkprov.engine.journal.search import parse_time
+from zkprov.model.text.durations import duration_s, duration_text, short_duration
 
 
 def every_option() -> Iterator[tuple[str, click.Option]]:

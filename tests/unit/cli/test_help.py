@@ -14,9 +14,9 @@ from click.testing import CliRunner
 
 from manual.commands import pages
 from zkprov.cli import man_page, zkprov
-from zkprov.cli.help_examples import ANY_SCENARIO, EXAMPLES
-from zkprov.cli.help_options import HEADINGS, parameter_name
-from zkprov.cli.shared_options import prepare
+from zkprov.cli.common.help_examples import ANY_SCENARIO, EXAMPLES
+from zkprov.cli.common.help_options import HEADINGS, parameter_name
+from zkprov.cli.common.shared_options import prepare
 
 COMMANDS = list(man_page.commands())
 every_command = pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)
@@ -67,7 +67,7 @@ def files_of_examples(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @every_command
 @pytest.mark.usefixtures("files_of_examples")
 def test_has_examples_that_the_parser_accepts(command: man_page.Command) -> None:
-    assert 2 <= len(command.examples) <= 3, "write two or three in zkprov/cli/help_examples.py"
+    assert 2 <= len(command.examples) <= 3, "write two or three in zkprov/cli/common/help_examples.py"
     called = [parse(line) for _, line in command.examples]
     assert any(path[: len(command.path)] == command.path for path in called), "no example calls this command"
     assert all(purpose.endswith(".") for purpose, _ in command.examples)
@@ -168,5 +168,5 @@ def test_a_command_that_runs_does_not_load_the_help() -> None:
     done = subprocess.run(
         [sys.executable, "-c", code, "completion", "fish"], capture_output=True, text=True, check=True
     )
-    assert "zkprov.cli.shared_options" in done.stdout
+    assert "zkprov.cli.common.shared_options" in done.stdout
     assert "zkprov.cli.help_" not in done.stdout

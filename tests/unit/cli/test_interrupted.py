@@ -78,7 +78,7 @@ def test_what_else_a_finalizer_raises_is_not_shown() -> None:
 )
 def test_a_lab_that_was_changed_already(tmp_path, words, said):
     code = (
-        "import os, signal, sys, time, zkprov.cli as cli, zkprov.cli.lab_demo as demo, zkprov.lab.asked as asked\n"
+        "import os, signal, sys, time, zkprov.cli as cli, zkprov.cli.lab.demo as demo, zkprov.lab.asked as asked\n"
         "def stopped(*_, **__): os.kill(os.getpid(), signal.SIGINT); time.sleep(60)\n"
         "demo._tour = asked.make_or_open = stopped\n"
         f"sys.argv = {['zkprov', *words.split()]}\n"

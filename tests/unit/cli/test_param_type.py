@@ -9,8 +9,8 @@ from zkprov import cli
 
 
 def test_no_class_subscripts_a_type_of_click() -> None:
-    files = Path(cli.__file__).parent.glob("*.py")
+    files = Path(cli.__file__).parent.rglob("*.py")
     subscripting = [
         path.name for path in files if re.search(r"^class .*\(click\.\w+\[", path.read_text(), re.MULTILINE)
     ]
-    assert not subscripting, "derive from zkprov.cli.param_type.ParamType"
+    assert not subscripting, "derive from zkprov.cli.common.param_type.ParamType"

@@ -4,8 +4,8 @@ import click
 import pytest
 
 from zkprov.cli import zkprov
-from zkprov.cli.options import is_placeholder, real_reason
-from zkprov.cli.recover import attested_by
+from zkprov.cli.common.options import is_placeholder, real_reason
+from zkprov.cli.repair.recover import attested_by
 from zkprov.model.errors import BadInput
 
 

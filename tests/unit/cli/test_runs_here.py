@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from zkprov.cli import run_command_line
-from zkprov.cli.surroundings import Surroundings
+from zkprov.cli.common.surroundings import Surroundings
 
 
 @pytest.fixture

@@ -12,13 +12,13 @@ from click.testing import CliRunner
 from tests.unit.facts_made import healthy
 from tests.unit.plans_made import plan
 from zkprov.cli import zkprov
-from zkprov.cli.status import status
-from zkprov.cli.suggested import as_preview, completed, completed_refusal, remember, typed_target
+from zkprov.cli.common.suggested import as_preview, completed, completed_refusal, remember, typed_target
+from zkprov.cli.inspect.status import status
 from zkprov.engine.resume.ledger_run import already_unfinished
-from zkprov.ensemble.ledger import RunDocument
+from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
 from zkprov.model.errors import BadInput
-from zkprov.model.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
 from zkprov.remote.host_state import check_free
@@ -90,7 +90,7 @@ def test_the_remedy_of_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     def fail(*_: object, **__: object) -> None:
         raise BadInput("wrong", remedy="zkprov check\nor ask")
 
-    monkeypatch.setattr("zkprov.cli.status._watcher", fail)
+    monkeypatch.setattr("zkprov.cli.inspect.status._watcher", fail)
     done = CliRunner().invoke(zkprov, ["-i", "a.yml", "-E", "b", "status", "-i", "c.yml"])
     assert (
         isinstance(done.exception, BadInput) and done.exception.remedy == "zkprov check -i a.yml -i c.yml -E b\nor ask"
@@ -142,7 +142,9 @@ def test_a_refused_preview_suggests_a_preview(typed: str, suggested: str, shown:
 
 
 def test_heal_with_plan_is_a_preview(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.cli.heal.plan_and_run", lambda *_: click.echo(as_preview("zkprov heal --keep A")))
+    monkeypatch.setattr(
+        "zkprov.cli.repair.heal.plan_and_run", lambda *_: click.echo(as_preview("zkprov heal --keep A"))
+    )
     assert CliRunner().invoke(zkprov, ["heal", "--plan"]).output == "zkprov heal --keep A --dry-run\n"
 
 

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli import zkprov
-from zkprov.cli.target_options import endpoints_of
+from zkprov.cli.common.target_options import endpoints_of
 from zkprov.model.errors import BadInput
 
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from zkprov.connect.dial import Dialer
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
 
 
 def test_a_name_that_is_not_resolved_in_time_is_no_mistake(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,10 +16,10 @@ from zkprov.connect import kazoo_client
 from zkprov.connect.keyring import ANONYMOUS, NO_KEYS, Credentials, Keyring
 from zkprov.ensemble.canary.member_session import MemberSession
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import SUPER_PASSWORD, Inventory
-from zkprov.model.sasl import Sasl
-from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory
+from zkprov.model.security.sasl import Sasl
 
 __all__ = ["stubs"]
 PASSWORD = "marked-password"
@@ -164,7 +164,7 @@ SENDERS = {
     "add_auth_async": {"connect/kazoo_client.py"},
     "set_hosts": {"connect/kazoo_client.py"},
     "Keyring": {"ensemble/ensemble.py"},
-    "for_addresses": {"connect/keyring.py", "ensemble/kafka_look.py"},
+    "for_addresses": {"connect/keyring.py", "ensemble/real/kafka_look.py"},
 }
 """Calls that send credentials or choose where they go, and the modules that may make them."""
 

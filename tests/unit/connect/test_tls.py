@@ -19,10 +19,10 @@ from zkprov.connect.dial import Dialer, read_all
 from zkprov.connect.kazoo_handler import Handler
 from zkprov.connect.tls import Tls, context_of
 from zkprov.lab import certificates
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.security.tls_mode import ClientFiles
+from zkprov.model.survey.facts import Fact, Outcome
 
 
 @pytest.fixture(scope="module")

@@ -19,11 +19,11 @@ from zkprov.connect.kazoo_handler import Handler
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.forward import not_forwarded
 from zkprov.connect.tunnels import Tunnels
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target

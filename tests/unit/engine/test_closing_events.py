@@ -11,11 +11,11 @@ from tests.simulation.parts import Parts
 from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told
 from zkprov.checks.verdict import Verdict
-from zkprov.engine.closing_events import emit_run_ended, emit_write_pauses
-from zkprov.engine.events import Event
 from zkprov.engine.executor import Executor
-from zkprov.engine.journal import NotRecorded
-from zkprov.engine.result import Result
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import NotRecorded
+from zkprov.engine.steps.closing_events import emit_run_ended, emit_write_pauses
 from zkprov.ensemble.canary import pauses as canary_module
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.ensemble.canary.pauses import MOST, Canary, Pause

@@ -7,11 +7,11 @@ import time
 import pytest
 
 from tests.simulation.parts import Parts
-from zkprov.engine import dependents
-from zkprov.engine.active_run import BaseRun
-from zkprov.engine.dependents import _ask_command
-from zkprov.model.dependents import PRESETS, Dependent
+from zkprov.engine.run.active_run import BaseRun
+from zkprov.engine.steps import dependents
+from zkprov.engine.steps.dependents import _ask_command
 from zkprov.model.errors import InterruptedRun
+from zkprov.model.inventory.dependents import PRESETS, Dependent
 
 
 def asked(command: str) -> None:

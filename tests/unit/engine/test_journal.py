@@ -15,9 +15,9 @@ import msgspec
 import pytest
 
 from tests.unit.plans_made import plan
-from zkprov.engine import journal as journal_file
-from zkprov.engine.events import Event, Events
-from zkprov.engine.journal import FORMAT, Journal, NotRecorded
+from zkprov.engine.journal import store as journal_file
+from zkprov.engine.journal.events import Event, Events
+from zkprov.engine.journal.store import FORMAT, Journal, NotRecorded
 from zkprov.model.errors import BadInput
 from zkprov.plan.run_state import State
 

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.engine.process_lock import ProcessLock
+from zkprov.engine.journal.process_lock import ProcessLock
 from zkprov.model.errors import BusyError
 
 
 def test_it_goes_with_its_process_and_not_before(tmp_path: Path) -> None:
     journal = tmp_path / "journal.db"
     program = (
-        "import sys\nfrom pathlib import Path\nfrom zkprov.engine.process_lock import ProcessLock\n"
+        "import sys\nfrom pathlib import Path\nfrom zkprov.engine.journal.process_lock import ProcessLock\n"
         f"ProcessLock(Path({str(journal)!r})).take('4f1c00', 0, 'somebody')\nprint('there', flush=True)\nsys.stdin.read()"
     )
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:

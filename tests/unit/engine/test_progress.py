@@ -6,9 +6,9 @@ import contextlib
 import threading
 from pathlib import Path
 
-from zkprov.engine.events import Event, Events
-from zkprov.engine.journal import Journal, NotRecorded
-from zkprov.engine.progress import ProgressMeter
+from zkprov.engine.journal.events import Event, Events
+from zkprov.engine.journal.progress import ProgressMeter
+from zkprov.engine.journal.store import Journal, NotRecorded
 from zkprov.reports.run.events import Reader
 
 

@@ -13,13 +13,13 @@ from tests.unit.facts_made import healthy, inventory
 from tests.unit.observe.test_kafka import MIGRATING, broker, controller
 from tests.unit.peers import Stubs, stubs  # noqa: F401
 from tests.unit.plan.test_brokers import removing
+from zkprov.checks.changes.stop_or_remove import ok_to_remove
 from zkprov.checks.health import Condition
-from zkprov.checks.stop_or_remove import ok_to_remove
 from zkprov.checks.verdict import Verdict
-from zkprov.engine.active_run import PlanRun
-from zkprov.engine.dependents import _ask_brokers
-from zkprov.ensemble.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
+from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.steps.dependents import _ask_brokers
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
 from zkprov.inventory.dependents import dependents_of
 from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.plan.plan import Plan, Refusal

@@ -9,9 +9,9 @@ from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAF
 
 from tests.unit.guarded_tree import SUPER, Client, Ensemble
 from tests.unit.test_ledger_documents import document
-from zkprov.ensemble.ledger import LOCK, RUN, Ledger
-from zkprov.model.acls import ALL, READ, WRITE, Identity
+from zkprov.ensemble.ledger.store import LOCK, RUN, Ledger
 from zkprov.model.errors import NotAllowed
+from zkprov.model.security.acls import ALL, READ, WRITE, Identity
 
 ROOT_USER = Identity("digest", "super:H1")
 OPS = Identity("digest", "ops:H2")

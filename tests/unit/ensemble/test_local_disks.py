@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from zkprov.ensemble import local_disks
-from zkprov.ensemble.local_disks import LocalDisks
+from zkprov.ensemble.real import local_disks
+from zkprov.ensemble.real.local_disks import LocalDisks
 from zkprov.hosts.local import processes
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess
-from zkprov.model.disk_facts import Peer
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_facts import Peer
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import tcp_peers
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from tests.unit.facts_made import healthy
-from zkprov.checks.topology import topology_of
-from zkprov.ensemble.client_look import reading_order
-from zkprov.model.facts import Outcome
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.ensemble.real.client_look import reading_order
+from zkprov.model.survey.facts import Outcome
 
 
 def names_in_order(made):

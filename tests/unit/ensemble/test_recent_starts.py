@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from zkprov.ensemble.recent_starts import KEPT_S, RecentStarts
-from zkprov.model.disk_facts import Disk, ProcessFacts
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.start_facts import StartFacts
+from zkprov.model.host.disk_facts import Disk, ProcessFacts
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.survey.facts import Fact, Outcome
 
 
 def test_a_host_is_read_again_after_a_while_and_after_a_restart() -> None:

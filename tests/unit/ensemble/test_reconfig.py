@@ -7,9 +7,9 @@ from kazoo import exceptions
 from kazoo.handlers.threading import SequentialThreadingHandler
 
 from tests.unit.facts_made import members, server
-from zkprov.ensemble import reconfig
-from zkprov.ensemble.reconfig import Answer, Outcome
-from zkprov.model.members import Members, Seat
+from zkprov.ensemble.write import reconfig
+from zkprov.ensemble.write.reconfig import Answer, Outcome
+from zkprov.model.cluster.members import Members, Seat
 
 VERSION = 0x10000001A
 THREE = members((1, 2, 3), version=VERSION)

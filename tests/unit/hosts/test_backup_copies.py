@@ -13,7 +13,7 @@ from zkprov.hosts.backup_copies import BackupCopy, drop_received, fetched_backup
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 __all__ = ["either", "host", "server"]
 

@@ -23,7 +23,7 @@ from zkprov.hosts.ansible.playbooks import PlayResult, Plays
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import backup as program
 from zkprov.remote import backup_files as files
 from zkprov.remote import backup_folder, backup_load

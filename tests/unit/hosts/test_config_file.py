@@ -8,7 +8,7 @@ import pytest
 from tests.unit.acted_on import Here, either, put, remote
 from zkprov.inventory.host_variables import host_of
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.remote import read_remote
 from zkprov.remote.backup_files import config_files

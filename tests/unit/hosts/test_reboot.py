@@ -22,9 +22,9 @@ from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.hosts.reboot import boot_here
-from zkprov.model.boot import Boot, one_machine
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.boot import Boot, one_machine
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Options

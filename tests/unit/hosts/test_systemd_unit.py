@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from zkprov.hosts.systemd_unit import render_unit
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 SINCE = {
     "AmbientCapabilities=": 229,

@@ -7,17 +7,17 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from zkprov.checks.rendered_config import Violation, check_rendered_files, joiner_list
+from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_list
 from zkprov.hosts.templates import render_host
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.config.secrets import shown
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
-from zkprov.model.disk_facts import Disk, ListOnDisk
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
 
 NOW = Release(3, 9, 5)
 HOST = InventoryHost("zk4", "zk4.example", id=4, settings={"tickTime": "500", "ssl.keyStore.password": "hunter2"})

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from zkprov.inventory.dependents import dependents_of
-from zkprov.model.dependents import PRESETS
 from zkprov.model.errors import BadInput
-from zkprov.model.kafka import BrokerAccess, Login
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.inventory.dependents import PRESETS
+from zkprov.model.inventory.kafka import BrokerAccess, Login
+from zkprov.model.security.tls_mode import ClientFiles
 
 BROKERS = ("k1:9092", "k2:9092")
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from zkprov.inventory.kafka import broker_access
-from zkprov.model.kafka import ControllerAccess, Login
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.inventory.kafka import ControllerAccess, Login
+from zkprov.model.security.tls_mode import ClientFiles
 
 BROKERS = ("k1:9092",)
 

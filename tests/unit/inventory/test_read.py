@@ -19,7 +19,7 @@ from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.validators import is_host_name
 from zkprov.model.errors import BadInput, BadInputs
-from zkprov.model.inventory import Access, InventoryHost, ReleaseSource
+from zkprov.model.inventory.hosts import Access, InventoryHost, ReleaseSource
 
 pytestmark = pytest.mark.matrix(keep=110, of="inventory")
 

@@ -15,8 +15,8 @@ from zkprov.inventory.file_faults import check_files, fault_of
 from zkprov.inventory.read import inventory_of, read_auth, read_inventory, read_password
 from zkprov.inventory.source_files import source_files
 from zkprov.inventory.text_values import structured
-from zkprov.model.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.limits import (
     ALIAS_VALUES,
     HOSTS_IN_RANGES,

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from tests.unit.inventories import own_cache, refused, write
 from zkprov.cli import zkprov
-from zkprov.cli.repeated_options import ONE_VALUE
+from zkprov.cli.common.repeated_options import ONE_VALUE
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput

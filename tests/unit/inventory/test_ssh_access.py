@@ -16,9 +16,9 @@ from zkprov.inventory.ansible import Listing
 from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.ssh_access import access_of
+from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, BadInputs
-from zkprov.model.inventory import Access
-from zkprov.model.server import Role
+from zkprov.model.inventory.hosts import Access
 
 pytestmark = pytest.mark.matrix(keep=28, of="access")
 

@@ -11,11 +11,11 @@ import pytest
 from ansible.parsing.vault import VaultLib, VaultSecret
 from click.testing import CliRunner
 
-from zkprov.cli.sudo_option import sudo_option
+from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.sudo_passwords import SudoPasswords
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import BECOME_PASSWORD
+from zkprov.model.inventory.hosts import BECOME_PASSWORD
 
 
 @pytest.fixture(autouse=True)

@@ -16,8 +16,8 @@ from zkprov.inventory.ansible import password
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.super_user import SETTING, acting_credential, credential_of, super_settings
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import SUPER_PASSWORD, Inventory
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory
+from zkprov.model.security.tls_mode import ClientFiles
 
 SECRET = "c4nary-S3cret"
 DIGEST = base64.b64encode(hashlib.sha1(f"super:{SECRET}".encode(), usedforsecurity=False).digest()).decode()

@@ -14,7 +14,7 @@ from zkprov.lab.busy.fill import APPS, Filled, app_path, path_of
 from zkprov.lab.busy.members import endpoints_in
 from zkprov.lab.busy.record import Acknowledged, Found, Pause, Record, lost_writes
 from zkprov.lab.busy.sizes import Data, Load, with_heap
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.security.tls_mode import ClientFiles
 
 
 def items(*numbers: int) -> list[str]:

@@ -11,14 +11,14 @@ import pytest
 from click.testing import CliRunner, Result
 
 from zkprov.cli import zkprov
-from zkprov.cli.lab_break import status_words
+from zkprov.cli.lab.simulate import status_words
 from zkprov.lab.fleet import default_lab, own_labs, read_labs
 from zkprov.lab.founding import inventory_document
 from zkprov.lab.home import labs_home
 from zkprov.lab.lab import Lab
 from zkprov.lab.record import State, write_private
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import STOPPED, InventoryHost
+from zkprov.model.inventory.hosts import STOPPED, InventoryHost
 
 pytestmark = pytest.mark.matrix(keep=8, of="fleets of labs")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from rich.cells import cell_len
 
-from zkprov.engine.events import Event, Value
+from zkprov.engine.journal.events import Event, Value
 from zkprov.live.activity import Activity, log_line, terminal_row
 from zkprov.reports.activities import RunActivity
 

@@ -19,7 +19,7 @@ from zkprov import live
 ZKPROV = (sys.executable, "-m", "zkprov")
 PRELUDE = """
 import os, sys, threading, time
-from zkprov.engine.events import Event
+from zkprov.engine.journal.events import Event
 from zkprov.live import line
 from zkprov.reports.progress import Progress
 from zkprov.reports.terminal import guarded, say
@@ -123,7 +123,7 @@ def test_other_output_goes_above_the_line_and_stays_filtered() -> None:
 
 def test_question_is_not_overwritten() -> None:
     body = """
-        from zkprov.cli.confirm import ask_to_apply
+        from zkprov.cli.common.confirm import ask_to_apply
         with line.working("planning"):
             block(); threading.Timer(1, os.write, (1, b"\\a")).start(); ask_to_apply(False)
     """
@@ -140,7 +140,7 @@ def test_question_is_not_overwritten() -> None:
 
 def test_run_that_hangs_after_ctrl_c_leaves_the_terminal_usable() -> None:
     body = """
-        from zkprov.cli import signal_handler
+        from zkprov.cli.common import signal_handler
         signal_handler.GIVE_UP_S = 0.5
         signal_handler.SignalHandler(again="zkprov resume")
         with Progress() as progress:

@@ -7,7 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zkprov.inventory.super_user import hashed
-from zkprov.model.acls import (
+from zkprov.model.errors import BadInput
+from zkprov.model.security.acls import (
     ALL,
     ANYONE,
     READ,
@@ -19,7 +20,6 @@ from zkprov.model.acls import (
     with_right,
     writers,
 )
-from zkprov.model.errors import BadInput
 
 OPS = Identity("digest", "ops:" + "A" * 27 + "=")
 KAFKA = Identity("sasl", "kafka")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from zkprov.model.adopted_settings import LISTEN_ON_ALL, WHITELIST, adopted_settings
-from zkprov.model.inventory import STOPPED, InventoryHost
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, WHITELIST, adopted_settings
+from zkprov.model.inventory.hosts import STOPPED, InventoryHost
 
 ADOPTED = {WHITELIST: "ruok, srvr, mntr, conf, cons, isro", LISTEN_ON_ALL: "true"}
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from zkprov.model.capacity import HostCapacity, heap_by
-from zkprov.model.sizes import MIB
+from zkprov.model.host.capacity import HostCapacity, heap_by
+from zkprov.model.text.sizes import MIB
 
 MEMORY_KB = 8192 * 1024
 

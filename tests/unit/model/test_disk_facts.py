@@ -2,7 +2,7 @@
 
 import pytest
 
-from zkprov.model.disk_facts import run_in_fence
+from zkprov.model.host.disk_facts import run_in_fence
 
 
 @pytest.mark.parametrize("run", ["4f1c2a", "restore-zk1.eu-west-1.compute.example.com-4f1c2a"])

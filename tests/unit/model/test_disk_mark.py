@@ -11,7 +11,7 @@ import pytest
 from tests.unit.local_hosts import FILES, configure, host, local
 from zkprov.hosts.local import host as local_module
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.disk_mark import COPY, NOTE
+from zkprov.model.host.disk_mark import COPY, NOTE
 from zkprov.observe.host.disk import read_host
 
 __all__ = ["host", "local"]

@@ -12,15 +12,15 @@ import zkprov
 from tests.pace import paced
 from tests.unit.receivers import MESSAGE
 from zkprov.connect.ssh.connections import Connections
-from zkprov.engine.notify.attempt import deliver
-from zkprov.engine.notify.receiver import receiver_of
-from zkprov.engine.subprocesses import run
-from zkprov.engine.zkprov_process import Child
+from zkprov.engine.child_process import Child
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.local.host import LocalHost
-from zkprov.model.environment import NOTIFY, PRIVATE, for_servers, for_zkprov
 from zkprov.model.errors import UnreachableError
-from zkprov.model.inventory import SUPER_PASSWORD, Access, InventoryHost
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, Access, InventoryHost
+from zkprov.system.environment import NOTIFY, PRIVATE, for_servers, for_zkprov
+from zkprov.system.notify.attempt import deliver
+from zkprov.system.notify.receiver import receiver_of
+from zkprov.system.subprocesses import run
 
 CANARY = "c4nary-in-the-environment"
 
@@ -89,7 +89,7 @@ def test_a_hook_keeps_the_variables_of_ansible_and_its_vault(
 def test_another_zkprov_gets_all(told: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GITHUB_ACTIONS", "true")
     monkeypatch.setattr(
-        "zkprov.engine.zkprov_process.this_zkprov", lambda _: [program(tmp_path / "zkprov", told, "exit 0")]
+        "zkprov.engine.child_process.this_zkprov", lambda _: [program(tmp_path / "zkprov", told, "exit 0")]
     )
     Child([], tmp_path / "child")._process.wait()
     assert f"{SUPER_PASSWORD}={CANARY}" in told.read_text() and "GITHUB_ACTIONS" not in told.read_text()
@@ -114,7 +114,7 @@ def test_every_start_of_a_process_names_its_environment() -> None:
             copied = isinstance(node, ast.Dict) and "**os.environ" in ast.unparse(node)
             if copied or (started and given.get("env", "os.environ") == "os.environ"):
                 without.append(f"{path.relative_to(package)}:{node.lineno}")
-    assert not without, "take the environment from zkprov.model.environment"
+    assert not without, "take the environment from zkprov.system.environment"
 
 
 def test_every_variable_with_a_password_is_private():

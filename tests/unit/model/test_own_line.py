@@ -8,9 +8,9 @@ import pytest
 from tests.unit.facts_made import disk_of, ensemble, healthy, members, outage, server
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
-from zkprov.model.facts import Conf, ServerFacts, Survey
-from zkprov.model.members import Members
-from zkprov.model.own_line import with_own_addresses
+from zkprov.model.cluster.members import Members
+from zkprov.model.survey.facts import Conf, ServerFacts, Survey
+from zkprov.model.survey.own_line import with_own_addresses
 
 STATIC = members((1, 2, 3), version=0, client=False)
 

@@ -16,12 +16,12 @@ from hypothesis import strategies as st
 
 from tests.unit.plans_made import plan
 from zkprov.cli import zkprov
-from zkprov.engine.events import Event
-from zkprov.engine.journal import Journal
-from zkprov.engine.subprocesses import run
-from zkprov.model.printable import harmless, printable
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.store import Journal
+from zkprov.model.text.printable import harmless, printable
 from zkprov.reports.terminal import Guarded, coloured, guarded
 from zkprov.reports.text import console
+from zkprov.system.subprocesses import run
 
 HOSTILE = "zk1\x1b[2J\r\nsafe \u202e\x9b1m ##[error]x"
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from zkprov.model.quorum import Hierarchical, Majority, QuorumSystem, format_ids, tolerated_failures
+from zkprov.model.cluster.quorum import Hierarchical, Majority, QuorumSystem, format_ids, tolerated_failures
 
 ids = st.integers(1, 9)
 

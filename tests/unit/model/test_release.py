@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zkprov.model.errors import BadInput
-from zkprov.model.release import (
+from zkprov.model.release.release import (
     CONCERNS,
     TABLE,
     Release,
@@ -20,7 +20,7 @@ from zkprov.model.release import (
     vulnerabilities,
     why_refused,
 )
-from zkprov.model.upgrade_path import may_downgrade, may_upgrade, upgrade_path
+from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 
 releases = st.builds(Release, st.just(3), st.integers(4, 10), st.integers(0, 15))
 

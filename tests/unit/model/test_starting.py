@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from zkprov.model.cluster.members import Members
+from zkprov.model.config.starting import StartProblem, start_problems
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.starting import StartProblem, start_problems
+from zkprov.model.release.release import Release
 
 BASE = "dataDir=/d\ninitLimit=10\nsyncLimit=5\nserver.1=a:1:2;2181\nserver.2=b:1:2\nserver.3=c:1:2\n"
 

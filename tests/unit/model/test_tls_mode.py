@@ -9,21 +9,21 @@ import pytest
 
 from tests.unit.facts_made import facts, members
 from tests.unit.recording_client import RecordingClient
-from zkprov.checks.rendered_config import check_rendered_files, joiner_list
-from zkprov.checks.server_reports import is_at, member_at
-from zkprov.checks.topology import ServerStanding, topology_of
-from zkprov.ensemble import reconfig
+from zkprov.checks.cluster.server_reports import is_at, member_at
+from zkprov.checks.cluster.topology import ServerStanding, topology_of
+from zkprov.checks.gates.rendered_config import check_rendered_files, joiner_list
+from zkprov.ensemble.write import reconfig
 from zkprov.hosts.templates import render_host
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import inventory_of
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Survey
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import ClientAddress, HostPort, Role, Server, ServerAddress
-from zkprov.model.tls_mode import ClientFiles, TlsMode
+from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import ClientFiles, TlsMode
+from zkprov.model.survey.facts import Survey
 
 STORES = {"zkprov_key_store": "/etc/zookeeper/tls/key.pem", "zkprov_trust_store": "/etc/zookeeper/tls/ca.pem"}
 RELEASE = Release.parse("3.9.5")

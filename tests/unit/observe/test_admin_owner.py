@@ -8,11 +8,11 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import ADMIN, OTHERS, FakeSurvey, ensemble, healthy, members, serving
+from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.health import Condition
-from zkprov.checks.joiner import joiner_follows
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.facts import Conf, Fact, Mode, Outcome, ServerFacts, Srvr
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Conf, Fact, Mode, Outcome, ServerFacts, Srvr
 from zkprov.observe.admin_owner import own_answers
 
 SILENT: dict[str, Any] = dict.fromkeys(("mntr", "conf", "cons", "config", "identity", "ledger"), Outcome.CLOSED)

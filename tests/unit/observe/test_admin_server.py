@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zkprov.connect.dial import Dialer, Unanswered
-from zkprov.model.facts import Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
 from zkprov.observe.admin_server import (
     PARSERS,
     Connection,

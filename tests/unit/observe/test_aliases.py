@@ -6,11 +6,11 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import members
-from zkprov.checks.server_reports import expected_elsewhere
-from zkprov.model.disk_facts import Disk, ListOnDisk
-from zkprov.model.facts import Fact, Mode, Outcome, ServerFacts, Srvr
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
+from zkprov.checks.cluster.server_reports import expected_elsewhere
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.survey.facts import Fact, Mode, Outcome, ServerFacts, Srvr
 from zkprov.observe.aliases import NEAR, merge_aliases, server_id_of
 
 THREE = 3 << 56 | 0x0AB26C5 << 16

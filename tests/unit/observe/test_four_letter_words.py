@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zkprov.connect.dial import Unanswered
-from zkprov.model.facts import ClientSession, Mode, Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import ClientSession, Mode, Outcome
 from zkprov.observe import four_letter_words
 from zkprov.observe.four_letter_words import (
     Incomplete,

@@ -19,9 +19,9 @@ from kafka.protocol.sasl import SaslAuthenticateResponse, SaslHandshakeResponse
 from tests.unit.authorities import Authority, key, key_pem, lay
 from tests.unit.peers import AMPLE_S, TIMEOUT_S, deaf, says, stubs  # noqa: F401
 from zkprov.connect.dial import Dialer
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.kafka import BrokerFacts, ControllerFacts, Login, Mode
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.kafka import ask_broker, ask_controller
 
 CONNECT = "zk1:2181,zk2:2181/kafka"

@@ -10,8 +10,8 @@ import pytest
 
 from tests.real.driver import wait_for
 from tests.unit.peers import SRVR, TIMEOUT_S, Stubs, stubs
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.observe.long_answers import LONG, needed_of_mntr
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey

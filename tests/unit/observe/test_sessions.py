@@ -20,9 +20,9 @@ from kazoo.protocol import serialization as wire
 from tests.pace import paced
 from tests.unit.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
 from zkprov.connect.dial import Dialer
-from zkprov.model.facts import Outcome
-from zkprov.model.kafka import RegisteredBroker
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe import znodes
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey

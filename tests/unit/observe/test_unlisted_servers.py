@@ -15,10 +15,10 @@ import pytest
 from tests.pace import in_time, paced
 from tests.unit.facts_made import disk_of, healthy, members, serving
 from tests.unit.peers import SRVR, Handler, Stubs, stubs
-from zkprov.checks.topology import ServerStanding
-from zkprov.model.disk_facts import Disk, Peer
-from zkprov.model.facts import Fact, Mode, Outcome
-from zkprov.model.server import HostPort
+from zkprov.checks.cluster.topology import ServerStanding
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import Disk, Peer
+from zkprov.model.survey.facts import Fact, Mode, Outcome
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target

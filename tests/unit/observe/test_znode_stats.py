@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
 from zkprov.observe import znode_stats
 from zkprov.observe.session import PING_XID
 from zkprov.observe.znode_stats import BATCH_XID, BatchSession, Reply

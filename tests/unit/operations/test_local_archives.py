@@ -8,10 +8,10 @@ import pytest
 from tests.unit.fake_ensemble import FixedServers, inventory_of
 from tests.unit.plans_made import plan
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.real_machines import RealMachines
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.ensemble.real.real_machines import RealMachines
+from zkprov.model.host.installed import Installed
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations import local_archives
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import Step, StepKind

@@ -21,11 +21,11 @@ from tests.unit.facts_made import (
 )
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.verdict import Purpose
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost, ReleaseSource
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.server import Role
+from zkprov.model.cluster.server import Role
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.admission import with_members_release
 from zkprov.plan.plan import Options, Plan, Refusal

@@ -23,9 +23,9 @@ from tests.unit.facts_made import (
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose
-from zkprov.model.facts import Outcome
-from zkprov.model.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
-from zkprov.model.server import HostPort, Role
+from zkprov.model.cluster.server import HostPort, Role
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.operations.remove_node.plan import RemoveRequest, plan_remove
 from zkprov.operations.restart.plan import RestartRequest, plan_restart

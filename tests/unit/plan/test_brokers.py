@@ -8,13 +8,13 @@ import pytest
 from tests.unit.facts_made import facts, healthy, host, inventory
 from tests.unit.plans_made import PROVENANCE
 from tests.unit.plans_made import plan as adding
+from zkprov.checks.dependents.kafka import brokers_know_members, controllers_know_members
 from zkprov.checks.health import check_health
-from zkprov.checks.kafka import brokers_know_members, controllers_know_members
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.dependents import PRESETS, Dependent, DependentState
-from zkprov.model.facts import Survey
-from zkprov.model.kafka import Broker, BrokerFacts, Controller, ControllerFacts, KafkaCluster, Mode
-from zkprov.model.split_brain import SideSeen, SideServer, Split
+from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState
+from zkprov.model.inventory.kafka import Broker, BrokerFacts, Controller, ControllerFacts, KafkaCluster, Mode
+from zkprov.model.repair.split_brain import SideSeen, SideServer, Split
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.remove_node.plan import RemoveRequest, plan_remove
 from zkprov.plan.brokers import brokers_elsewhere, with_brokers
 from zkprov.plan.plan import Options, Plan, Refusal

@@ -6,7 +6,7 @@ import pytest
 from tests.unit.facts_made import disk_of, healthy
 from tests.unit.fake_ensemble import inventory_of
 from zkprov.model.config.dynamic_config import parse_members
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.host_changes import with_host_changes
 from zkprov.plan.plan import ROLLING, Options, Plan, Restarted
 from zkprov.plan.step import Step, StepKind

@@ -9,16 +9,16 @@ import pytest
 
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, healthy, host
 from tests.unit.plans_made import plan
-from zkprov.checks.inventory_mismatch import settings_unlike_members
-from zkprov.ensemble.endpoints import endpoints_of
+from zkprov.checks.changes.inventory_mismatch import settings_unlike_members
+from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.inventory.super_user import hashed
-from zkprov.model.admin_access import AdminAccess
 from zkprov.model.disclosure import names_password
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Digests, Outcome
-from zkprov.model.jvm import Jvm
-from zkprov.model.server_settings import shortest_session_s
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.survey.facts import Digests, Outcome
+from zkprov.model.survey.server_settings import shortest_session_s
 from zkprov.operations.add_node.member_defaults import with_defaults
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.server_settings import with_server_settings

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from tests.unit.clients_made import look, state, system
-from zkprov.model.dependents import Watch
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.dependents import Watch
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.step import Step, StepKind
 from zkprov.plan.watching import with_watching

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from zkprov.model.quorum import Hierarchical, Majority, QuorumSystem
+from zkprov.model.cluster.quorum import Hierarchical, Majority, QuorumSystem
 from zkprov.proof.partition import EASY, Budget, GaveUp, OutOfBudget, QuorumTest, Shares, bits, share_out
 
 IDS = range(10)

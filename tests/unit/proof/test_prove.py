@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from tests.unit import brute_force as oracle
 from tests.unit.histories import History
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server, ServerAddress
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server, ServerAddress
 from zkprov.proof import exhaustive
 from zkprov.proof.partition import Budget
 from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof

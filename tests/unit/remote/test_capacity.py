@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.model.capacity import HostCapacity
+from zkprov.model.host.capacity import HostCapacity
 from zkprov.remote.capacity import edited_since, flags_in_unit
 from zkprov.remote.server_processes import process_state
 from zkprov.resources import program

@@ -11,14 +11,14 @@ import pytest
 from zkprov.hosts.ansible.events import message_of
 from zkprov.hosts.systemd_unit import render_unit
 from zkprov.hosts.templates import render_host
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
 from zkprov.model.config.secrets import shown
 from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS
 from zkprov.model.disclosure import HIDDEN, public_flag, public_text, public_url, public_value
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import Server
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.remote.disclosure import is_harmless, names_password
 from zkprov.remote.disclosure_files import is_public_variable
 from zkprov.remote.harmless_names import SETTING_NAMES

@@ -22,9 +22,9 @@ from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS, end, running_servers
-from zkprov.model.disk_mark import COPY, DISK, NOTE
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.disk_mark import COPY, DISK, NOTE
+from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.matrix(keep=20, of="actions on hosts")
 

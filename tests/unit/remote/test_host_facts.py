@@ -20,10 +20,10 @@ from hypothesis import strategies as st
 from tests.unit.observe.host import test_disk as cases
 from tests.unit.observe.host.test_disk import BOUND, DYNAMIC, STATIC, THREE, lay
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import Access, InventoryHost
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.remote import RemoteLook, look_remote
 from zkprov.resources import program

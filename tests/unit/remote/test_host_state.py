@@ -22,8 +22,8 @@ from tests.unit.remote.test_host_facts import Here, host
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.run_program import script_of
 from zkprov.hosts.local.processes import MAIN_CLASS
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.remote import RemoteLook, look_remote
 from zkprov.remote.server_owner import may_write
 

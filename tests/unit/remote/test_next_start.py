@@ -15,8 +15,8 @@ import pytest
 
 from tests.unit.remote.test_host_facts import Here
 from tests.unit.remote.test_unit_command import MAIN, Host, host
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.start_facts import StartChange, StartFacts
+from zkprov.model.host.start_facts import StartChange, StartFacts
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host import next_start as reader
 from zkprov.remote import next_start
 from zkprov.remote.start_access import MAY_READ, why_closed

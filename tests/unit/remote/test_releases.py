@@ -15,7 +15,7 @@ from zkprov.hosts.ansible import host as ansible_host
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayResult, Plays
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, NotSwitchable
-from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.operations.upgrade.steps import installed_releases
 from zkprov.remote import releases
 from zkprov.remote.host_state import Problem

@@ -21,7 +21,7 @@ from tests.unit.remote.test_host_facts import Here
 from zkprov.hosts.backup_programs import backup_program
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.inventory import Access, InventoryHost
+from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.observe.host.data_dir import bodies, find, tree_of
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.remote import look_remote

@@ -18,7 +18,7 @@ from tests.unit.remote.test_host_facts import Here
 from zkprov.hosts.backup_programs import backup_program
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS
-from zkprov.model.inventory import Access, InventoryHost
+from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.observe.host.remote import look_remote
 from zkprov.remote import backup, backup_load, host_actions, server_owner, tcp_peers
 

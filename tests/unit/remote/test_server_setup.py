@@ -13,7 +13,7 @@ import pytest
 from tests.real.driver import wait_for
 from tests.unit.another_user import UID
 from zkprov.hosts.local.processes import MAIN_CLASS
-from zkprov.model.server_setup import ServerSetup
+from zkprov.model.host.server_setup import ServerSetup
 from zkprov.observe.host.server_setup import Wanted, read_local_setup
 from zkprov.remote import server_setup
 from zkprov.remote.server_software import former_place, is_foreign_release

@@ -6,8 +6,8 @@ import pytest
 from click.testing import CliRunner
 from kazoo.hosts import collect_hosts
 
-from zkprov.cli import connect_string as command
 from zkprov.cli import zkprov
+from zkprov.cli.inspect import connect_string as command
 from zkprov.operations.connect_string.plan import LeftOut, Listed, Servers
 from zkprov.reports.connect_string import TLS_SETTINGS, connect_string, connect_string_document, notes
 

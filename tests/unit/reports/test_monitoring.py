@@ -12,10 +12,10 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.alerts import RULES, firing
 from tests.unit.facts_made import FakeSurvey, healthy, outage, woken
-from zkprov.checks.incidents import Shape
-from zkprov.checks.quorum_state import QuorumState
+from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.checks.incidents.recognize import Shape
 from zkprov.cli import zkprov
-from zkprov.cli.monitoring_options import Outlets
+from zkprov.cli.running.monitoring_options import Outlets
 from zkprov.model.errors import BadInput
 from zkprov.reports.documents import StatusDocument, status_document
 from zkprov.reports.monitoring import SHAKY_S, Changes, metrics, nagios

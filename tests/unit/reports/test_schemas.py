@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import healthy, outage
-from zkprov.cli.runbook_schemas import schemas
+from zkprov.cli.runbook.schemas import schemas
 from zkprov.reports.documents import StatusDocument, as_json, status_document
 from zkprov.reports.schemas import DOCUMENTS, schema
 
@@ -28,7 +28,7 @@ def test_no_other_schema_lies_about() -> None:
 
 @pytest.mark.parametrize("name", sorted(schemas()))
 def test_docs_hold_the_schemas_of_runbooks_as_well(name: str) -> None:
-    """Made anew by `python -m zkprov.cli.runbook_schemas docs/schema`."""
+    """Made anew by `python -m zkprov.cli.runbook.schemas docs/schema`."""
     assert (FOLDER / f"{name}.json").read_text() == schemas()[name]
 
 

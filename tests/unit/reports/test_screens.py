@@ -12,11 +12,11 @@ from tests.unit.facts_made import FakeSurvey, healthy, outage
 from tests.unit.plans_made import plan, server
 from tests.unit.runs_made import Told, whole
 from zkprov.checks.verdict import Verdict
-from zkprov.engine.events import Event
-from zkprov.engine.result import Result
-from zkprov.model.facts import Outcome
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.split_brain import SideSeen, SideServer, Split, Weighed
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
+from zkprov.model.repair.split_brain import SideSeen, SideServer, Split, Weighed
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.plan.plan import HEAL, ROLLING, Plan, Refusal, Restarted
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind

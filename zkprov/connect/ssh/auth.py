@@ -16,8 +16,8 @@ from zkprov.connect.ssh.config import SshTarget
 from zkprov.connect.ssh.errors import unreachable
 from zkprov.limited_read import check_file, read_bytes
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
 from zkprov.model.limits import KEY_FILE, TooLarge
+from zkprov.model.survey.facts import Outcome
 
 if TYPE_CHECKING:
     import paramiko

@@ -16,8 +16,8 @@ import msgspec
 
 from zkprov import debug_log
 from zkprov.debug_log import Exchange
-from zkprov.model.environment import for_others
-from zkprov.model.inventory import CONFIG_FILE, Access
+from zkprov.model.inventory.hosts import CONFIG_FILE, Access
+from zkprov.system.environment import for_others
 
 MAX_JUMPS = 8
 _TIMEOUT_S = 10.0

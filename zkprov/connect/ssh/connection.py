@@ -18,11 +18,11 @@ from zkprov.connect.ssh.auth import log_in
 from zkprov.connect.ssh.config import SshTarget
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.known_hosts import known_host
-from zkprov.model.environment import for_others
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
 from zkprov.model.limits import TooLarge
-from zkprov.model.server import HostPort
+from zkprov.model.survey.facts import Outcome
+from zkprov.system.environment import for_others
 
 if TYPE_CHECKING:
     import paramiko

@@ -29,11 +29,11 @@ from zkprov.connect.ssh.run_program import (
 )
 from zkprov.connect.ssh.sudo import FindPassword, SudoLogins
 from zkprov.debug_log import Exchange, Shown
-from zkprov.model.connection_kinds import ConnectionKind, connection_kind
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import Access, InventoryHost
-from zkprov.model.server import HostPort
+from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
+from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.survey.facts import Outcome
 from zkprov.resources import program_name
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.connect.ssh.config import SshTarget
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 
 
 def unreachable(place: SshTarget | str, outcome: Outcome, problem: str, remedy: str = "") -> UnreachableError:

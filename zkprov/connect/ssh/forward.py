@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.connect.ssh.errors import changed, printable, unreachable
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 
 if TYPE_CHECKING:
     import paramiko

@@ -18,7 +18,7 @@ import msgspec
 
 from zkprov.limited_read import read_text
 from zkprov.model.limits import KNOWN_HOSTS
-from zkprov.model.shell import shell_command
+from zkprov.model.text.shell import shell_command
 
 _HASHED = "|1|"
 

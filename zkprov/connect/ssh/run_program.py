@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from zkprov.connect.dial import MAX_ANSWER
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import PYTHON, InventoryHost
+from zkprov.model.inventory.hosts import PYTHON, InventoryHost
+from zkprov.model.survey.facts import Outcome
 
 if TYPE_CHECKING:
     import paramiko

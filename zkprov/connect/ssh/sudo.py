@@ -12,8 +12,8 @@ from collections.abc import Callable
 from zkprov.connect.ssh.errors import changed, unreachable
 from zkprov.connect.ssh.run_program import PROMPT, Answer, last_line
 from zkprov.model.errors import BadInput, UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import InventoryHost, SudoPassword
+from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
+from zkprov.model.survey.facts import Outcome
 
 FindPassword = Callable[[InventoryHost], SudoPassword | None]
 """Returns the password for a host, or None if the operator gave none. Raises `BadInput`."""

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.checks.topology import topology_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import handler_of
 from zkprov.engine.resume.run_origin import as_recorded, same_change, why_unconfirmed
-from zkprov.ensemble.ledger import RUN, Ledger, RunDocument
+from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.model.shell import shell_command
+from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import misplaced_server, out_of_bounds
 
 if TYPE_CHECKING:
     from zkprov.engine.handler import Handler
-    from zkprov.engine.journal import Journal
+    from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
 
 

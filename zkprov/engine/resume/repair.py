@@ -7,18 +7,18 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from zkprov.checks.second_voter import AwaitedVote, awaited_vote
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import PlanRun, RunContext
-from zkprov.engine.journal import Run
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
+from zkprov.engine.journal.store import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
 from zkprov.engine.resume.stopped_server import can_start, start_stopped
-from zkprov.engine.resume.uncommitted_reconfig import commit_pending, start_joiner
-from zkprov.engine.time_limit import NewLimits
-from zkprov.ensemble.endpoints import endpoints_of
-from zkprov.ensemble.moved_members import look_where_they_are
+from zkprov.engine.run.active_run import PlanRun, RunContext
+from zkprov.engine.run.time_limit import NewLimits
+from zkprov.engine.steps.uncommitted_reconfig import commit_pending, start_joiner
+from zkprov.ensemble.surveys.moved_members import look_where_they_are
+from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.engine.journal import Run
-from zkprov.ensemble.ledger import RunDocument
+from zkprov.engine.journal.store import Run
+from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step

@@ -5,15 +5,15 @@ The first server then waits for the vote of the second. So the second one gets t
 
 from __future__ import annotations
 
-from zkprov.checks.second_voter import awaited_vote, is_second_vote
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import PlanRun
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.incidents.second_voter import awaited_vote, is_second_vote
+from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.resume.stopped_server import member_serves
-from zkprov.engine.staleness import check_same_sources
+from zkprov.engine.run.active_run import PlanRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step, StepKind
 
 MANUALLY = 'to repair it manually: docs/incidents.md, "One server became two"'

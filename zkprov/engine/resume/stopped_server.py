@@ -8,16 +8,16 @@ from __future__ import annotations
 
 import contextlib
 
-from zkprov.checks.lost_quorum import ways_to_quorum
-from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.topology import how_to_bring_back, topology_of
-from zkprov.engine.active_run import PlanRun
-from zkprov.engine.former_release import next_start_differs, restore_next_start
-from zkprov.engine.other_release import report_other_release
-from zkprov.engine.time_limit import time_limit
-from zkprov.model.durations import short_duration
+from zkprov.checks.changes.lost_quorum import ways_to_quorum
+from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.other_release import report_other_release
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
 from zkprov.plan.step import Step, StepKind
 

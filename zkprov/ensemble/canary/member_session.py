@@ -10,8 +10,8 @@ from kazoo.protocol import serialization as wire
 from kazoo.security import READ_ACL_UNSAFE
 
 from zkprov.connect.dial import Unanswered
-from zkprov.model.facts import Outcome
-from zkprov.model.server import HostPort
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
 
 NODE_EXISTS = -110  # KeeperException.Code

@@ -18,8 +18,8 @@ from collections.abc import Coroutine, Sequence
 from pathlib import Path
 from typing import Any
 
-from zkprov.checks.server_reports import client_of
-from zkprov.checks.topology import topology_of
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.canary.dead_letter_file import (
     DeadLetterFile,
     FailedWrite,
@@ -32,11 +32,11 @@ from zkprov.ensemble.canary.member_session import FAILURES, Member, MemberSessio
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.view import EnsembleView
 from zkprov.inventory.source_files import absolute_sources
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import NotHealthyError, ZkprovError
-from zkprov.model.facts import Outcome, Survey
-from zkprov.model.inventory_sources import joined_sources
-from zkprov.model.server import HostPort
-from zkprov.model.server_settings import leads_without_clients
+from zkprov.model.inventory.sources import joined_sources
+from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.session import NO_NODE, ZooKeeperError
 from zkprov.observe.sessions import Loop
 

@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
+from zkprov.model.config.line_diff import line_diff
 from zkprov.model.disclosure import public_text
-from zkprov.model.line_diff import line_diff
 
 _PROJECT = re.compile(r".*/\.play-[^/]+/project/")
 """The temporary folder with the copies of all playbooks."""

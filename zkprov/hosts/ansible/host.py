@@ -24,13 +24,13 @@ from zkprov.hosts.host import (
 )
 from zkprov.hosts.private_files import ZOO_CFG, Privacy
 from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
-from zkprov.model.boot import Boot
-from zkprov.model.disk_facts import CONTROL
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.release import Release
+from zkprov.model.host.boot import Boot
+from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
 from zkprov.resources import program
 
 _COMMAND_S = 130.0

@@ -38,12 +38,12 @@ from zkprov.hosts.ansible.plain_values import as_plain_values
 from zkprov.hosts.ansible.ssh_args import VARIABLE, ssh_extra_args
 from zkprov.hosts.own_files import plain_files
 from zkprov.limited_read import read_bytes, read_tail
-from zkprov.model.environment import for_others, without_private
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
-from zkprov.model.inventory import BECOME_PASSWORD
-from zkprov.model.inventory_sources import inventory_options, joined_sources, sources_of
+from zkprov.model.inventory.hosts import BECOME_PASSWORD
+from zkprov.model.inventory.sources import inventory_options, joined_sources, sources_of
 from zkprov.model.limits import LOG_TAIL, SYSTEM_FILE
 from zkprov.resources import resource_folder
+from zkprov.system.environment import for_others, without_private
 
 TIMEOUT_S = 600.0
 # Environment variable of all processes of a play, by which those of an interrupted one are found.

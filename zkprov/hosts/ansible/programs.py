@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from threading import Event
 from typing import Any, Protocol
 
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 
 class ProgramRunner(Protocol):

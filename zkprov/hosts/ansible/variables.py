@@ -7,8 +7,8 @@ from typing import Any
 from zkprov.hosts.ansible.programs import ProgramRunner
 from zkprov.hosts.ansible.supported_pythons import supported_pythons
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import PYTHON, InventoryHost
-from zkprov.model.release import Release
+from zkprov.model.inventory.hosts import PYTHON, InventoryHost
+from zkprov.model.release.release import Release
 from zkprov.resources import program
 
 LEAST_JAVA = 11

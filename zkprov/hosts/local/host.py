@@ -28,12 +28,12 @@ from zkprov.hosts.local.server import LocalServer, disk_of
 from zkprov.hosts.private_files import ZOO_CFG, Privacy
 from zkprov.hosts.reboot import boot_here, this_machine
 from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
-from zkprov.model.boot import Boot
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.shell import shell_command
+from zkprov.model.host.boot import Boot
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.text.shell import shell_command
 from zkprov.remote import host_state, private_files, repair_files, server_files
 from zkprov.remote.file_changes import make_folders, remove_file, write_file
 from zkprov.remote.safe_files import Refused, is_private, status_of

@@ -9,9 +9,9 @@ import msgspec
 
 from zkprov.limited_read import read_text
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import STATE_FILE
-from zkprov.model.release import Release
+from zkprov.model.release.release import Release
 from zkprov.remote.file_changes import write_file
 from zkprov.remote.java import java_of
 

@@ -20,9 +20,8 @@ from zkprov.hosts.local import releases as local_releases
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, end, running_servers, server_process
 from zkprov.limited_read import read_tail
 from zkprov.model.disclosure import public_text
-from zkprov.model.environment import for_others, for_servers
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import LOG_TAIL
 from zkprov.remote.command_user import ServerFiles
 from zkprov.remote.file_changes import create_file, make_folders, remove_tree, write_file
@@ -31,6 +30,7 @@ from zkprov.remote.operator_commands import OperatorCommands
 from zkprov.remote.problem import Problem
 from zkprov.remote.safe_files import is_trusted, open_file, read_whole, status_of
 from zkprov.resources import resource_folder
+from zkprov.system.environment import for_others, for_servers
 
 CLASS_CACHES = ("-XX:AOTCache=", "-XX:SharedArchiveFile=")
 

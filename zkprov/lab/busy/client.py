@@ -20,7 +20,7 @@ from kazoo.security import OPEN_ACL_UNSAFE
 
 from zkprov.connect.digest_md5 import DigestMd5, Refused
 from zkprov.connect.tls import context_of
-from zkprov.model.tls_mode import ClientFiles
+from zkprov.model.security.tls_mode import ClientFiles
 
 NO_NODE = -101
 NODE_EXISTS = -110

@@ -14,9 +14,9 @@ from zkprov.lab.ready import mode
 from zkprov.lab.shapes.scene import Scene, logged
 from zkprov.lab.shapes.scene import names as called
 from zkprov.limited_read import read_text
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.cluster.server import Role
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import STATE_FILE
-from zkprov.model.server import Role
 
 DISK_FULL = "File too large"
 NOT_DESIGNATED = "not the designated leader"

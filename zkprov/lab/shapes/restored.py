@@ -13,7 +13,7 @@ from zkprov.lab import founding
 from zkprov.lab.lab import write_files
 from zkprov.lab.ready import mode
 from zkprov.lab.shapes.scene import Scene, names
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

@@ -8,7 +8,7 @@ from zkprov.lab.outage import make_outage
 from zkprov.lab.ready import mode
 from zkprov.lab.shapes.scene import Scene, epoch, logged, names
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 _TRIES = 6
 EPOCH_LOOP = r"Leaders epoch, \d+ is less than accepted epoch, \d+"

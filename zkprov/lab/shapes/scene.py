@@ -22,7 +22,7 @@ from zkprov.lab.ready import check_runs, mode
 from zkprov.lab.writers import Writer, await_writes, start_writer
 from zkprov.limited_read import read_tail, read_text
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import LOG_TAIL, STATE_FILE
 
 if TYPE_CHECKING:

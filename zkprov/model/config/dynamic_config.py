@@ -21,13 +21,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
+from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, PropertyLine, given_twice, last_wins, scan, trimmed
 from zkprov.model.disclosure import public_text
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import SERVER_LINES
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
-from zkprov.model.server_ids import id_in
 
 MAX_VERSION = 2**63 - 1
 NO_HOST = "localhost"

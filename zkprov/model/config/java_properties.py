@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import SETTINGS
-from zkprov.model.printable import utf16_escaped
+from zkprov.model.text.printable import utf16_escaped
 
 BYTE_ORDER_MARKS = ("\ufeff", "\u00ef\u00bb\u00bf")  # as UTF-8 text, and as the Latin-1 that Java reads
 JAVA_BLANKS = "".join(map(chr, range(33)))

@@ -12,16 +12,16 @@ from collections.abc import Callable
 
 import msgspec
 
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key, read_list
 from zkprov.model.config.java_properties import PropertyLine, entry, last_wins, notes_of_twice, scan, trimmed
 from zkprov.model.disclosure import hidden_in_comment, hide, is_harmless, public_value
 from zkprov.model.errors import BadInput
-from zkprov.model.members import Members
 
 POINTER = "dynamicConfigFile"
 SUPER_DIGEST = "DigestAuthenticationProvider.superDigest"
 """`user:base64(sha1(user:password))` of the super user."""
-# Settings that QuorumPeerConfig parses as booleans, as ints and as longs. `model/starting.py` knows
+# Settings that QuorumPeerConfig parses as booleans, as ints and as longs. `model/config/starting.py` knows
 # which releases refuse other values.
 # fmt: off
 BOOLEANS = {
@@ -132,7 +132,7 @@ def parse_zoo_cfg(text: str, place: str) -> ZooCfg:
 
     Raises BadInput, with place:line, for text that is not a properties file, for a configuration
     that ZooKeeper refuses, or if the file has both a configuration and a `dynamicConfigFile`.
-    `model/starting.py` checks the settings.
+    `model/config/starting.py` checks the settings.
     """
     cfg = scan_zoo_cfg(text, place)
     if cfg.list_line is None:

@@ -7,9 +7,9 @@ from collections.abc import Callable
 import msgspec
 
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.capacity import HostCapacity
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.capacity import HostCapacity
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.jvm import server_arguments
 from zkprov.remote.capacity import capacity
 from zkprov.resources import program

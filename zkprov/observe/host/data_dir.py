@@ -15,8 +15,8 @@ from typing import BinaryIO, cast
 
 import msgspec
 
+from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.errors import BadInput
-from zkprov.model.server_ids import id_in
 from zkprov.remote.safe_files import open_file
 from zkprov.storage.damage import DamagedData, Flaw
 from zkprov.storage.data_tree import Tree

@@ -9,20 +9,20 @@ import os
 import re
 from pathlib import Path, PureWindowsPath
 
-from zkprov.model import disk_mark
-from zkprov.model.certificates import Stores
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.config.dynamic_config import read_list, version_from_file_name
 from zkprov.model.config.java_properties import ignored_by_mark, notes_of_twice, scan
 from zkprov.model.config.jvm_flags import Flags
+from zkprov.model.config.starting import StartProblem, start_problems
 from zkprov.model.config.zoo_cfg import POINTER, ZooCfg, parse_zoo_cfg, scan_zoo_cfg
 from zkprov.model.disclosure import Withheld, public_value
-from zkprov.model.disk_facts import Disk, History, ListOnDisk
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server_ids import id_in
-from zkprov.model.starting import StartProblem, start_problems
+from zkprov.model.host import disk_mark
+from zkprov.model.host.certificates import Stores
+from zkprov.model.host.disk_facts import Disk, History, ListOnDisk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.cache import cached
 from zkprov.observe.host.files import Files, LocalFiles, NotRead
 from zkprov.observe.host.key_stores import stores_of

@@ -16,9 +16,9 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.config import jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import BadInput, UnreachableError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.installed import Installed, InstalledUnit
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.installed import Installed, InstalledUnit
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.files import MAX_BYTES
 from zkprov.resources import program
 

@@ -9,8 +9,8 @@ import msgspec
 
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.jvm import Jvm
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import jvm
 from zkprov.resources import program
 

@@ -9,8 +9,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from zkprov.model.certificates import LOCATIONS, Certificate, KeyForm, KeyStore, Stores, TrustStore, tls_settings
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.host.certificates import LOCATIONS, Certificate, KeyForm, KeyStore, Stores, TrustStore, tls_settings
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.files import Files, LocalFiles, StoreFile
 
 if TYPE_CHECKING:

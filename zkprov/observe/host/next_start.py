@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.model.errors import ZkprovError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost, ReleaseSource
-from zkprov.model.start_facts import StartChange, StartFacts
+from zkprov.model.host.start_facts import StartChange, StartFacts
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.remote.next_start import next_start_facts
 from zkprov.remote.shell_trace import SERVER_CLASS
 from zkprov.resources import program

@@ -13,8 +13,8 @@ import msgspec
 
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Reach
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Reach
 from zkprov.resources import program
 
 CONNECT_S = 2.0

@@ -16,10 +16,11 @@ from typing import Any
 import msgspec
 
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model import disk_mark
-from zkprov.model.certificates import LOCATIONS, Stores, tls_settings
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.disk_facts import (
+from zkprov.model.errors import UnreachableError
+from zkprov.model.host import disk_mark
+from zkprov.model.host.certificates import LOCATIONS, Stores, tls_settings
+from zkprov.model.host.disk_facts import (
     CONTROL,
     READS_WITHIN_S,
     TOGETHER_S,
@@ -30,9 +31,8 @@ from zkprov.model.disk_facts import (
     ProcessFacts,
     run_in_fence,
 )
-from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.disk import NEXT, read_host
 from zkprov.observe.host.files import MAX_BYTES, NOT_THERE, DataDirFacts, Errno, NotRead, StoreFile, too_large
 from zkprov.observe.host.key_stores import unread_stores, wished_stores

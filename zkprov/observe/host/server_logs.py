@@ -11,8 +11,8 @@ import msgspec
 
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import BadInput, ZkprovError
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server_failure import ServerFailure
+from zkprov.model.host.server_failure import ServerFailure
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote import server_error
 from zkprov.remote.safe_files import open_file
 from zkprov.resources import program

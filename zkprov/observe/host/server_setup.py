@@ -8,18 +8,18 @@ from typing import Any
 import msgspec
 
 from zkprov.connect.ssh.connections import Connections
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.config.dynamic_config import read_list, version_from_file_name
 from zkprov.model.config.java_properties import scan
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg, scan_zoo_cfg
 from zkprov.model.disclosure import Withheld
-from zkprov.model.disk_facts import ListOnDisk
 from zkprov.model.errors import BadInput, UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
-from zkprov.model.server_ids import id_in
-from zkprov.model.server_setup import HostSetup, OtherServer, ServerSetup, Supervised
+from zkprov.model.host.disk_facts import ListOnDisk
+from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup, Supervised
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Outcome
 from zkprov.resources import program
 
 PROGRAM = "server_setup"

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
-from zkprov.checks.inventory_mismatch import common_settings, settings_unlike_members
-from zkprov.checks.observer_masters import PORT_SETTING
-from zkprov.checks.topology import Topology
+from zkprov.checks.changes.inventory_mismatch import common_settings, settings_unlike_members
+from zkprov.checks.cluster.observer_masters import PORT_SETTING
+from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_jvms
+from zkprov.ensemble.hosts.host_files import read_jvms
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import without_passwords
-from zkprov.model.inventory import MULTI_ADDRESS_FLAG, InventoryHost
-from zkprov.model.jvm import Jvm
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.inventory.hosts import MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.observe.host.disk import ZOO_CFG
 from zkprov.operations.add_node.member_defaults import EQUAL, unequal, with_defaults
 from zkprov.operations.add_node.members_release import replace_host, take_members_release

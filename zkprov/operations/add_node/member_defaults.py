@@ -7,14 +7,14 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
-from zkprov.checks.inventory_mismatch import common_settings
-from zkprov.model.admin_access import COMMAND_URL, WITH_TLS
-from zkprov.model.adopted_settings import adopted_whitelist
+from zkprov.checks.changes.inventory_mismatch import common_settings
 from zkprov.model.config.zoo_cfg import why_not_settable
 from zkprov.model.disclosure import HIDDEN, names_password, public_flag, public_value
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.jvm import DEFAULT_MAX_BUFFER, MAX_BUFFER, Jvm, max_buffer_in
-from zkprov.model.sizes import java_size
+from zkprov.model.host.jvm import DEFAULT_MAX_BUFFER, MAX_BUFFER, Jvm, max_buffer_in
+from zkprov.model.inventory.adopted_settings import adopted_whitelist
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.admin_access import COMMAND_URL, WITH_TLS
+from zkprov.model.text.sizes import java_size
 
 EQUAL = ("tickTime", "initLimit", "syncLimit", "localSessionsEnabled")
 """Lines of zoo.cfg that must be the same on all servers, besides those that the rules decide; so must `jute.maxbuffer`."""

@@ -6,11 +6,11 @@ import secrets
 
 import msgspec
 
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_installed
+from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.model.config.secrets import Seal
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.admission import with_members_release
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN

@@ -17,9 +17,8 @@ from typing import ClassVar
 
 import msgspec
 
-from zkprov.checks.gates import serving_voters
-from zkprov.checks.health import Health
-from zkprov.checks.newcomers import (
+from zkprov.checks.changes.stop_or_remove import configuration_unknown
+from zkprov.checks.cluster.newcomers import (
     SEASON_S,
     least_season_of,
     ledger_of,
@@ -28,15 +27,16 @@ from zkprov.checks.newcomers import (
     newcomers_to_await,
     why_season_too_short,
 )
-from zkprov.checks.one_quorum import prove_step
-from zkprov.checks.stop_or_remove import configuration_unknown
+from zkprov.checks.gates.membership import serving_voters
+from zkprov.checks.gates.one_quorum import prove_step
+from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict, first_stop
-from zkprov.model.durations import short_duration
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.members import Members, Seat
-from zkprov.model.release import Release
-from zkprov.model.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums
 from zkprov.plan.admission import joiner_of, why_id_not_new
 from zkprov.plan.names import listed, names_in, quorum_size

@@ -8,19 +8,19 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
+from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.health import Health
-from zkprov.checks.inventory_mismatch import inventory_mismatches
-from zkprov.checks.topology import release_of, topology_of
 from zkprov.checks.verdict import first_stop
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.preflight import run_preflight
+from zkprov.ensemble.hosts.reachability import members_on_hosts
+from zkprov.ensemble.hosts.server_files import render_joiner
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.preflight import run_preflight
-from zkprov.ensemble.reachability import members_on_hosts
-from zkprov.ensemble.server_files import render_joiner
-from zkprov.ensemble.steady_health import steady_health
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.members_release import refuse_without_archive, take_members_release
 from zkprov.operations.add_node.plan import AddRequest, plan_add

@@ -8,12 +8,8 @@ from math import ceil
 
 import msgspec
 
-from zkprov.checks.certificates import NO_TLS
-from zkprov.checks.data_size import time_for_data_s
-from zkprov.checks.gates import serving_voters
-from zkprov.checks.health import Health
-from zkprov.checks.joiner import joiner_follows, joins_too_early
-from zkprov.checks.newcomers import (
+from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.checks.cluster.newcomers import (
     SEASON_S,
     least_season_of,
     ledger_of,
@@ -21,15 +17,20 @@ from zkprov.checks.newcomers import (
     newcomers_rule,
     why_season_too_short,
 )
-from zkprov.checks.sasl import NO_SASL
-from zkprov.checks.topology import release_of
+from zkprov.checks.cluster.topology import release_of
+from zkprov.checks.gates.joiner import joiner_follows, joins_too_early
+from zkprov.checks.gates.membership import serving_voters
+from zkprov.checks.health import Health
+from zkprov.checks.security.certificates import NO_TLS
+from zkprov.checks.security.sasl import NO_SASL
 from zkprov.checks.verdict import GateResult, Verdict, first_stop
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, StepHandler
-from zkprov.engine.run_texts import server_name
-from zkprov.engine.server_start import GLANCE_S, await_follower, start_server
-from zkprov.engine.step_tools import (
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import server_name
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.server_start import GLANCE_S, await_follower, start_server
+from zkprov.engine.steps.step_tools import (
     agreement,
     check_one_quorum,
     confirm_on_disks,
@@ -40,16 +41,15 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
-from zkprov.engine.time_limit import time_limit
-from zkprov.engine.undo import config_line_of
-from zkprov.ensemble.preflight import run_preflight
-from zkprov.ensemble.server_files import render_joiner
+from zkprov.engine.steps.undo import config_line_of
+from zkprov.ensemble.hosts.preflight import run_preflight
+from zkprov.ensemble.hosts.server_files import render_joiner
 from zkprov.hosts.host import STOP_S
-from zkprov.model.durations import short_duration
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import StaleError
-from zkprov.model.facts import Mode
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server
+from zkprov.model.survey.facts import Mode
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.undo import undo_joiner
 from zkprov.plan.admission import why_not_empty

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.run_texts import NOTHING_CHANGED
-from zkprov.engine.undo import config_line_of
-from zkprov.ensemble import reconfig
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.undo import config_line_of
+from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import InterruptedRun, NotHealthyError, UnreachableError
 from zkprov.plan.step import Step, StepKind

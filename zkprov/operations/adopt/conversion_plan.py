@@ -12,23 +12,23 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
+from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.cluster.zoo_cfg_digests import digests
+from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.next_start import why_next_start_fails
-from zkprov.checks.server_reports import reported_release
-from zkprov.checks.zoo_cfg_digests import digests
-from zkprov.model.adopted_settings import LISTEN_ON_ALL
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Server, loopback
+from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.config.java_properties import entry
+from zkprov.model.config.starting import start_problems
 from zkprov.model.config.zoo_cfg import POINTER, RULES, scan_zoo_cfg
-from zkprov.model.disk_facts import Disk, ListOnDisk
-from zkprov.model.facts import Conf, Outcome, ServerFacts, Survey
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import ClientAddress, Server, loopback
-from zkprov.model.server_ids import USUAL_IDS
-from zkprov.model.standalone import QuorumPorts
-from zkprov.model.starting import start_problems
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.layout import Layout
+from zkprov.model.host.standalone import QuorumPorts
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Conf, Outcome, ServerFacts, Survey
 from zkprov.operations.adopt.findings import AdoptionGaps, find_gaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
 from zkprov.operations.adopt.plan import COMMAND, ZOO_CFG, files_made_private, refuse_obstacles

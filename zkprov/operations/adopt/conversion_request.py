@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from zkprov.checks.server_reports import reported_release
-from zkprov.checks.standalone import lone_standalone
+from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.reconfig import why_no_right
+from zkprov.ensemble.write.reconfig import why_no_right
 from zkprov.inventory.super_user import super_settings
-from zkprov.model.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.errors import ZkprovError
-from zkprov.model.facts import ServerFacts, Survey
-from zkprov.model.layout import Layout
-from zkprov.model.standalone import QuorumPorts
+from zkprov.model.host.layout import Layout
+from zkprov.model.host.standalone import QuorumPorts
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.conversion_plan import ConversionRequest, plan_conversion
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance

@@ -6,21 +6,21 @@ import contextlib
 
 import msgspec
 
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.closing_events import emit_run_ended
-from zkprov.engine.gates import GateFailed
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.engine.admission.open_run import unfinished
+from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.handler import Handler
-from zkprov.engine.journal import Run
-from zkprov.engine.open_run import unfinished
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import remedy_of, stop_text
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
-from zkprov.engine.staleness import check_same_sources
+from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.ledger_entries import OpenRun
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.operations.adopt.conversion_steps import ConversionSteps, serves_as_member
 from zkprov.operations.adopt.plan import COMMAND
 from zkprov.plan.options import check_options

@@ -10,21 +10,21 @@ from collections.abc import Callable
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.server_reports import is_standalone, leads
-from zkprov.checks.topology import topology_of
+from zkprov.checks.cluster.server_reports import is_standalone, leads
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.checks.zoo_cfg_digests import renewed
-from zkprov.engine.active_run import PlanRun, RunContext
-from zkprov.engine.former_release import next_start_differs, restore_next_start
-from zkprov.engine.server_start import GLANCE_S, StartWatch, log_of
-from zkprov.engine.step_tools import take_fence
-from zkprov.engine.time_limit import time_limit
+from zkprov.engine.run.active_run import PlanRun, RunContext
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_of
+from zkprov.engine.steps.step_tools import take_fence
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S
-from zkprov.model.backup import BackupInfo, name_of
-from zkprov.model.durations import short_duration
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
-from zkprov.model.facts import ServerFacts
+from zkprov.model.repair.backup import BackupInfo, name_of
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.conversion_plan import MYID
 from zkprov.operations.adopt.conversion_request import request_conversion
 from zkprov.operations.adopt.steps import settings_of

@@ -7,23 +7,23 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
-from zkprov.checks.configuration_gates import reverted
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import is_standalone, reported_release
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.configuration import reverted
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import is_standalone, reported_release
-from zkprov.checks.topology import Topology
-from zkprov.model.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, OPENED, WHITELIST
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.config.dynamic_config import is_list_key
 from zkprov.model.config.zoo_cfg import POINTER, RULES, SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Outcome, ServerFacts, Survey
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.own_line import means_itself
-from zkprov.model.release import Release
-from zkprov.model.server import WILDCARDS
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, OPENED, WHITELIST
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.own_line import means_itself
 
 WORDS = ("srvr", "mntr", "conf", "cons")
 """The four-letter words that a survey uses."""

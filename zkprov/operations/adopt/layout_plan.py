@@ -10,14 +10,14 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
+from zkprov.checks.cluster.releases import needs_setting, running_releases
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
-from zkprov.checks.next_start import why_next_start_fails
-from zkprov.checks.releases import needs_setting, running_releases
-from zkprov.checks.topology import Topology
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.release import TABLE, Release, why_refused
-from zkprov.model.upgrade_path import path_to_changes, upgrade_path
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import TABLE, Release, why_refused
+from zkprov.model.release.upgrade_path import path_to_changes, upgrade_path
 from zkprov.operations.adopt.layout_texts import missing_lines, notes_about
 from zkprov.plan.names import names_in
 from zkprov.plan.plan import Refusal

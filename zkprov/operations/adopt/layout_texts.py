@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.layout import Layout
-from zkprov.model.release import Release, concerns
-from zkprov.model.upgrade_path import may_upgrade
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release, concerns
+from zkprov.model.release.upgrade_path import may_upgrade
 
 REVERT = "zkprov adopt --revert"
 

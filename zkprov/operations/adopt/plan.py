@@ -16,24 +16,24 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.electorate import servers_of
-from zkprov.checks.gates import serving_voters
+from zkprov.checks.changes.stop_or_remove import configuration_unknown
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.zoo_cfg_digests import digests
+from zkprov.checks.gates.membership import serving_voters
+from zkprov.checks.gates.one_quorum import state_within_step
+from zkprov.checks.gates.own_disk import how_to_find_server
 from zkprov.checks.health import Health
-from zkprov.checks.one_quorum import state_within_step
-from zkprov.checks.own_disk import how_to_find_server
-from zkprov.checks.releases import running_releases
-from zkprov.checks.stop_or_remove import configuration_unknown
 from zkprov.checks.verdict import Verdict
-from zkprov.checks.zoo_cfg_digests import digests
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import names_password
-from zkprov.model.inventory import STOPPED, SUPER_PASSWORD, Inventory
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.release import TABLE, Release
-from zkprov.model.shell import shell_command
-from zkprov.model.upgrade_path import may_upgrade
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import STOPPED, SUPER_PASSWORD, Inventory
+from zkprov.model.release.release import TABLE, Release
+from zkprov.model.release.upgrade_path import may_upgrade
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
 from zkprov.operations.proved_steps import as_proofs, make_step, unproved, with_wait

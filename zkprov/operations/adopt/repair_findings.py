@@ -8,8 +8,8 @@ from itertools import combinations
 
 import msgspec
 
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.overwritten import (
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.overwritten import (
     configs_seen,
     confirmed_version,
     has_static_file,
@@ -17,16 +17,16 @@ from zkprov.checks.overwritten import (
     started_static,
     started_with_file,
 )
-from zkprov.checks.releases import running_releases
-from zkprov.checks.server_reports import leads, list_on_disk, names_us, reported_list, reported_release
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.server_reports import leads, list_on_disk, names_us, reported_list, reported_release
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.operations.adopt.findings import WORDS, missing_settings, missing_whitelist
 
 MOST_VOTERS = 16

@@ -17,9 +17,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
-from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.overwritten import (
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.overwritten import (
     confirmed_version,
     has_static_file,
     has_static_leader,
@@ -27,14 +26,15 @@ from zkprov.checks.overwritten import (
     overwritten,
     second_side,
 )
-from zkprov.checks.server_reports import list_on_disk, member_at, own_list
-from zkprov.checks.topology import ServerStanding, Topology, topology_of
-from zkprov.checks.zoo_cfg_digests import digests
+from zkprov.checks.cluster.server_reports import list_on_disk, member_at, own_list
+from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
+from zkprov.checks.cluster.zoo_cfg_digests import digests
+from zkprov.checks.health import Health
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.quorum import tolerated_failures
-from zkprov.model.shell import shell_command
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.plan import COMMAND, ONCE_FIXED, refuse_other_manager
 from zkprov.operations.adopt.repair_findings import (
     Damage,

@@ -6,26 +6,26 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import PurePosixPath
 
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.overwritten import overwritten
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import check_health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.overwritten import overwritten
-from zkprov.checks.topology import Topology, topology_of
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
-from zkprov.ensemble.reconfig import NO_RIGHT, why_no_right
-from zkprov.ensemble.tasks import at_once
+from zkprov.ensemble.write.reconfig import NO_RIGHT, why_no_right
 from zkprov.inventory.super_user import USER, acting_credential, algorithm_of, hashed, super_settings
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.facts import ServerFacts, Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.repair_findings import Digest, Rights, may_have_stranded_writes, right_config
 from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
+from zkprov.system.tasks import at_once
 
 
 def request_repair(ensemble: Ensemble, survey: Survey, made: Provenance, options: Options) -> Plan | Refusal | None:

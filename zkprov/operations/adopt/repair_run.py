@@ -6,21 +6,21 @@ import contextlib
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.unread_hosts import how_to_reach
+from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.unread_hosts import how_to_reach
-from zkprov.checks.zoo_cfg_digests import renewed
-from zkprov.engine.closing_events import emit_run_ended
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.journal import Run
-from zkprov.engine.open_run import unfinished
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import remedy_of, stop_text
+from zkprov.engine.admission.open_run import unfinished
+from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.admission.write_access import paused
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
-from zkprov.engine.staleness import check_same_sources
-from zkprov.engine.write_access import paused
+from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
-from zkprov.model.ledger_entries import OpenRun
+from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.operations.adopt.plan import COMMAND
 from zkprov.operations.adopt.repair_request import request_repair
 from zkprov.operations.adopt.repair_steps import RepairSteps

@@ -8,29 +8,28 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import cached_property
 
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
+from zkprov.checks.cluster.server_reports import has_list_on_disk, leads
+from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.gates.next_start import GATE as NEXT_START
+from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import check_health
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.next_start import GATE as NEXT_START
-from zkprov.checks.next_start import why_next_start_fails
-from zkprov.checks.overwritten import other_danger, second_side, started_static
-from zkprov.checks.server_reports import has_list_on_disk, leads
-from zkprov.checks.topology import how_to_bring_back, topology_of
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import LOOK_S, PlanRun, RunContext
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.other_release import report_other_release
-from zkprov.engine.server_start import START_S, StartWatch
-from zkprov.engine.step_tools import agreement, take_fence
-from zkprov.engine.time_limit import time_limit
-from zkprov.ensemble.tasks import at_once
+from zkprov.engine.run.active_run import LOOK_S, PlanRun, RunContext
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.other_release import report_other_release
+from zkprov.engine.steps.server_start import START_S, StartWatch
+from zkprov.engine.steps.step_tools import agreement, take_fence
 from zkprov.hosts.host import STOP_S, Host
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import HIDDEN
-from zkprov.model.durations import short_duration
 from zkprov.model.errors import NotHealthyError, StaleError
-from zkprov.model.facts import Survey
-from zkprov.model.members import Members
-from zkprov.model.release import Release
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Survey
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.plan import COMMAND
 from zkprov.operations.adopt.repair_findings import has_dynamic_leader, lacks_config, smallest_quorum
 from zkprov.operations.adopt.repair_request import newest_history, super_digest
@@ -38,6 +37,7 @@ from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.start_checks import PlannedStart
 from zkprov.plan.step import Step, StepKind
+from zkprov.system.tasks import at_once
 
 REPAIRED = "R10 zoo.cfg"
 

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from zkprov.checks.releases import running_releases
-from zkprov.checks.topology import Topology, release_of, topology_of
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.reconfig import why_no_right
-from zkprov.ensemble.steady_health import steady_health
-from zkprov.ensemble.tasks import at_once
-from zkprov.ensemble.write_session import acting_session
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.write.reconfig import why_no_right
+from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import ZkprovError
-from zkprov.model.layout import Layout
-from zkprov.model.release import Release
+from zkprov.model.host.layout import Layout
+from zkprov.model.release.release import Release
 from zkprov.operations.adopt.conversion_request import request_conversion
 from zkprov.operations.adopt.findings import find_gaps, members_behind
 from zkprov.operations.adopt.layout_plan import repairs_mixed_releases
@@ -25,6 +24,7 @@ from zkprov.operations.adopt.repair_request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.remove_node.request import live_members
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.system.tasks import at_once
 
 
 def request_adopt(

@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
+from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync
+from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.health import Health
-from zkprov.checks.releases import running_releases
-from zkprov.checks.stop_or_remove import configuration_unknown, member_named, voters_in_sync
-from zkprov.model.inventory import Inventory
-from zkprov.model.layout import Layout
-from zkprov.model.release import Release
-from zkprov.model.upgrade_path import may_step
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_step
 from zkprov.operations.proved_steps import with_wait
 from zkprov.operations.restart.plan import RestartRequest, in_restart_order, notes_of, restart_step, why_no_quorum_left
 from zkprov.operations.upgrade.plan import unreadable_features

@@ -8,28 +8,28 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
 from zkprov.checks.health import Health
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.topology import how_to_bring_back, topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import aborted_result
-from zkprov.engine.active_run import ActiveRun, PlanRun
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import StepHandler, nothing_to_undo
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import server_name
-from zkprov.engine.server_start import log_of
-from zkprov.engine.step_tools import agreement, confirm_on_disks, live_of, take_fence
-from zkprov.ensemble import reconfig
-from zkprov.ensemble.reconfig_rights import rights_remedy
+from zkprov.engine.journal.result import Result
+from zkprov.engine.run.active_run import ActiveRun, PlanRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import server_name
+from zkprov.engine.steps.server_start import log_of
+from zkprov.engine.steps.step_tools import agreement, confirm_on_disks, live_of, take_fence
+from zkprov.ensemble.write import reconfig
+from zkprov.ensemble.write.reconfig_rights import rights_remedy
 from zkprov.hosts.host import Host
 from zkprov.inventory.super_user import super_settings
+from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, ZkprovError
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.findings import known_settings, members_behind
 from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
 from zkprov.operations.adopt.undo import undo_adoption, unfinished_adoption

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.run_texts import NOTHING_CHANGED
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.operations.restart.undo import restart_as_before
 from zkprov.plan.plan import Plan, Restarted
 from zkprov.plan.step import Step, StepKind

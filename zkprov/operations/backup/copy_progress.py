@@ -6,11 +6,11 @@ import contextlib
 import threading
 from collections.abc import Iterator, Sequence
 
-from zkprov.engine.progress import Meters
-from zkprov.ensemble.tasks import THREADS, Tasks
+from zkprov.engine.journal.progress import Meters
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import ZkprovError
+from zkprov.system.tasks import THREADS, Tasks
 
 PHASE = "copying the data"
 ASK_EVERY_S = 1.0

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.checks.backups import Check, check_loaded_backup, named_source, newest_first
+from zkprov.checks.changes.backups import Check, check_loaded_backup, named_source, newest_first
 from zkprov.checks.health import Condition, Health
-from zkprov.engine.progress import UNREAD, Meters
+from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
-from zkprov.model.backup import Backup, LoadResult
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
+from zkprov.model.repair.backup import Backup, LoadResult
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import make_backup

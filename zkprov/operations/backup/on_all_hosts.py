@@ -11,10 +11,10 @@ from queue import Empty, SimpleQueue
 from typing import TypeVar
 
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.tasks import THREADS, Tasks
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, ZkprovError
+from zkprov.system.tasks import THREADS, Tasks
 
 T = TypeVar("T")
 

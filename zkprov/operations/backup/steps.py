@@ -10,7 +10,8 @@ A backup takes no fence, because it changes nothing that a run relies on. A lock
 backups apart.
 
 ZooKeeper 3.6 may log transactions twice under load. When they are applied again, the data already contains later ones, and the digests in
-the log differ. So a copy with mismatches and such transactions is loaded again without them (`checks/backups.py`). It is sound if no
+the log differ. So a copy with mismatches and such transactions is loaded again without them
+(`checks/changes/backups.py`). It is sound if no
 mismatch is counted then, and both loads have the same result.
 """
 
@@ -23,16 +24,16 @@ from functools import partial
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.backups import data_source
+from zkprov.checks.changes.backups import data_source
 from zkprov.checks.health import Health
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.progress import UNREAD, Meters
+from zkprov.engine.journal.progress import UNREAD, Meters
+from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
-from zkprov.model.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
-from zkprov.model.facts import ServerFacts
+from zkprov.model.repair.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup

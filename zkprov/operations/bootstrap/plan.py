@@ -11,14 +11,14 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server
-from zkprov.model.server_ids import USUAL_IDS
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.survey.facts import Outcome
 from zkprov.plan.admission import folders_text, why_not_empty
 from zkprov.plan.plan import Refusal
 

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from zkprov.checks.certificates import founders_certificates
 from zkprov.checks.health import check_health
-from zkprov.ensemble.clock import sleep
+from zkprov.checks.security.certificates import founders_certificates
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_stores
-from zkprov.ensemble.server_files import with_super_user
+from zkprov.ensemble.hosts.host_files import read_stores
+from zkprov.ensemble.hosts.server_files import with_super_user
 from zkprov.inventory.super_user import SETTING, credential_of
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting
 from zkprov.operations.bootstrap.steps import FOUNDER_S
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN, as_command
+from zkprov.system.clock import sleep
 
 LOOK_S = 0.5
 """Seconds between two surveys of servers that run, but do not serve yet."""

@@ -11,25 +11,25 @@ from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
-from zkprov.checks.gates import serving_voters
+from zkprov.checks.cluster.newcomers import disks_of
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import check_health
-from zkprov.checks.newcomers import disks_of
-from zkprov.checks.topology import Topology, topology_of
-from zkprov.engine.active_run import BaseRun
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import remedy_of
+from zkprov.engine.journal.result import Result
+from zkprov.engine.run.active_run import BaseRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_of
+from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
-from zkprov.engine.server_start import GLANCE_S, StartWatch
-from zkprov.engine.time_limit import TimeLimit
-from zkprov.ensemble.ledger import Ledger
-from zkprov.ensemble.server_files import render_first_server
-from zkprov.ensemble.write_session import ledger_writer
+from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
+from zkprov.ensemble.hosts.server_files import render_first_server
+from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts.host import STOP_S, Host
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.facts import Mode
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server
+from zkprov.model.survey.facts import Mode
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
 from zkprov.plan.plan import Options, Refusal

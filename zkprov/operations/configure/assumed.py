@@ -6,13 +6,13 @@ import re
 
 import msgspec
 
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.config.jaas import jaas
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server
-from zkprov.model.server_ids import USUAL_IDS
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 
 RELEASE = "3.9.5"
 """The release of a preview if the inventory names none."""

@@ -9,13 +9,13 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.model.config import jaas
+from zkprov.model.config.line_diff import line_diff
 from zkprov.model.config.secrets import ANOTHER, shown, shown_beside, unsealed
 from zkprov.model.config.zoo_cfg import BOOLEANS, scan_zoo_cfg
 from zkprov.model.disclosure import HIDDEN, names_password
 from zkprov.model.errors import BadInput
-from zkprov.model.installed import Installed
-from zkprov.model.line_diff import line_diff
-from zkprov.model.release import Release
+from zkprov.model.host.installed import Installed
+from zkprov.model.release.release import Release
 
 ZOO_CFG, FLAGS, LOGBACK, MY_ID, JAAS = "zoo.cfg", "jvm_flags", "logback.xml", "myid", jaas.NAME
 LOG4J = "log4j.properties"

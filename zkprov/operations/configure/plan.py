@@ -7,19 +7,19 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.changes.leader_handover import leader_in
+from zkprov.checks.cluster.server_reports import leads, member_at, reports_mode
+from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.leader_handover import leader_in
-from zkprov.checks.server_reports import leads, member_at, reports_mode
-from zkprov.checks.topology import ServerStanding, Topology
-from zkprov.model.adopted_settings import may_be_adopted
+from zkprov.model.cluster.server import Server
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Fact, ServerFacts
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import SUPER_PASSWORD, InventoryHost
-from zkprov.model.release import Release
-from zkprov.model.server import Server
+from zkprov.model.host.installed import Installed
+from zkprov.model.inventory.adopted_settings import may_be_adopted
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
     MY_ID,
     RELEASE,

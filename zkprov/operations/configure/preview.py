@@ -10,18 +10,18 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.checks.cluster.topology import release_of
+from zkprov.checks.gates.rendered_config import Violation, check_rendered_files
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.rendered_config import Violation, check_rendered_files
-from zkprov.checks.topology import release_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_installed
+from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.hosts.templates import render_host
 from zkprov.model.config.jaas import NAME as JAAS
+from zkprov.model.config.line_diff import line_diff
 from zkprov.model.config.secrets import Seal, shown, shown_beside
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import SUPER_PASSWORD, Inventory, InventoryHost
-from zkprov.model.line_diff import line_diff
-from zkprov.model.release import Release
+from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
+from zkprov.model.release.release import Release
 from zkprov.operations.configure.assumed import assume, assume_release
 from zkprov.operations.configure.request import HostFiles, host_of, render_files
 

@@ -7,25 +7,25 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.topology import release_of
+from zkprov.checks.gates.own_disk import how_to_find_server
+from zkprov.checks.gates.rendered_config import Violation, joiner_list
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.own_disk import how_to_find_server
-from zkprov.checks.rendered_config import Violation, joiner_list
-from zkprov.checks.topology import release_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_installed
-from zkprov.ensemble.server_files import render_checked
-from zkprov.ensemble.watch import Watcher
+from zkprov.ensemble.hosts.host_files import read_installed
+from zkprov.ensemble.hosts.server_files import render_checked
+from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.hosts.systemd_unit import OURS, render_unit
-from zkprov.model.adopted_settings import WHITELIST, adopted_whitelist, words_in
+from zkprov.model.cluster.server import Server
 from zkprov.model.config.secrets import Seal
-from zkprov.model.disk_facts import CONTROL
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Fact, Outcome, ServerFacts
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.release import Release
-from zkprov.model.server import Server
+from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.host.installed import Installed
+from zkprov.model.inventory.adopted_settings import WHITELIST, adopted_whitelist, words_in
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 from zkprov.operations.configure.assumed import listed_release
 from zkprov.operations.configure.diff import OF_START, UNIT, WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, member_on

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers import Questions
-from zkprov.model.clients import Clients, ServerSessions, is_uneven
 from zkprov.model.errors import ZkprovError
-from zkprov.model.facts import ServerFacts
-from zkprov.model.server_settings import leads_without_clients
+from zkprov.model.survey.clients import Clients, ServerSessions, is_uneven
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.target import Target
 from zkprov.operations.connect_string.plan import choose_servers, client_addresses_differ, why_no_string
 from zkprov.operations.connect_string.request import wanted_by

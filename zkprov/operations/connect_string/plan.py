@@ -11,16 +11,16 @@ from collections.abc import Mapping
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import client_of
-from zkprov.checks.topology import ServerStanding, Topology
 from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, loopback
 from zkprov.model.errors import NotHealthyError, Unsafe, ZkprovError
-from zkprov.model.facts import ServerFacts
-from zkprov.model.ledger_entries import GONE
-from zkprov.model.members import Members
-from zkprov.model.server import WILDCARDS, ClientAddress, HostPort, Server, loopback
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.ledger_entries import GONE
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind

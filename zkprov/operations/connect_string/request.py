@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.ensemble.clock import sleep
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger import RUN, RunDocument
-from zkprov.ensemble.watch import Watcher
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.server import HostPort
+from zkprov.ensemble.ledger.store import RUN, RunDocument
+from zkprov.ensemble.surveys.watch import Watcher
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations.connect_string.plan import LastRun, Servers, Wanted, choose_servers, why_no_string
 from zkprov.plan.plan import FORMAT
+from zkprov.system.clock import sleep
 
 ELECTION_S = 10.0
 """How long to wait for a leader. Changes and restarts cause elections."""

@@ -12,11 +12,11 @@ from zkprov.connect.names import addresses_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines import over_ssh
 from zkprov.inventory.read import read_inventory
+from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.facts import ServerFacts
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import WILDCARDS, HostPort, Server, loopback
-from zkprov.model.server_setup import HostSetup, ServerSetup
+from zkprov.model.host.server_setup import HostSetup, ServerSetup
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.server_setup import Wanted, read_local_setup, read_remote_setup
 from zkprov.observe.target import is_local_address
 from zkprov.operations.discover.matching import matching_servers

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from zkprov.model.printable import printable
-from zkprov.model.shell import shell_command
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.discover.plan import Draft
 
 WIDTH = 100

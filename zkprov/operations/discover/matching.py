@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from zkprov.model.server import WILDCARDS, HostPort, Server, loopback
-from zkprov.model.server_setup import HostSetup, ServerSetup
+from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
+from zkprov.model.host.server_setup import HostSetup, ServerSetup
 
 
 def server_on(host: HostSetup, line: Server | None, client: HostPort | None) -> ServerSetup | None:

@@ -10,12 +10,12 @@ from typing import Any
 
 import msgspec
 
-from zkprov.model.adopted_settings import LISTEN_ON_ALL, adopted_settings
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import WILDCARDS, loopback
 from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
-from zkprov.model.inventory import STOPPED, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import WILDCARDS, loopback
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings
+from zkprov.model.inventory.hosts import STOPPED, InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.operations.add_node.member_defaults import plain
 from zkprov.operations.discover.releases import missing_checksum, needed_releases, release_entries
 from zkprov.operations.discover.start_commands import COMMANDS, commands_of, why_no_commands

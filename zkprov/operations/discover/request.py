@@ -8,18 +8,18 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from zkprov.checks.topology import ServerStanding, Topology, topology_of
+from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.templates import DEFAULTS, OF_VOTERS
 from zkprov.inventory.ansible import OPENINGS
 from zkprov.inventory.validators import READERS
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.facts import ServerFacts
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort, Server
-from zkprov.model.server_setup import HostSetup
-from zkprov.model.shell import shell_command
+from zkprov.model.host.server_setup import HostSetup
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.server_setup import Wanted
 from zkprov.operations.discover.host_reader import HostReader, Hosts, Known, only_server, read_hosts, wanted_for
 from zkprov.operations.discover.matching import server_on

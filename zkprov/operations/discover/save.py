@@ -8,7 +8,7 @@ from pathlib import Path
 
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.discover.plan import Draft, Wish, WrongValue, wrong_values
 from zkprov.operations.discover.request import Found
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import shlex
 
-from zkprov.model.server_setup import ServerSetup, Supervised
-from zkprov.model.shell import WITHHELD, shell_command
+from zkprov.model.host.server_setup import ServerSetup, Supervised
+from zkprov.model.text.shell import WITHHELD, shell_command
 
 COMMANDS = ("start_command", "stop_command", "is_active_command")
 

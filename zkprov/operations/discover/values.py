@@ -10,17 +10,17 @@ from typing import Any
 
 import msgspec
 
-from zkprov.model import sasl
-from zkprov.model.certificates import client_tls, quorum_tls
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.config.zoo_cfg import RULES, SUPER_DIGEST, why_not_settable
 from zkprov.model.disclosure import HIDDEN
-from zkprov.model.facts import ServerFacts
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.own_line import means_itself
-from zkprov.model.server import WILDCARDS, Server, loopback
-from zkprov.model.server_setup import HostSetup, ServerSetup
-from zkprov.model.tls_mode import SUPER_DN, TlsMode
+from zkprov.model.host.certificates import client_tls, quorum_tls
+from zkprov.model.host.server_setup import HostSetup, ServerSetup
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security import sasl
+from zkprov.model.security.tls_mode import SUPER_DN, TlsMode
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.own_line import means_itself
 from zkprov.operations.add_node.member_defaults import plain
 
 Values = dict[str, Any]

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.events import Event
-from zkprov.engine.zkprov_process import GIVE_UP_S, Child, end_all
-from zkprov.model.clients import Clients
+from zkprov.engine.child_process import GIVE_UP_S, Child, end_all
+from zkprov.engine.journal.events import Event
 from zkprov.model.errors import BadInput
+from zkprov.model.survey.clients import Clients
 from zkprov.operations.fleet.plan import FleetOptions, may_begin
 from zkprov.plan.plan import Plan, Refusal
 

@@ -9,11 +9,11 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Health
-from zkprov.checks.leaders import deposed_limit_s
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.watch import AGAIN_S, Watcher
+from zkprov.ensemble.surveys.watch import AGAIN_S, Watcher
 from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.observe.sessions import Loop

@@ -13,19 +13,20 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov import __version__
+from zkprov.checks.cluster.topology import live_list
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.topology import live_list
-from zkprov.engine.events import Events
-from zkprov.engine.journal import Journal
-from zkprov.ensemble import acls, reconfig
-from zkprov.ensemble.endpoints import endpoints_of
+from zkprov.engine.journal.events import Events
+from zkprov.engine.journal.store import Journal
+from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger_protection import CLOSED
+from zkprov.ensemble.ledger.protection import CLOSED
+from zkprov.ensemble.write import reconfig
+from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.inventory.identities import identities_of
-from zkprov.model.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
 from zkprov.plan.plan import GRANT, Options
 from zkprov.plan.provenance import Provenance, Request, plan_of
 from zkprov.plan.run_state import State

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 
 import msgspec
 
-from zkprov.checks.misplaced_brokers import brokers_on, brokers_to_restart
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import ActiveRun
-from zkprov.ensemble.dependents import watch_kafka
-from zkprov.model.facts import Survey
-from zkprov.model.kafka import RegisteredBroker
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.incidents.misplaced_brokers import brokers_on, brokers_to_restart
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.ensemble.surveys.dependents import watch_kafka
+from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.heal.plan import split_of
 from zkprov.plan.plan import Plan
 

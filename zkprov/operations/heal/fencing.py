@@ -12,22 +12,22 @@ from itertools import chain
 
 import msgspec
 
-from zkprov.checks.electorate import servers_of
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.server_reports import member_at
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.one_quorum import one_quorum, state_within_step
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import newcomers_rule
-from zkprov.checks.one_quorum import one_quorum, state_within_step
-from zkprov.checks.releases import running_releases
-from zkprov.checks.server_reports import member_at
-from zkprov.checks.sides import Side
-from zkprov.checks.topology import Topology, topology_of
+from zkprov.checks.incidents.sides import Side
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Fact, Outcome, ServerFacts
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.server import Server
-from zkprov.model.shell import shell_command
-from zkprov.model.split_brain import SideSeen, SideServer
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.repair.split_brain import SideSeen, SideServer
+from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.proposal import identity_text, in_words
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import Refusal, Restarted

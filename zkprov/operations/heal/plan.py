@@ -11,17 +11,17 @@ from collections.abc import Sequence, Set
 
 import msgspec
 
-from zkprov.checks.gates import serving_voters
+from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.cluster.server_reports import member_at, own_list
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import newcomers_rule
-from zkprov.checks.server_reports import member_at, own_list
-from zkprov.checks.sides import Side, possible_sides
-from zkprov.checks.topology import Topology, topology_of
-from zkprov.model.durations import short_duration
-from zkprov.model.facts import Outcome, ServerFacts, Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.quorum import tolerated_failures
-from zkprov.model.split_brain import Split, Weighed
+from zkprov.checks.incidents.sides import Side, possible_sides
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.repair.split_brain import Split, Weighed
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.heal.fencing import Fencing, HealRequest
 from zkprov.operations.heal.proposal import Proposal, histories_differ, identity_text
 from zkprov.plan.brokers import CLIENT_NOTE, brokers_elsewhere

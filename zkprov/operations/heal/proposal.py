@@ -12,10 +12,10 @@ from collections.abc import Mapping, Sequence, Set
 import msgspec
 
 from zkprov.checks.health import Health
-from zkprov.checks.sides import Side
-from zkprov.model.durations import utc
-from zkprov.model.facts import LASTING, Identity
-from zkprov.model.split_brain import Weighed
+from zkprov.checks.incidents.sides import Side
+from zkprov.model.repair.split_brain import Weighed
+from zkprov.model.survey.facts import LASTING, Identity
+from zkprov.model.text.durations import utc
 
 NOBODY = 2**62
 """The start of a side's history if it has no permanent znode: later than all others."""

@@ -7,27 +7,27 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.digests import GATE as DIGESTS
-from zkprov.checks.digests import awaits_digest
+from zkprov.checks.cluster.observer_masters import leader_followed
+from zkprov.checks.cluster.server_reports import member_at, own_list
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unread_hosts import how_to_reach
+from zkprov.checks.gates.digests import GATE as DIGESTS
+from zkprov.checks.gates.digests import awaits_digest
+from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.incidents import Shape
-from zkprov.checks.leaders import one_leader
-from zkprov.checks.observer_masters import leader_followed
-from zkprov.checks.server_reports import member_at, own_list
-from zkprov.checks.sides import LETTERS, Side, by_data, sides_of
-from zkprov.checks.topology import Topology
-from zkprov.checks.unread_hosts import how_to_reach
+from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.sides import LETTERS, Side, by_data, sides_of
 from zkprov.checks.verdict import Verdict
-from zkprov.engine.journal import Journal
-from zkprov.ensemble.dependents import watch_brokers
+from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.next_digest import cause_digest
 from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.surveys.dependents import watch_brokers
+from zkprov.ensemble.surveys.next_digest import cause_digest
 from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
-from zkprov.model.facts import Identity, ServerFacts, Survey
-from zkprov.model.split_brain import BY_DATA
+from zkprov.model.repair.split_brain import BY_DATA
+from zkprov.model.survey.facts import Identity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text, propose

@@ -7,21 +7,21 @@ from functools import partial
 
 import msgspec
 
-from zkprov.checks.digest_comparison import DIGEST_EVERY
+from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.closing_events import emit_run_ended
-from zkprov.engine.gates import GateFailed
+from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.admission.write_access import paused
 from zkprov.engine.handler import Handler, StepHandler, only_without_leader
-from zkprov.engine.journal import Run
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import remedy_of, stop_text
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
-from zkprov.engine.staleness import check_same_sources
-from zkprov.engine.step_tools import confirm_on_disks, live_of
-from zkprov.engine.write_access import paused
-from zkprov.ensemble.endpoints import endpoints_of
-from zkprov.ensemble.ledger import Ledger
+from zkprov.engine.steps.closing_events import emit_run_ended
+from zkprov.engine.steps.step_tools import confirm_on_disks, live_of
+from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.operations.heal.brokers import keep_brokers
 from zkprov.operations.heal.request import look_at_sides

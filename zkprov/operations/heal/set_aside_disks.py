@@ -18,16 +18,16 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.journal import Journal, Run
-from zkprov.engine.result import Result
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Journal, Run
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger import Ledger
-from zkprov.ensemble.write_session import acting_session
+from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import checked_label, folders_of, place_aside
-from zkprov.model.backup import name_of
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.backup import name_of
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.plan import split_of
 from zkprov.operations.heal.proposal import histories_differ
 from zkprov.plan.bounds import unsafe_name_in

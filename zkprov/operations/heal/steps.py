@@ -13,28 +13,28 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.data_size import time_for_data_s
+from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.checks.cluster.topology import release_of, topology_of
+from zkprov.checks.gates.leaders import leaders_of
+from zkprov.checks.gates.one_quorum import one_quorum
+from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
-from zkprov.checks.leaders import leaders_of
-from zkprov.checks.one_quorum import one_quorum
-from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.sides import sides_of
-from zkprov.checks.topology import release_of, topology_of
+from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict
-from zkprov.engine.active_run import PlanRun, RunContext
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.other_release import report_other_release
-from zkprov.engine.server_start import log_of
-from zkprov.engine.step_tools import check_one_quorum, take_fence
-from zkprov.engine.time_limit import time_limit
-from zkprov.ensemble.server_files import render_member
+from zkprov.engine.run.active_run import PlanRun, RunContext
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.other_release import report_other_release
+from zkprov.engine.steps.server_start import log_of
+from zkprov.engine.steps.step_tools import check_one_quorum, take_fence
+from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S, Host
-from zkprov.model.backup import BackupInfo, name_of
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
-from zkprov.model.facts import Survey
-from zkprov.model.members import Members
-from zkprov.model.split_brain import Split
+from zkprov.model.repair.backup import BackupInfo, name_of
+from zkprov.model.repair.split_brain import Split
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.members_release import take_members_release
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import at_once, copy_disks

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
-from zkprov.engine.events import Events
-from zkprov.engine.result import Result
+from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.engine.journal.events import Events
+from zkprov.engine.journal.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.recover.progress import hosts_moved_aside
 from zkprov.operations.recover.steps import RecoverRun
 from zkprov.operations.recover.unfinished import UnfinishedRecovery

@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.own_disk import is_blank
+from zkprov.checks.gates.own_disk import is_blank
+from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Outcome, ServerFacts
-from zkprov.model.recovery import LostVoter
-from zkprov.model.server import Server
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.recovery import LostVoter
+from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.text.shell import shell_command
 
 DEAD, WIPED = "--dead", "--wiped"
 REPLACE_WHY = "replace each WHY by how you know that the data will not come back"

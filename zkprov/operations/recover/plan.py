@@ -15,20 +15,20 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.electorate import lists_on_disk
+from zkprov.checks.cluster.electorate import lists_on_disk
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.own_disk import is_blank
-from zkprov.checks.server_reports import client_of
 from zkprov.checks.verdict import Verdict
-from zkprov.model.backup import DataExtent
-from zkprov.model.disk_facts import Disk
-from zkprov.model.durations import utc
-from zkprov.model.facts import Outcome, ServerFacts, Survey
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.recovery import LostVoter, Recovery, Survivor
-from zkprov.model.server import Role, Server
-from zkprov.model.shell import plain_name
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.repair.backup import DataExtent
+from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.text.durations import utc
+from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.confirmations import (
     REPLACE_WHY,
     Attested,

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zkprov.checks.newcomers import ledger_of
-from zkprov.checks.own_disk import is_blank
-from zkprov.checks.topology import topology_of
-from zkprov.model.backup import DataExtent
-from zkprov.model.facts import Outcome, Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.recovery import Recovery, Survivor
-from zkprov.model.server import Role
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.own_disk import is_blank
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.repair.backup import DataExtent
+from zkprov.model.repair.recovery import Recovery, Survivor
+from zkprov.model.survey.facts import Outcome, Survey
 
 
 def has_unfinished_copy(recovery: Recovery, survey: Survey) -> bool:

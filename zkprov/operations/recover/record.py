@@ -6,10 +6,10 @@ import contextlib
 from collections.abc import Callable, Iterator
 
 from zkprov import __version__
-from zkprov.engine.events import Events
+from zkprov.engine.journal.events import Events
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
-from zkprov.model.recovery import UNFINISHED, Recovery
+from zkprov.model.repair.recovery import UNFINISHED, Recovery
 from zkprov.plan.plan import RECOVERY, RESTORE, Options, Plan, Restarted
 from zkprov.plan.run_state import State
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 import msgspec
 
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.recovery import Recovery
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.recovery import Recovery
 
 
 def with_release(recovery: Recovery, releases: Mapping[str, str], listed: str) -> Recovery:

@@ -8,10 +8,10 @@ from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import Host, folders_of, place_aside
-from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
-from zkprov.model.recovery import FENCE, RESTORE_FENCE, Recovery
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.backup import DataExtent
+from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
 from zkprov.operations.recover.plan import plan_recovery
 from zkprov.operations.recover.release import with_release

@@ -13,22 +13,22 @@ from collections.abc import Callable, Iterator, Sequence
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.server_reports import client_of
-from zkprov.checks.unread_hosts import how_to_reach, unread_hosts
-from zkprov.engine.active_run import BaseRun
-from zkprov.engine.journal import Journal
-from zkprov.engine.result import Result
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.runner import Runner
-from zkprov.ensemble.server_files import render_first_server
+from zkprov.ensemble.hosts.server_files import render_first_server
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import drop_received
 from zkprov.hosts.host import STOP_S, Host, place_aside
-from zkprov.model.backup import BackupInfo, name_of
+from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
-from zkprov.model.facts import Survey
-from zkprov.model.ledger_entries import LedgerMember, Retired
-from zkprov.model.recovery import UNFINISHED, Recovery
-from zkprov.model.server import Role
+from zkprov.model.repair.backup import BackupInfo, name_of
+from zkprov.model.repair.recovery import UNFINISHED, Recovery
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.backup.copy_progress import copy_progress

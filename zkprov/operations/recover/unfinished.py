@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.newcomers import SEASON_S
-from zkprov.model.recovery import RECOVERED, Recovery
+from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.model.repair.recovery import RECOVERED, Recovery
 
 
 class UnfinishedRecovery(msgspec.Struct, frozen=True):

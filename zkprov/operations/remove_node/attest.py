@@ -7,20 +7,20 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.newcomers import invalid_entries, is_ledger_known
-from zkprov.checks.topology import Topology, topology_of
+from zkprov.checks.cluster.newcomers import invalid_entries, is_ledger_known
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger import Ledger
+from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.operator import operator_name
-from zkprov.ensemble.write_session import ledger_writer
+from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
-from zkprov.model.printable import printable
-from zkprov.model.shell import shell_command
-from zkprov.model.used_folders import is_used
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
+from zkprov.model.survey.used_folders import is_used
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import shell_command
 from zkprov.remote.disk_files import REMEDY as NO_DATA
 
 

@@ -11,11 +11,7 @@ from collections.abc import Sequence, Set
 
 import msgspec
 
-from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.one_quorum import prove_step
-from zkprov.checks.own_disk import how_to_find_server, why_not_its_disk
-from zkprov.checks.stop_or_remove import (
+from zkprov.checks.changes.stop_or_remove import (
     NO_MEMBER,
     Reason,
     configuration_unknown,
@@ -26,12 +22,16 @@ from zkprov.checks.stop_or_remove import (
     why_may_be_up,
     why_vote_must_stay,
 )
-from zkprov.checks.stop_or_remove import Leaver as Asked
+from zkprov.checks.changes.stop_or_remove import Leaver as Asked
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.gates.one_quorum import prove_step
+from zkprov.checks.gates.own_disk import how_to_find_server, why_not_its_disk
+from zkprov.checks.health import Health
 from zkprov.checks.verdict import first_stop
-from zkprov.model.inventory import Inventory
-from zkprov.model.ledger_entries import GONE, LEFT_BEHIND
-from zkprov.model.members import Members
-from zkprov.model.server import Role, Server
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.observer_masters import refuse_observers_without_follower

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.changes.removed_servers import can_finish_removal
+from zkprov.checks.changes.stop_or_remove import NO_MEMBER, member_named, names_in_survey
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import check_health
-from zkprov.checks.removed_servers import can_finish_removal
-from zkprov.checks.stop_or_remove import NO_MEMBER, member_named, names_in_survey
-from zkprov.checks.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.steady_health import steady_health
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.members import Members
-from zkprov.model.shell import shell_command
+from zkprov.model.survey.ledger_entries import Retired
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
 

@@ -6,18 +6,19 @@ import contextlib
 
 import msgspec
 
+from zkprov.checks.changes.removed_servers import was_checked_before
+from zkprov.checks.changes.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.own_disk import why_not_its_disk
-from zkprov.checks.removed_servers import was_checked_before
-from zkprov.checks.server_reports import client_of
-from zkprov.checks.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import StepHandler
-from zkprov.engine.run_texts import server_name
-from zkprov.engine.step_tools import (
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import server_name
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.step_tools import (
     agreement,
     await_reconfig,
     check_one_quorum,
@@ -27,18 +28,17 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
-from zkprov.engine.time_limit import time_limit
-from zkprov.engine.undo import config_line_of
-from zkprov.ensemble import reconfig
+from zkprov.engine.steps.undo import config_line_of
+from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import STOP_S, Host, place_aside
-from zkprov.model.disk_facts import Disk
-from zkprov.model.durations import short_duration
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
-from zkprov.model.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
-from zkprov.model.members import Members
-from zkprov.model.printable import printable
-from zkprov.model.server import Role, Server
-from zkprov.model.shell import plain_name
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
+from zkprov.model.text.durations import short_duration
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import plain_name
 from zkprov.operations.add_node.steps import AddHandler
 from zkprov.operations.remove_node.undo import undo_leaver
 from zkprov.plan.plan import Leaver, Plan

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.run_texts import NOTHING_CHANGED
-from zkprov.engine.undo import config_line_of, give_vote_back
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.undo import config_line_of, give_vote_back
 from zkprov.plan.step import Step
 
 

@@ -8,24 +8,31 @@ from __future__ import annotations
 
 from functools import partial
 
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.stop_or_remove import voters_in_sync
+from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule
+from zkprov.checks.cluster.topology import release_of
+from zkprov.checks.gates.own_disk import why_not_new
 from zkprov.checks.health import Health
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.newcomers import newcomers_in, newcomers_rule
-from zkprov.checks.own_disk import why_not_new
-from zkprov.checks.stop_or_remove import voters_in_sync
-from zkprov.checks.topology import release_of
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, StepHandler
-from zkprov.engine.run_texts import member_name
-from zkprov.engine.server_start import await_serving
-from zkprov.engine.step_tools import agreement, check_one_quorum, confirm_on_disks, live_of, record_newcomer, take_fence
-from zkprov.ensemble.server_files import render_member
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import member_name
+from zkprov.engine.steps.server_start import await_serving
+from zkprov.engine.steps.step_tools import (
+    agreement,
+    check_one_quorum,
+    confirm_on_disks,
+    live_of,
+    record_newcomer,
+    take_fence,
+)
+from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts.host import STOP_S, Host
-from zkprov.model.durations import short_duration
-from zkprov.model.members import Members
-from zkprov.model.server import Server
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.steps import preflight
 from zkprov.operations.replace_node.undo import server_state, undo_return

@@ -13,18 +13,18 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_may_be_up
+from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule, newcomers_to_await
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.gates.one_quorum import prove_step
+from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
 from zkprov.checks.health import Health
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.newcomers import newcomers_in, newcomers_rule, newcomers_to_await
-from zkprov.checks.one_quorum import prove_step
-from zkprov.checks.own_disk import why_not_new, why_not_start, why_unread
-from zkprov.checks.releases import running_releases
-from zkprov.checks.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_may_be_up
-from zkprov.model.durations import short_duration
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members, Seat
-from zkprov.model.quorum import tolerated_failures
-from zkprov.model.server import Server
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.cluster.server import Server
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddPlanner, AddRequest, joiners_of, plan_add
 from zkprov.operations.add_node.plan import notes_of as notes_of_the_new
 from zkprov.operations.proved_steps import make_step, unproved, with_wait

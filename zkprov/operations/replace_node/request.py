@@ -6,16 +6,16 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.health import check_health
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.stop_or_remove import member_named
-from zkprov.checks.topology import release_of, topology_of
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.server_files import render_member
-from zkprov.ensemble.steady_health import steady_health
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
-from zkprov.model.server import Role
 from zkprov.operations.add_node.request import check_ready, check_resolves, host_to_add, with_preflight
 from zkprov.operations.remove_node.request import members_leaving, present_members
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace

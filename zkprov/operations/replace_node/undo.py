@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.health import check_health
-from zkprov.checks.stop_or_remove import ok_to_stop
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.run_texts import NOTHING_CHANGED
-from zkprov.engine.server_start import log_of
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.server_start import log_of
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.plan.step import Step

@@ -7,14 +7,14 @@ from collections.abc import Mapping
 
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_installed
+from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.hosts.host import Host
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.configure.request import render_files, unit_for
 from zkprov.plan.step import Step

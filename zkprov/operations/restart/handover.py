@@ -6,19 +6,19 @@ import contextlib
 import threading
 from concurrent.futures import Future
 
+from zkprov.checks.changes.leader_handover import why_no_transfer
+from zkprov.checks.changes.stop_or_remove import ok_to_stop, voters_in_sync
 from zkprov.checks.health import Health
-from zkprov.checks.leader_handover import why_no_transfer
-from zkprov.checks.stop_or_remove import ok_to_stop, voters_in_sync
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.server_start import GLANCE_S
-from zkprov.engine.step_tools import live_of
-from zkprov.ensemble import reconfig
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.server_start import GLANCE_S
+from zkprov.engine.steps.step_tools import live_of
+from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import STOP_S, Host
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import InterruptedRun, ZkprovError
-from zkprov.model.members import Members, Seat
-from zkprov.model.server import Role, Server
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.step import Step
 

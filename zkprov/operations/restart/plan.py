@@ -11,21 +11,21 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.data_size import data_size
+from zkprov.checks.changes.data_size import data_size
+from zkprov.checks.changes.leader_handover import NEEDED, transfer_proofs, why_election_is_better, why_no_transfer
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
+from zkprov.checks.cluster.server_reports import expected_elsewhere
+from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_its_disk, why_not_new, why_not_start
 from zkprov.checks.health import Health
-from zkprov.checks.leader_handover import NEEDED, transfer_proofs, why_election_is_better, why_no_transfer
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.own_disk import how_to_correct_id, why_not_its_disk, why_not_new, why_not_start
-from zkprov.checks.server_reports import expected_elsewhere
-from zkprov.checks.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
-from zkprov.checks.topology import Topology, release_of
-from zkprov.model.boot import Boot, one_machine
-from zkprov.model.durations import short_duration
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.quorum import tolerated_failures
-from zkprov.model.release import Release
-from zkprov.model.tls_mode import CHANGING
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.host.boot import Boot, one_machine
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import CHANGING
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.tls_rounds import Round
 from zkprov.plan.names import failures, listed, names_in, quorum_size

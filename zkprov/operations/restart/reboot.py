@@ -9,20 +9,20 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import Health
-from zkprov.checks.topology import Topology, topology_of
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.tasks import at_once
 from zkprov.hosts.host import Host
 from zkprov.hosts.reboot import this_machine
-from zkprov.model.boot import Boot
-from zkprov.model.durations import short_duration
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.host.boot import Boot
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.restart.plan import may_reboot
 from zkprov.plan.step import Step
+from zkprov.system.tasks import at_once
 
 LOOK_S = 0.3
 """Seconds between two questions to a host that is away."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Mapping
 
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import Health
-from zkprov.checks.releases import running_releases
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import ActiveRun
+from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import ZkprovError
 from zkprov.plan.plan import Plan

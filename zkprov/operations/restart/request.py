@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.lost_quorum import lacks_quorum
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.stop_or_remove import member_named
-from zkprov.checks.topology import Topology, topology_of
+from zkprov.checks.changes.lost_quorum import lacks_quorum
+from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.reconfig import REFUSALS, why_no_reconfig, why_no_right
-from zkprov.ensemble.steady_health import steady_health
-from zkprov.ensemble.write_session import acting_session
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.write.reconfig import REFUSALS, why_no_reconfig, why_no_right
+from zkprov.ensemble.write.write_session import acting_session
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
 from zkprov.operations.remove_node.request import live_members, present_members
 from zkprov.operations.restart.plan import BEFORE, RestartRequest, excused_in_restart, plan_restart

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from zkprov.checks.health import Health
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.former_release import next_start_differs
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.steps.former_release import next_start_differs
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step
 
 STOPPED = "stopped"

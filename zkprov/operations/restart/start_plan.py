@@ -11,16 +11,16 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import Part, ids_with, parts_of, ways_to_quorum
+from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.cluster.overwritten import REPAIR
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_start
 from zkprov.checks.health import Health
-from zkprov.checks.incidents import Shape
-from zkprov.checks.lost_quorum import Part, ids_with, parts_of, ways_to_quorum
-from zkprov.checks.overwritten import REPAIR
-from zkprov.checks.own_disk import how_to_correct_id, why_not_start
-from zkprov.checks.stop_or_remove import member_named
-from zkprov.checks.topology import Topology
+from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.restart.start_rule import STATUS, Extent, Start, why_data_could_be_lost
 from zkprov.plan.plan import START, WHILE_DOWN_FORMAT, Plan, Refusal, Restarted

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.changes.lost_quorum import lacks_quorum
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.health import check_health
-from zkprov.checks.lost_quorum import lacks_quorum
-from zkprov.checks.own_disk import is_blank
-from zkprov.checks.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.tasks import at_once
 from zkprov.model.errors import ZkprovError
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
+from zkprov.system.tasks import at_once
 
 ELECTION_S = 2.0
 """How long to wait for a leader if the voters that run are a quorum."""

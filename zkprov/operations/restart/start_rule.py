@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Set
 
-from zkprov.checks.lost_quorum import (
+from zkprov.checks.changes.lost_quorum import (
     OLDER_DATA,
     Part,
     doubts_about_data,
@@ -17,8 +17,8 @@ from zkprov.checks.lost_quorum import (
     ways_despite_doubts,
     ways_to_quorum,
 )
-from zkprov.checks.topology import Topology
-from zkprov.model.members import Members
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
 from zkprov.plan.plan import Refusal
 
 Extent = tuple[int, int]

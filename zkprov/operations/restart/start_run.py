@@ -10,28 +10,28 @@ from collections.abc import Callable
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import Part, ids_with, lacks_quorum, parts_of, ways_to_quorum
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
-from zkprov.checks.lost_quorum import Part, ids_with, lacks_quorum, parts_of, ways_to_quorum
-from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.server_reports import leads
-from zkprov.checks.topology import Topology, topology_of
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
-from zkprov.engine.active_run import LOOK_S, PlanRun
-from zkprov.engine.closing_events import emit_run_ended
-from zkprov.engine.gates import GateFailed
-from zkprov.engine.journal import Run
-from zkprov.engine.left_fences import holder_after_release
-from zkprov.engine.open_run import idle_run_on, unfinished
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import remedy_of, stop_text
+from zkprov.engine.admission.left_fences import holder_after_release
+from zkprov.engine.admission.open_run import idle_run_on, unfinished
+from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
+from zkprov.engine.run.active_run import LOOK_S, PlanRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import remedy_of, stop_text
+from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
-from zkprov.engine.server_start import StartWatch
-from zkprov.engine.staleness import check_same_sources
-from zkprov.engine.time_limit import time_limit
+from zkprov.engine.steps.closing_events import emit_run_ended
+from zkprov.engine.steps.server_start import StartWatch
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
-from zkprov.model.facts import ServerFacts
-from zkprov.model.ledger_entries import OpenRun
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import read_extents, request_start
 from zkprov.operations.restart.start_rule import Start, why_step_could_lose_data

@@ -9,22 +9,23 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_no_transfer
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.stop_or_remove import voters_in_sync
+from zkprov.checks.cluster.releases import TRUST_EMPTY, running_releases
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.next_start import GATE as NEXT_START
+from zkprov.checks.gates.next_start import why_next_start_fails
+from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
-from zkprov.checks.leader_handover import leader_in, transfer_proofs, why_no_transfer
-from zkprov.checks.lost_quorum import not_serving
-from zkprov.checks.next_start import GATE as NEXT_START
-from zkprov.checks.next_start import why_next_start_fails
-from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.releases import TRUST_EMPTY, running_releases
-from zkprov.checks.stop_or_remove import voters_in_sync
-from zkprov.checks.topology import topology_of
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, StepHandler
-from zkprov.engine.run_texts import member_name
-from zkprov.engine.server_start import await_serving, log_of, start_server
-from zkprov.engine.step_tools import (
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import member_name
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.server_start import await_serving, log_of, start_server
+from zkprov.engine.steps.step_tools import (
     agreement,
     await_reconfig,
     check_one_quorum,
@@ -33,15 +34,14 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
-from zkprov.engine.time_limit import time_limit
-from zkprov.engine.undo import config_line_of
-from zkprov.ensemble import reconfig
+from zkprov.engine.steps.undo import config_line_of
+from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import STOP_S, Host
-from zkprov.model.durations import short_duration
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import NotHealthyError, ZkprovError
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import Role, Server
+from zkprov.model.release.release import Release
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, unit_of

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from zkprov.model.tls_mode import ACCEPT_BOTH, QUORUM_TLS
+from zkprov.model.security.tls_mode import ACCEPT_BOTH, QUORUM_TLS
 from zkprov.operations.configure.diff import ZOO_CFG, SettingDrift
 from zkprov.operations.configure.plan import Drift, HostDrift
 

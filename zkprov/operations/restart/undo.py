@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
-from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.server_reports import reported_release
-from zkprov.checks.stop_or_remove import ok_to_stop
-from zkprov.checks.topology import topology_of
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.former_release import next_start_differs, restore_next_start
-from zkprov.engine.other_release import report_other_release
-from zkprov.engine.run_texts import NOTHING_CHANGED
-from zkprov.engine.server_start import serves_in_time
-from zkprov.engine.undo import config_line_of, give_vote_back
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.other_release import report_other_release
+from zkprov.engine.steps.server_start import serves_in_time
+from zkprov.engine.steps.undo import config_line_of, give_vote_back
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.facts import Survey
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import cannot_be_taken_back
 from zkprov.plan.plan import SWITCHING
 from zkprov.plan.step import Step

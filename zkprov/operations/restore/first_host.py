@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.topology import Topology
+from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.server_files import render_first_server
-from zkprov.model.adopted_settings import adopted_whitelist
+from zkprov.ensemble.hosts.server_files import render_first_server
 from zkprov.model.disclosure import public_flag, public_value
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.kept_settings import kept_settings
-from zkprov.model.recovery import Recovery, TakenSettings
+from zkprov.model.inventory.adopted_settings import adopted_whitelist
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.recovery import Recovery, TakenSettings
+from zkprov.model.survey.kept_settings import kept_settings
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.release import keeping_release

@@ -10,20 +10,20 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.electorate import servers_of
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import list_on_disk
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import list_on_disk
-from zkprov.model.backup import BackupContent
-from zkprov.model.durations import utc
-from zkprov.model.facts import Identity, Survey
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.recovery import Recovery, Restore
-from zkprov.model.release import Release
-from zkprov.model.server import Role, Server
-from zkprov.model.shell import plain_name
-from zkprov.model.upgrade_path import may_step
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_step
+from zkprov.model.repair.backup import BackupContent
+from zkprov.model.repair.recovery import Recovery, Restore
+from zkprov.model.survey.facts import Identity, Survey
+from zkprov.model.text.durations import utc
+from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.plan import proof_text
 from zkprov.operations.restore.seats import (
     Seat,

@@ -8,8 +8,8 @@ import msgspec
 
 from zkprov.checks.health import Health, check_health
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Survey
-from zkprov.model.recovery import Recovery
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.recover.confirmations import Attested, WithoutData, has_empty_disk, match_confirmations
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.seats import may_serve_unseen, present_members, serves, was_read

@@ -6,19 +6,19 @@ import contextlib
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.engine.open_run import unfinished
-from zkprov.engine.write_access import paused
-from zkprov.ensemble import reconfig
+from zkprov.engine.admission.open_run import unfinished
+from zkprov.engine.admission.write_access import paused
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.host_files import read_capacities
-from zkprov.ensemble.reconfig_rights import rights_remedy
-from zkprov.ensemble.write_session import acting_session
+from zkprov.ensemble.hosts.host_files import read_capacities
+from zkprov.ensemble.write import reconfig
+from zkprov.ensemble.write.reconfig_rights import rights_remedy
+from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
-from zkprov.model.facts import Identity, Survey
-from zkprov.model.recovery import Recovery
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.facts import Identity, Survey
 from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.request import refuse_fenced, release_on
 from zkprov.operations.recover.unfinished import UnfinishedRecovery

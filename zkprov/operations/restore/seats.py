@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import client_of, list_on_disk, names_us
+from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import client_of, list_on_disk, names_us
-from zkprov.checks.topology import ServerStanding, Topology
-from zkprov.model.facts import Outcome, ServerFacts, Survey
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.recovery import LostVoter
-from zkprov.model.server import Server
-from zkprov.model.shell import plain_name
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.repair.recovery import LostVoter
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.confirmations import (
     REPLACE_WHY,
     WithoutData,

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from zkprov.checks.backups import newest_first
+from zkprov.checks.changes.backups import newest_first
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
-from zkprov.model.backup import Backup, BackupContent
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.recovery import Recovery
-from zkprov.model.shell import plain_name
+from zkprov.model.repair.backup import Backup, BackupContent
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.text.shell import plain_name
 from zkprov.operations.backup.manage import find
 
 LIST = "zkprov backup list    shows the backups"

@@ -11,20 +11,20 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import client_of, leads
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import ledger_in
-from zkprov.checks.server_reports import client_of, leads
-from zkprov.engine.result import Result
+from zkprov.engine.admission.write_access import acting_on, locked, not_paused
+from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
 from zkprov.engine.runner import Runner
-from zkprov.engine.write_access import acting_on, locked, not_paused
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.host import Host, place_aside
-from zkprov.model.backup import name_of
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
-from zkprov.model.ledger_entries import LedgerMember, Retired
-from zkprov.model.recovery import UNFINISHED, Recovery, Restore
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.backup import name_of
+from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
+from zkprov.model.survey.ledger_entries import LedgerMember, Retired
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
 from zkprov.operations.recover.plan import joins_of

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 import msgspec
 
-from zkprov.model.backup import BackupContent
-from zkprov.model.facts import Identity
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.backup import BackupContent
+from zkprov.model.survey.facts import Identity
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 

@@ -6,7 +6,7 @@ import re
 
 import msgspec
 
-from zkprov.model.dead_letter import DeadLetter, Fate, Kind, Outcome
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, Kind, Outcome
 from zkprov.storage.data_tree import sum_of
 
 

@@ -14,10 +14,10 @@ from typing import Any
 
 import msgspec
 
-from zkprov.engine import database
-from zkprov.model.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
+from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
+from zkprov.model.text.shell import shell_command
 
 FORMAT = 1
 APPLICATION = 0x7A6B646C

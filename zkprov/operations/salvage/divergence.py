@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.model.dead_letter import Kind, Why
+from zkprov.model.repair.dead_letter import Kind, Why
 from zkprov.storage.damage import DamagedData
 from zkprov.storage.data_tree import Tree, Znode
 from zkprov.storage.transactions import DIGEST, Transaction, transaction

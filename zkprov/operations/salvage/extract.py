@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import msgspec
 
-from zkprov.model.dead_letter import CutOff, DeadLetter, KeptZnode, Kind, Why
-from zkprov.model.members import Members
+from zkprov.model.cluster.members import Members
+from zkprov.model.repair.dead_letter import CutOff, DeadLetter, KeptZnode, Kind, Why
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, DataFiles, goes_on

@@ -13,15 +13,16 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.checks.health import Condition, Health
-from zkprov.ensemble import acls, znode_writes
-from zkprov.ensemble.clock import Clock
+from zkprov.ensemble import acls
 from zkprov.ensemble.lock import lost_connection_errors
-from zkprov.model.dead_letter import SETTLED, DeadLetter, Fate, Kind, Outcome
+from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
+from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, Outcome
 from zkprov.operations.salvage.conflicts import Decision, LiveZnode, decide
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of
 from zkprov.storage.data_tree import sum_of
+from zkprov.system.clock import Clock
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient

@@ -15,17 +15,17 @@ from types import MappingProxyType
 import msgspec
 
 from zkprov import __version__
-from zkprov.engine.progress import UNREAD, Meters
-from zkprov.engine.write_access import not_paused
-from zkprov.ensemble.endpoints import endpoints_of
+from zkprov.engine.admission.write_access import not_paused
+from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger import Ledger
-from zkprov.ensemble.watch import Watcher
+from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.surveys.watch import Watcher
+from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.hosts import data_copy
 from zkprov.hosts.host import Host
-from zkprov.model.dead_letter import SETTLED, Fate, Origin
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
-from zkprov.model.shell import shell_command
+from zkprov.model.repair.dead_letter import SETTLED, Fate, Origin
+from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import cut_by_leaders
 from zkprov.observe.live_tree import read_tree

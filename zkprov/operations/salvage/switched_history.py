@@ -18,8 +18,8 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.model.dead_letter import CutOff
 from zkprov.model.errors import BadInput
+from zkprov.model.repair.dead_letter import CutOff
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, CoverRecorder, DataFiles, Flawed
 from zkprov.operations.salvage.divergence import Divergence, by_logs, by_trees, contradicts, same_transaction

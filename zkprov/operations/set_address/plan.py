@@ -14,12 +14,8 @@ import posixpath
 
 import msgspec
 
-from zkprov.checks.health import Health
-from zkprov.checks.leader_handover import leader_in
-from zkprov.checks.one_quorum import prove_move
-from zkprov.checks.own_disk import why_not_start
-from zkprov.checks.server_reports import client_of
-from zkprov.checks.stop_or_remove import (
+from zkprov.checks.changes.leader_handover import leader_in
+from zkprov.checks.changes.stop_or_remove import (
     Leaver,
     Reason,
     configuration_unknown,
@@ -27,11 +23,15 @@ from zkprov.checks.stop_or_remove import (
     voters_in_sync,
     why_may_be_up,
 )
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.gates.one_quorum import prove_move
+from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.checks.health import Health
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, printed
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.disk_facts import Disk
-from zkprov.model.inventory import Inventory, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import WILDCARDS, Server, ServerAddress, printed
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import SET_ADDRESS, Moved, Options, Plan, Refusal

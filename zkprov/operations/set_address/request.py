@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.topology import topology_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.verdict import first_stop
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.moved_members import look_where_they_are
+from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.preflight import run_preflight
-from zkprov.ensemble.steady_health import steady_health
+from zkprov.ensemble.surveys.moved_members import look_where_they_are
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.facts import Outcome, Survey
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import Server
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Outcome, Survey
 from zkprov.operations.add_node.request import check_resolves, named_host
 from zkprov.operations.remove_node.request import live_members
 from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import contextlib
 
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
-from zkprov.checks.one_quorum import prove_move
-from zkprov.checks.server_reports import client_of
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.gates import GateFailed
 from zkprov.engine.handler import Handler, StepHandler
-from zkprov.engine.server_start import GLANCE_S, await_serving, log_of
-from zkprov.engine.step_tools import (
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.server_start import GLANCE_S, await_serving, log_of
+from zkprov.engine.steps.step_tools import (
     agreement,
     confirm_on_disks,
     live_of,
@@ -20,14 +21,13 @@ from zkprov.engine.step_tools import (
     still_fresh_after_intent,
     take_fence,
 )
-from zkprov.engine.time_limit import time_limit
-from zkprov.ensemble.moved_members import look_where_it_is
-from zkprov.ensemble.reachability import listening_places
+from zkprov.ensemble.hosts.reachability import listening_places
+from zkprov.ensemble.surveys.moved_members import look_where_it_is
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.disk_facts import Disk
 from zkprov.model.errors import StaleError, ZkprovError
-from zkprov.model.members import Members
-from zkprov.model.server import Server
+from zkprov.model.host.disk_facts import Disk
 from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from zkprov.engine.active_run import ActiveRun
-from zkprov.engine.run_texts import NOTHING_CHANGED
-from zkprov.engine.server_start import GLANCE_S, log_of
-from zkprov.engine.time_limit import time_limit
-from zkprov.ensemble import reconfig
-from zkprov.ensemble.moved_members import look_where_it_is
-from zkprov.ensemble.reachability import listening_places
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.server_start import GLANCE_S, log_of
+from zkprov.ensemble.hosts.reachability import listening_places
+from zkprov.ensemble.surveys.moved_members import look_where_it_is
+from zkprov.ensemble.write import reconfig
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort, Server
 from zkprov.operations.set_address.plan import former_variables
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.gates import serving_voters
+from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_vote_must_stay
+from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.gates.membership import serving_voters
+from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
-from zkprov.checks.newcomers import newcomers_rule
-from zkprov.checks.one_quorum import prove_step
-from zkprov.checks.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_vote_must_stay
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members, Seat
-from zkprov.model.server import Role, Server
+from zkprov.model.cluster.members import Members, Seat
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.steady_health import steady_health
-from zkprov.model.server import Role
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.model.cluster.server import Role
 from zkprov.operations.remove_node.request import present_members
 from zkprov.operations.set_role.plan import SetRoleRequest, plan_role
 from zkprov.plan.plan import Options, Plan, Refusal

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.handler import StepHandler
-from zkprov.engine.run_texts import NOTHING_CHANGED, server_name
-from zkprov.engine.step_tools import take_fence
-from zkprov.engine.undo import config_line_of
-from zkprov.model.members import Members
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import NOTHING_CHANGED, server_name
+from zkprov.engine.steps.step_tools import take_fence
+from zkprov.engine.steps.undo import config_line_of
+from zkprov.model.cluster.members import Members
 from zkprov.operations.add_node.steps import promote
 from zkprov.operations.remove_node.steps import RemoveHandler, hand_over
 from zkprov.operations.remove_node.undo import undo_leaver

@@ -10,11 +10,11 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.cluster.releases import needs_setting
 from zkprov.checks.health import Health
-from zkprov.checks.releases import needs_setting
-from zkprov.model.inventory import Inventory
-from zkprov.model.release import TABLE, Release, why_refused
-from zkprov.model.upgrade_path import may_downgrade, may_upgrade, upgrade_path
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import TABLE, Release, why_refused
+from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.operations.upgrade.release_switch import (
     ReleasePath,
     SwitchRequest,

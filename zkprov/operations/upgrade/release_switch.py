@@ -15,14 +15,14 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.changes.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
+from zkprov.checks.cluster.releases import TRUST_EMPTY, lacks_snapshot, running_releases, why_not_installable
+from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
-from zkprov.checks.next_start import why_next_start_fails
-from zkprov.checks.releases import TRUST_EMPTY, lacks_snapshot, running_releases, why_not_installable
-from zkprov.checks.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
-from zkprov.model.inventory import Inventory
-from zkprov.model.members import Members
-from zkprov.model.release import Release, concerns
-from zkprov.model.upgrade_path import may_downgrade, may_upgrade, upgrade_path
+from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release, concerns
+from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.plan import (
     RestartRequest,

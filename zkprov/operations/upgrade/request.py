@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TypeVar
 
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import Health
-from zkprov.checks.releases import running_releases
-from zkprov.checks.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.steady_health import steady_health
+from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.errors import BadInput
-from zkprov.model.release import Release
+from zkprov.model.release.release import Release
 from zkprov.operations.remove_node.request import live_members, members_leaving
 from zkprov.operations.restart.request import missing_rights
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest, plan_upgrade

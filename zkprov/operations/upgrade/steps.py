@@ -8,15 +8,15 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from zkprov.engine.abort import with_missing_members
-from zkprov.engine.active_run import ActiveRun
 from zkprov.engine.handler import StepHandler, nothing_to_undo
-from zkprov.engine.result import Result
-from zkprov.engine.run_texts import server_names
-from zkprov.engine.step_tools import take_fence
+from zkprov.engine.journal.result import Result
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import server_names
+from zkprov.engine.steps.step_tools import take_fence
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotSwitchable, ZkprovError
-from zkprov.model.members import Members
-from zkprov.model.release import Release
+from zkprov.model.release.release import Release
 from zkprov.operations.restart.releases import allowed_releases, runs_now
 from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.engine.events import Event, rfc3339
-from zkprov.engine.journal import Run
-from zkprov.model.durations import short_duration
+from zkprov.engine.journal.events import Event, rfc3339
+from zkprov.engine.journal.store import Run
+from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.reports.run.document import Artifact, Attempt, Ending, GateCounts, RunReport, StepRow, Tone, milliseconds

@@ -8,7 +8,7 @@ from datetime import datetime
 
 import msgspec
 
-from zkprov.engine.events import Event, Value
+from zkprov.engine.journal.events import Event, Value
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.plan.plan import Plan
 from zkprov.reports.run.document import Attempt, Ending, GateStop, Happening, Moment, Pause, Try

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any, TypeVar
 
-from zkprov.model.durations import short_duration
-from zkprov.model.printable import printable
+from zkprov.model.text.durations import short_duration
+from zkprov.model.text.printable import printable
 from zkprov.plan.plan import SWITCHING
 from zkprov.reports.run.document import RunReport, milliseconds
 from zkprov.reports.run.timeline import ending_text, timeline

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 
-from zkprov.engine.journal import Run
+from zkprov.engine.journal.store import Run
 from zkprov.plan.run_state import State
 from zkprov.reports.text import console, table_of_names
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 
-from zkprov.engine.events import Event, rfc3339
-from zkprov.model.durations import short_duration
+from zkprov.engine.journal.events import Event, rfc3339
+from zkprov.model.text.durations import short_duration
 from zkprov.reports.run.document import Reboot
 
 

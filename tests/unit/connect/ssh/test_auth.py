@@ -18,7 +18,7 @@ import pytest
 
 from tests.unit.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, refusal, sshds
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 
 pytestmark = pytest.mark.matrix(keep=16, of="ssh keys")
 

@@ -13,7 +13,7 @@ import pytest
 from zkprov.connect.ssh import config as ssh_config
 from zkprov.connect.ssh.config import ConfigRefused, SshTarget, expanded, target_from_options, target_of_access
 from zkprov.connect.ssh.known_hosts import fingerprint, known_host, short
-from zkprov.model.inventory import Access
+from zkprov.model.inventory.hosts import Access
 
 ME = pwd.getpwuid(os.getuid())
 Write = Callable[[str], str]

@@ -20,7 +20,7 @@ import pytest
 from tests.pace import in_time, paced, patient
 from tests.unit.ssh_peer import ECHO, Keys, Make, connections, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 
 pytestmark = pytest.mark.matrix(keep=24, of="ssh")
 

@@ -12,8 +12,8 @@ from tests.unit.ssh_peer import ECHO, Keys, Make, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.run_program import PROMPT
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import InventoryHost, SudoPassword
+from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.server_setup import Wanted, read_remote_setup
 
 __all__ = ["keys", "sshds"]

@@ -9,11 +9,11 @@ from click.testing import CliRunner
 from tests.unit.facts_made import outage
 from tests.unit.receivers import MESSAGE, wait_for
 from zkprov.cli import zkprov
-from zkprov.cli.monitoring_options import Outlets, notifying
-from zkprov.cli.notified_commands import from_any_folder
-from zkprov.engine.notify import lane
-from zkprov.engine.notify.receiver import Receiver
+from zkprov.cli.running.monitoring_options import Outlets, notifying
+from zkprov.cli.running.notified_commands import from_any_folder
 from zkprov.reports.documents import status_document
+from zkprov.system.notify import lane
+from zkprov.system.notify.receiver import Receiver
 
 
 def invoke(*words, **environment):
@@ -39,7 +39,7 @@ def test_each_receiver_of_a_runbook_is_tested(hook, tmp_path):
 
 
 def test_a_watch_sends_in_order_also_just_before_its_exit(tmp_path, monkeypatch):
-    monkeypatch.setattr("zkprov.cli.monitoring_options.AT_EXIT_S", 60.0)
+    monkeypatch.setattr("zkprov.cli.running.monitoring_options.AT_EXIT_S", 60.0)
     with pytest.raises(KeyboardInterrupt), notifying(Receiver(("tee", "-a", str(tmp_path / "told")))) as tell:
         tell(MESSAGE)
         tell(MESSAGE)
@@ -59,14 +59,14 @@ def test_a_watch_repeats_a_failed_notification(hook, monkeypatch, capsys):
 
 
 def test_a_watch_does_not_wait_for_its_receiver_and_names_what_is_lost(monkeypatch, capsys):
-    monkeypatch.setattr("zkprov.cli.monitoring_options.AT_EXIT_S", 0.1)
+    monkeypatch.setattr("zkprov.cli.running.monitoring_options.AT_EXIT_S", 0.1)
     with notifying(Receiver(("sleep", "600"))) as tell:
         tell(MESSAGE)
     assert "warning: a notification was lost\n  a title\n" in capsys.readouterr().err
 
 
 def test_a_password_in_the_option_is_warned_of(monkeypatch):
-    monkeypatch.setattr("zkprov.cli.status._watcher", lambda _: click.get_current_context().exit())
+    monkeypatch.setattr("zkprov.cli.inspect.status._watcher", lambda _: click.get_current_context().exit())
     address = "http://me:secret@127.0.0.1:1/"
     assert "set ZKPROV_NOTIFY instead" in invoke("status", "--watch", "--notify", address).stderr
     assert not invoke("status", "--watch", ZKPROV_NOTIFY=address).output

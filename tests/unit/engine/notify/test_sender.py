@@ -8,13 +8,13 @@ import pytest
 
 from tests.unit.receivers import wait_for
 from tests.unit.test_runbook_runs import Hand
-from zkprov.engine.notify import lane as policy
-from zkprov.engine.notify.failure import NO_ANSWER, Failure, Kind
-from zkprov.engine.notify.lane import pause_after
-from zkprov.engine.notify.message import Message, Summary
-from zkprov.engine.notify.outbox import Outbox
-from zkprov.engine.notify.receiver import Receiver
-from zkprov.engine.notify.sender import KEPT_S, MOST, Sender
+from zkprov.system.notify import lane as policy
+from zkprov.system.notify.failure import NO_ANSWER, Failure, Kind
+from zkprov.system.notify.lane import pause_after
+from zkprov.system.notify.message import Message, Summary
+from zkprov.system.notify.outbox import Outbox
+from zkprov.system.notify.receiver import Receiver
+from zkprov.system.notify.sender import KEPT_S, MOST, Sender
 
 TO, OTHER = Receiver(("page",)), Receiver(("mail",))
 DOWN, REFUSED = Failure("down", Kind.UNREACHABLE), Failure("refused", Kind.REFUSED)

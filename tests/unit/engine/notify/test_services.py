@@ -10,15 +10,15 @@ import pytest
 
 from tests.unit.facts_made import healthy, outage
 from tests.unit.receivers import MailServer, serving
-from zkprov.engine.notify import service
-from zkprov.engine.notify.attempt import deliver
-from zkprov.engine.notify.failure import Kind
-from zkprov.engine.notify.message import Level, Message, Summary
-from zkprov.engine.notify.receiver import receiver_of
 from zkprov.model.errors import BadInput
 from zkprov.reports.documents import status_document
 from zkprov.reports.monitoring import SHAKY_S, Changes
 from zkprov.reports.notifications import watch_message
+from zkprov.system.notify import service
+from zkprov.system.notify.attempt import deliver
+from zkprov.system.notify.failure import Kind
+from zkprov.system.notify.message import Level, Message, Summary
+from zkprov.system.notify.receiver import receiver_of
 
 pytestmark = pytest.mark.slow
 

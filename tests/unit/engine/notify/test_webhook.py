@@ -15,11 +15,11 @@ import trustme
 
 import zkprov
 from tests.unit.receivers import MESSAGE, wait_for
-from zkprov.engine.notify.attempt import deliver
-from zkprov.engine.notify.authorities import named_bundle
-from zkprov.engine.notify.failure import Kind
-from zkprov.engine.notify.receiver import Receiver, receiver_of
 from zkprov.model.errors import BadInput
+from zkprov.system.notify.attempt import deliver
+from zkprov.system.notify.authorities import named_bundle
+from zkprov.system.notify.failure import Kind
+from zkprov.system.notify.receiver import Receiver, receiver_of
 
 
 def post(address, timeout_s=60.0):
@@ -213,13 +213,13 @@ def test_a_receiver_is_shown_without_its_secrets(text, shown):
 def test_no_other_module_contacts_a_receiver():
     """New code must use `Sender`, so that it has its retries and its care for secrets."""
     allowed = {
-        "requests": ("engine/notify/", "lab/"),
-        "urllib3": ("engine/notify/",),
+        "requests": ("system/notify/", "lab/"),
+        "urllib3": ("system/notify/",),
         "urllib.request": ("lab/", "remote/"),
-        "apprise": ("engine/notify/service.py",),
-        "smtplib": ("engine/notify/failure.py",),
-        "zkprov.engine.notify.webhook": ("engine/notify/attempt.py",),
-        "zkprov.engine.notify.attempt": ("engine/notify/lane.py", "cli/notify.py"),
+        "apprise": ("system/notify/service.py",),
+        "smtplib": ("system/notify/failure.py",),
+        "zkprov.system.notify.webhook": ("system/notify/attempt.py",),
+        "zkprov.system.notify.attempt": ("system/notify/lane.py", "cli/notify.py"),
     }
     root = Path(zkprov.__file__).parent
     for path in root.rglob("*.py"):

@@ -12,7 +12,7 @@ from tests.unit.facts_made import disk_of, healthy, inventory, members
 from tests.unit.plans_made import plan, server
 from zkprov.engine.resume.run_origin import same_change
 from zkprov.engine.runner import Runner
-from zkprov.ensemble.ledger import RunDocument
+from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import BadInput, BusyError

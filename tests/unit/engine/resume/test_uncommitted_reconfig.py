@@ -11,11 +11,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.facts_made import VERSION, FakeSurvey, disk_of, ensemble, members
-from zkprov.checks import stuck_leader
-from zkprov.checks.incidents import Shape
-from zkprov.checks.uncommitted_reconfig import PendingReconfig, pending_reconfig, repair_steps
-from zkprov.model.facts import Outcome
-from zkprov.model.members import Members
+from zkprov.checks.incidents import stuck_leader
+from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig, repair_steps
+from zkprov.model.cluster.members import Members
+from zkprov.model.survey.facts import Outcome
 
 BEFORE = members((1, 2, 3), (4,))
 AFTER = members((1, 2, 3, 4), version=VERSION + 9)

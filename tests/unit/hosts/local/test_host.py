@@ -20,7 +20,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, send, server_process
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
 
 __all__ = ["host", "local"]
 

@@ -11,7 +11,7 @@ from tests.unit.local_hosts import FILES, configure, host, local
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import command_line
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.inventory import InventoryHost, ReleaseSource
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 
 __all__ = ["host", "local"]
 

@@ -11,7 +11,7 @@ from zkprov.model.config.secrets import NOT_SHOWN, Seal, holds_secret, shown
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import BadInput
-from zkprov.model.installed import Installed
+from zkprov.model.host.installed import Installed
 from zkprov.operations.configure.diff import WantedFiles, drift_of, unit_settings
 
 SEAL = Seal(b"k")

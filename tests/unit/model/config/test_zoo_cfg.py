@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.config.dynamic_config import parse_members, parse_server_line, version_from_file_name
 from zkprov.model.config.java_properties import trimmed
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg, redacted
 from zkprov.model.disclosure import HIDDEN, names_password
 from zkprov.model.errors import BadInput
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress, Role, Server, ServerAddress
 
 ports = st.integers(1, 65535)
 names = st.text(string.ascii_lowercase + string.digits + "-", min_size=1, max_size=12).map(lambda s: f"h{s}.example")

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.model.disk_facts import Disk
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.server import Server, ServerAddress
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server, ServerAddress
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.disk import read_folder, read_host
 from zkprov.observe.host.files import MAX_BYTES
 

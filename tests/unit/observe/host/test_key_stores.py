@@ -20,10 +20,10 @@ from tests.unit.authorities import NOW, PKCS1, YEAR, Authority, key, key_pem, la
 from tests.unit.observe.host.test_disk import BOUND
 from tests.unit.remote.test_host_facts import Here, host, same
 from tests.unit.remote.test_host_state import run_there
-from zkprov.model.certificates import KeyForm, KeyStore, TrustStore
 from zkprov.model.errors import UnreachableError
-from zkprov.model.facts import Outcome
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.host.certificates import KeyForm, KeyStore, TrustStore
+from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.key_stores import wished_stores
 from zkprov.observe.host.remote import look_remote
 from zkprov.remote.key_stores import blocks, is_certificate
@@ -179,8 +179,8 @@ CLOSED = """
 import sys
 from pathlib import Path
 from tests.unit.remote.test_host_facts import host
-from zkprov.model.facts import Outcome
-from zkprov.model.tls_mode import TlsMode
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.errors import UnreachableError
 from zkprov.observe.host.key_stores import wished_stores
 keys = wished_stores(host(Path(sys.argv[1]), posture=TlsMode.QUORUM, key_store=sys.argv[1] + "/keys.pem")).quorum_keys

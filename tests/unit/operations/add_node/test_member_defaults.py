@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from tests.unit.facts_made import host
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.jvm import Jvm
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, unequal, with_defaults
 
 MEMBER = {

@@ -8,7 +8,7 @@ import pytest
 from tests.unit.facts_made import FakeSurvey, healthy, inventory
 from tests.unit.fake_ensemble import fake_ensemble
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory import Access
+from zkprov.model.inventory.hosts import Access
 from zkprov.operations.add_node.request import host_to_add
 
 LINE = "{ansible_host: ADDRESS}"

@@ -9,14 +9,14 @@ import pytest
 
 from tests.unit.facts_made import facts, inventory, members
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.standalone import lone_standalone
-from zkprov.model.disk_facts import Disk, ListOnDisk
-from zkprov.model.facts import Mode, Outcome, ServerFacts, Srvr, Survey
-from zkprov.model.inventory import STOPPED, InventoryHost
-from zkprov.model.ledger_entries import LedgerEntries, LedgerMember
-from zkprov.model.members import Members
-from zkprov.model.server import HostPort
-from zkprov.model.standalone import QuorumPorts
+from zkprov.checks.cluster.standalone import lone_standalone
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.standalone import QuorumPorts
+from zkprov.model.inventory.hosts import STOPPED, InventoryHost
+from zkprov.model.survey.facts import Mode, Outcome, ServerFacts, Srvr, Survey
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.operations.adopt.conversion_plan import ConversionRequest, plan_conversion
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.bounds import out_of_bounds

@@ -8,14 +8,14 @@ import pytest
 from tests.cases.surveys import survey_of
 from tests.unit.facts_made import FakeSurvey, host, inventory
 from tests.unit.plans_made import PROVENANCE
+from zkprov.checks.cluster.zoo_cfg_digests import digests
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
-from zkprov.checks.zoo_cfg_digests import digests
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress
 from zkprov.model.config.jvm_flags import Flags
-from zkprov.model.inventory import STOPPED
-from zkprov.model.layout import Layout
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.hosts import STOPPED
 from zkprov.operations.adopt.findings import find_gaps, members_behind
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt, stuck_first
 from zkprov.operations.adopt.undo import unfinished_adoption

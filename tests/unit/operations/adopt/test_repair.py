@@ -8,11 +8,11 @@ from tests.cases.repairs import repaired
 from tests.cases.surveys import WORDS, survey_of
 from tests.unit.facts_made import FakeSurvey, disk_of, found, host, inventory, members
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.topology import topology_of
-from zkprov.model.facts import Fact
-from zkprov.model.inventory import STOPPED
-from zkprov.model.members import Members
-from zkprov.model.start_facts import ServerJar, StartFacts
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.model.cluster.members import Members
+from zkprov.model.host.start_facts import ServerJar, StartFacts
+from zkprov.model.inventory.hosts import STOPPED
+from zkprov.model.survey.facts import Fact
 from zkprov.operations.adopt.repair_findings import Damage, lacks_config, to_stop_first
 from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
 from zkprov.plan.plan import Options, Plan, Refusal

@@ -10,8 +10,8 @@ import pytest
 from tests.pace import patient
 from tests.unit.backed_up import Here, make, room  # noqa: F401
 from tests.unit.facts_made import healthy
-from zkprov.engine.events import Event
-from zkprov.engine.progress import Meters
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.progress import Meters
 from zkprov.hosts import backups
 from zkprov.operations.backup import copy_progress
 

@@ -13,8 +13,8 @@ from tests.unit.facts_made import disk_of, healthy, members
 from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError, UnreachableError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.inventory import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
 
 __all__ = ["room"]
 

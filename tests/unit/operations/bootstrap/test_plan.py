@@ -7,12 +7,12 @@ import pytest
 
 from tests.unit.facts_made import FakeSurvey, disk_of, ensemble, facts, found, healthy, host, inventory, members
 from zkprov.checks.verdict import Purpose
-from zkprov.model.disk_facts import Disk
+from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Outcome
-from zkprov.model.inventory import Inventory
-from zkprov.model.ledger_entries import LedgerEntries
-from zkprov.model.server import HostPort, Role
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
 from zkprov.operations.bootstrap.steps import first_advice
 from zkprov.plan.plan import Refusal

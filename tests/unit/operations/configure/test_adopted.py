@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from tests.unit.facts_made import healthy, host
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import STOPPED
+from zkprov.model.host.installed import Installed
+from zkprov.model.inventory.hosts import STOPPED
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations.configure.diff import WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, files_to_write
 from zkprov.plan.plan import Refusal

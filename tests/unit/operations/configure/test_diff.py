@@ -14,17 +14,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.unit.remote.test_host_facts import Here
-from zkprov.engine.plan_file import load_plan
+from zkprov.engine.journal.plan_file import load_plan
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.hosts.templates import render_host
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, Server, ServerAddress
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import BadInput, UnreachableError
-from zkprov.model.facts import Fact, Outcome
-from zkprov.model.installed import Installed
-from zkprov.model.inventory import Access, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.release import Release
-from zkprov.model.server import ClientAddress, Server, ServerAddress
+from zkprov.model.host.installed import Installed
+from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.installed import read_local_installed, read_remote_installed
 from zkprov.operations.configure.diff import Kind, WantedFiles, drift_of, flags_in, settings_in, unit_settings
 

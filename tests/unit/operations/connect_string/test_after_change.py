@@ -15,9 +15,9 @@ from tests.unit.fake_ensemble import FakeMachines, FixedServers, inventory_of
 from tests.unit.plans_made import plan
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers import Questions
-from zkprov.model.clients import UNEVEN, Clients, ServerSessions, client_lines, is_uneven
-from zkprov.model.facts import ClientSession, Fact, Outcome, Survey
-from zkprov.model.server import ClientAddress, HostPort, Role
+from zkprov.model.cluster.server import ClientAddress, HostPort, Role
+from zkprov.model.survey.clients import UNEVEN, Clients, ServerSessions, client_lines, is_uneven
+from zkprov.model.survey.facts import ClientSession, Fact, Outcome, Survey
 from zkprov.operations.connect_string import after_change
 from zkprov.operations.connect_string.plan import client_addresses_differ
 

@@ -7,11 +7,11 @@ import pytest
 
 from tests.unit.facts_made import VERSION, FakeSurvey, ensemble, healthy, members, outage, serving
 from tests.unit.plans_made import plan
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
 from zkprov.model.errors import NotHealthyError, Unsafe
-from zkprov.model.facts import Conf
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.members import Members
-from zkprov.model.server import ClientAddress, HostPort, Role, Server, ServerAddress
+from zkprov.model.survey.facts import Conf
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.connect_string.plan import LastRun, Servers, Wanted, choose_servers, why_no_string
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind

@@ -10,11 +10,11 @@ from tests.unit.facts_made import healthy, server
 from tests.unit.fake_ensemble import FakeMachines, FixedServers, inventory_of
 from tests.unit.operations.discover.test_plan import ACCESS, setup
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.facts import Reach
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import HostPort
-from zkprov.model.server_setup import HostSetup, ServerSetup
+from zkprov.model.host.server_setup import HostSetup, ServerSetup
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Reach
 from zkprov.operations.discover import host_reader
 from zkprov.operations.discover.host_reader import HostReader, only_server
 

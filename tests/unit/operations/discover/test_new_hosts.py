@@ -11,7 +11,7 @@ import pytest
 
 from tests.unit.operations.discover.test_plan import LIVE, document, drafted, inventory, three
 from zkprov.inventory.read import read_inventory
-from zkprov.model.server_setup import HostSetup, Supervised
+from zkprov.model.host.server_setup import HostSetup, Supervised
 from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.plan import wrong_values
 from zkprov.operations.discover.releases import needed_releases

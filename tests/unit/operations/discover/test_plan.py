@@ -10,12 +10,12 @@ import pytest
 import yaml
 
 from tests.unit.facts_made import healthy, members, server
-from zkprov.model.disk_facts import ListOnDisk
-from zkprov.model.inventory import Access, InventoryHost
-from zkprov.model.members import Members
-from zkprov.model.sasl import PROVIDER
-from zkprov.model.server import ClientAddress, HostPort, Role, Server, ServerAddress
-from zkprov.model.server_setup import HostSetup, OtherServer, ServerSetup
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
+from zkprov.model.host.disk_facts import ListOnDisk
+from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup
+from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.security.sasl import PROVIDER
 from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.matching import server_on
 from zkprov.operations.discover.plan import Draft, Wish, draft_of, wrong_values

@@ -13,11 +13,11 @@ from kazoo.exceptions import NoAuthError
 
 from tests.unit.facts_made import healthy
 from tests.unit.fake_ensemble import fake_ensemble
-from zkprov.engine.journal import Journal
-from zkprov.engine.journal_search import find_runs
-from zkprov.model.acls import parse_identity
+from zkprov.engine.journal.search import find_runs
+from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory import Inventory
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.security.acls import parse_identity
 from zkprov.operations.grant.grant import GrantRecord, GrantRun
 from zkprov.plan.run_state import State
 from zkprov.reports.run.build import run_report

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from tests.unit.operations.heal.test_set_aside_disks import a_heal, ended, journal, lying, split, world
-from zkprov.engine.journal import Journal
+from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.operations.heal.set_aside_disks import MovedData, find_moved_data, run_named

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 
 from tests.unit.facts_made import OTHERS, OURS, members
-from zkprov.checks.sides import Side
-from zkprov.model.facts import Identity
-from zkprov.model.server import HostPort
+from zkprov.checks.incidents.sides import Side
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import Identity
 from zkprov.operations.heal.proposal import Proposal, identity_text, propose
 
 APP = Identity("/app", 0x100000002, 1_772_323_200_000)

@@ -14,12 +14,12 @@ import pytest
 from tests.unit.facts_made import healthy, inventory, outage
 from tests.unit.fake_ensemble import fake_ensemble
 from tests.unit.operations.heal.test_steps import planned
-from zkprov.engine.events import Event
-from zkprov.engine.journal import Journal
-from zkprov.engine.result import Result
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import NotHealthyError, UnreachableError
-from zkprov.model.split_brain import Split
+from zkprov.model.repair.split_brain import Split
 from zkprov.operations.heal.set_aside_disks import (
     LostSide,
     SetAsideDisk,

@@ -11,14 +11,14 @@ import pytest
 
 from tests.unit.facts_made import disk_of, found, inventory, members, outage
 from tests.unit.plans_made import PROVENANCE
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import check_health
-from zkprov.checks.sides import sides_of
-from zkprov.checks.topology import topology_of
-from zkprov.engine.result import Result
-from zkprov.ensemble.server_files import as_static
+from zkprov.checks.incidents.sides import sides_of
+from zkprov.engine.journal.result import Result
+from zkprov.ensemble.hosts.server_files import as_static
 from zkprov.hosts.backups import DataHistory
-from zkprov.model.facts import Identity, Outcome
-from zkprov.model.server import Server, ServerAddress
+from zkprov.model.cluster.server import Server, ServerAddress
+from zkprov.model.survey.facts import Identity, Outcome
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import other_sides, plan_heal
 from zkprov.operations.heal.proposal import propose
@@ -41,8 +41,8 @@ def planned(made=None, **more: object) -> Plan | Refusal:  # type: ignore[no-unt
 
 
 def test_who_has_clients_is_fenced_first_and_nobody_before_the_copies() -> None:
-    from zkprov.model.facts import ClientSession
-    from zkprov.model.server import HostPort
+    from zkprov.model.cluster.server import HostPort
+    from zkprov.model.survey.facts import ClientSession
 
     made = outage().having(6, cons=(ClientSession(HostPort("10.1.0.1", 4000), "0x6"),))
     plan = planned(made)

@@ -7,10 +7,10 @@ import pytest
 
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, healthy, inventory, members, outage
 from zkprov.checks.health import check_health
-from zkprov.model.backup import DataExtent
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Outcome
-from zkprov.model.recovery import Recovery
+from zkprov.model.repair.backup import DataExtent
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.facts import Outcome
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import BACKUPS, RECOVER, plan_recovery
 from zkprov.operations.recover.unfinished import UnfinishedRecovery

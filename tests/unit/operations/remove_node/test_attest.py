@@ -15,9 +15,9 @@ from tests.unit.fake_ensemble import fake_ensemble, inventory_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, UnreachableError
-from zkprov.model.facts import Survey
-from zkprov.model.inventory import Access, InventoryHost
-from zkprov.model.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
+from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node.attest import _look_for_data
 
 pytestmark = pytest.mark.slow

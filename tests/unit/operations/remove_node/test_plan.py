@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from tests.unit.facts_made import FakeSurvey, ensemble, healthy, inventory, members
 from tests.unit.plans_made import PROVENANCE
+from zkprov.checks.changes.stop_or_remove import member_named, why_may_be_up
 from zkprov.checks.health import check_health
-from zkprov.checks.stop_or_remove import member_named, why_may_be_up
 from zkprov.checks.verdict import Purpose
-from zkprov.model.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove, why_not_remove
 from zkprov.plan.bounds import out_of_bounds

@@ -9,9 +9,9 @@ import pytest
 
 from tests.unit.facts_made import FakeSurvey, disk_of, healthy, host, inventory
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.own_disk import why_not_new, why_unread
+from zkprov.checks.gates.own_disk import why_not_new, why_unread
 from zkprov.checks.verdict import Purpose
-from zkprov.model.facts import Outcome
+from zkprov.model.survey.facts import Outcome
 from zkprov.operations.replace_node.plan import NewDiskRequest, plan_new_disk
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step import StepKind

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.unit.facts_made import healthy, host, inventory
 from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.verdict import Purpose
-from zkprov.model.server import Role
+from zkprov.model.cluster.server import Role
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.replace_node.plan import ReplaceRequest, plan_replace
 from zkprov.plan.plan import Options, Plan

@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 
 from tests.unit.facts_made import FakeSurvey, ensemble, healthy, inventory, members
 from tests.unit.plans_made import PROVENANCE
+from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.health import check_health
-from zkprov.checks.stop_or_remove import member_named
 from zkprov.checks.verdict import Purpose
-from zkprov.model.boot import Boot
+from zkprov.model.host.boot import Boot
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.restart.plan import RestartRequest, leader_last, plan_restart
 from zkprov.operations.restart.tls_rounds import Round

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from tests.unit.facts_made import FakeSurvey, disk_of, healthy, inventory, members
-from zkprov.checks.lost_quorum import OLDER_DATA, ways_to_quorum
-from zkprov.model.disk_facts import History
-from zkprov.model.facts import Outcome
+from zkprov.checks.changes.lost_quorum import OLDER_DATA, ways_to_quorum
+from zkprov.model.host.disk_facts import History
+from zkprov.model.survey.facts import Outcome
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.plan.commands import command_of
 from zkprov.plan.plan import Options, Plan, Refusal

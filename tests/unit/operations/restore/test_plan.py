@@ -10,13 +10,13 @@ import pytest
 from tests.unit.facts_made import OTHERS, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage, serving
 from tests.unit.operations.recover import test_plan as recover_tests
 from tests.unit.operations.recover.test_plan import BEGUN
-from zkprov.model.backup import Backup, BackupContent
-from zkprov.model.disk_facts import History
+from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
-from zkprov.model.facts import Identity, Outcome
-from zkprov.model.ledger_entries import Retired
-from zkprov.model.recovery import Recovery
-from zkprov.model.server import Role
+from zkprov.model.host.disk_facts import History
+from zkprov.model.repair.backup import Backup, BackupContent
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.facts import Identity, Outcome
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.unfinished import UnfinishedRecovery

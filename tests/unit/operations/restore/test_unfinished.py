@@ -11,8 +11,8 @@ import pytest
 from tests.unit.facts_made import OTHERS, disk_of, healthy, host, members, serving
 from tests.unit.operations.restore.test_plan import BACKUP, NAME, accepted, lost, planned, saved
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.model.facts import Outcome
-from zkprov.model.recovery import Recovery
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.facts import Outcome
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.first_host import lacking_notes, taken_by, with_taken

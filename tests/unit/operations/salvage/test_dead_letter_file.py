@@ -15,9 +15,9 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli import zkprov
-from zkprov.model.acls import ALL, ANYONE, READ, Right
-from zkprov.model.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
 from zkprov.model.errors import BadInput, BusyError
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
+from zkprov.model.security.acls import ALL, ANYONE, READ, Right
 from zkprov.operations.salvage.conflicts import LiveZnode, decide
 from zkprov.operations.salvage.dead_letter_file import FORMAT, DeadLetterFile, write
 from zkprov.storage.acls import vector_of

@@ -11,8 +11,8 @@ from click.testing import CliRunner
 
 from tests.unit import zookeeper_files as zk
 from zkprov.cli import zkprov
-from zkprov.model.dead_letter import DeadLetter, Kind, Why
 from zkprov.model.errors import BadInput
+from zkprov.model.repair.dead_letter import DeadLetter, Kind, Why
 from zkprov.observe.host.data_dir import Cover, DataFiles, find, load
 from zkprov.operations.salvage.divergence import ZnodeBefore, by_logs, why_not_kept
 from zkprov.operations.salvage.extract import Extraction, KeptSide, kept_of

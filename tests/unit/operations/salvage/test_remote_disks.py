@@ -16,13 +16,13 @@ from tests.unit.acted_on import Here
 from tests.unit.backups_made import Server, log
 from tests.unit.fake_ensemble import fake_ensemble, inventory_of
 from tests.unit.operations.salvage.test_extract import COMMON, KEPT, LOST, ROOT
-from zkprov.cli.salvage import salvage
+from zkprov.cli.repair.salvage import salvage
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import data_copy
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.inventory import Access, InventoryHost
+from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.observe.host.data_dir import find
 from zkprov.operations.salvage.salvage import HostDisk, copies_beside, fetch_disks, find_disks, on_host
 

@@ -21,12 +21,12 @@ from tests.simulation.world.world import World
 from tests.unit.facts_made import FakeSurvey, healthy, outage
 from tests.unit.operations.salvage.test_dead_letter_file import READ_ONLY, letter, made
 from zkprov.checks.health import Condition
-from zkprov.engine.write_access import not_paused
+from zkprov.engine.admission.write_access import not_paused
 from zkprov.ensemble import acls
-from zkprov.ensemble.znode_writes import CreateOfAnyKind
-from zkprov.model.acls import ALL, ANYONE, READ, Acl, Right
-from zkprov.model.dead_letter import Fate, KeptZnode, Kind, Outcome, Why
+from zkprov.ensemble.write.znode_writes import CreateOfAnyKind
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Unsafe
+from zkprov.model.repair.dead_letter import Fate, KeptZnode, Kind, Outcome, Why
+from zkprov.model.security.acls import ALL, ANYONE, READ, Acl, Right
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.operations.salvage.replay import LOOK_AGAIN_S, ReplayedLetter, Replayer, safe_to_write
 from zkprov.storage.data_tree import sum_of

@@ -13,8 +13,8 @@ from click.testing import CliRunner
 from tests.unit import zookeeper_files as zk
 from tests.unit.operations.salvage.test_extract import COMMON, E1, E2, E3, KEPT, LOST, ROOT, P, bodies, told
 from zkprov.cli import zkprov
-from zkprov.model.dead_letter import CutOff, DeadLetter, Kind, Why
 from zkprov.model.errors import BadInput
+from zkprov.model.repair.dead_letter import CutOff, DeadLetter, Kind, Why
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import CutByLeader, cut_by_leaders
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile

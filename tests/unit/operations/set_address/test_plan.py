@@ -10,14 +10,14 @@ import pytest
 from tests.unit.facts_made import FakeSurvey, healthy, host, inventory, outage
 from tests.unit.fake_ensemble import FixedServers, inventory_of
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.one_quorum import prove_move
+from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.reachability import listening_places
-from zkprov.model.disk_facts import Disk
-from zkprov.model.inventory import InventoryHost
-from zkprov.model.server import ClientAddress, HostPort, Server, ServerAddress
-from zkprov.model.tls_mode import TlsMode
+from zkprov.ensemble.hosts.reachability import listening_places
+from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
 

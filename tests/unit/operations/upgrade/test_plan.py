@@ -13,16 +13,16 @@ from hypothesis import strategies as st
 
 from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, inventory, members
 from tests.unit.plans_made import PROVENANCE
-from zkprov.checks.gates import release_allowed
+from zkprov.checks.cluster.releases import running_releases, why_not_installable
+from zkprov.checks.gates.membership import release_allowed
 from zkprov.checks.health import check_health
-from zkprov.checks.releases import running_releases, why_not_installable
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.cli.confirm import accept_unknown
+from zkprov.cli.common.confirm import accept_unknown
 from zkprov.model.config.jvm_flags import Flags, flags_of
-from zkprov.model.inventory import InventoryHost, ReleaseSource
-from zkprov.model.release import Release
-from zkprov.model.sasl import PROVIDER
-from zkprov.model.upgrade_path import may_step
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_step
+from zkprov.model.security.sasl import PROVIDER
 from zkprov.operations.restart.plan import leader_last
 from zkprov.operations.upgrade.plan import UpgradeRequest, plan_upgrade
 from zkprov.plan.plan import Joiner, Options, Plan, Refusal

@@ -9,11 +9,11 @@ from hypothesis import strategies as st
 from tests.unit.facts_made import FakeSurvey, healthy, inventory
 from tests.unit.operations.upgrade.test_plan import ALL, on
 from tests.unit.plans_made import PROVENANCE
+from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.health import check_health
-from zkprov.checks.releases import running_releases
 from zkprov.checks.verdict import Purpose
-from zkprov.model.release import Release
-from zkprov.model.upgrade_path import may_downgrade, may_step
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_downgrade, may_step
 from zkprov.operations.upgrade.plan import DowngradeRequest
 from zkprov.operations.upgrade.release_switch import plan_release_change
 from zkprov.plan.plan import DOWNGRADE, Options, Plan, Refusal

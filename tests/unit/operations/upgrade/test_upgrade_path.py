@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from tests.unit.facts_made import healthy
 from tests.unit.operations.upgrade.test_plan import ALL, on, planned
-from zkprov.model.release import Release
-from zkprov.model.upgrade_path import may_step, upgrade_path
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_step, upgrade_path
 from zkprov.plan.plan import UPGRADE
 
 

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from tests.unit.plans_made import plan
 from tests.unit.runs_made import Told
 from tests.unit.test_run_report import EVENTS
-from zkprov.engine.events import Event
-from zkprov.engine.journal import State
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.store import State
 from zkprov.plan.plan import Step, StepKind
 from zkprov.reports.run.build import run_report
 from zkprov.reports.run.document import Ending

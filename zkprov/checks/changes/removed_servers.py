@@ -1,0 +1,26 @@
+"""Compares the ledger's entries about removed servers with the survey, because any client may have written them."""
+
+from __future__ import annotations
+
+from zkprov.checks.changes.stop_or_remove import NO_MEMBER, member_named
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
+
+
+def can_finish_removal(topology: Topology, retired: Retired) -> bool:
+    """Whether the server was never stopped, its disk was read, and no member is on its host.
+
+    With a member there, `remove-node HOST` would remove that member.
+    """
+    if retired.fate != LEFT_BEHIND or topology.survey.disk(retired.host) is None:
+        return False
+    return member_named(topology, retired.host).part == NO_MEMBER
+
+
+def was_checked_before(topology: Topology, entry: Retired | None, host: InventoryHost) -> bool:
+    """Whether an earlier attempt has checked whose disk `host` has, and has begun to move the data aside.
+
+    The entry never counts for the host of a member, whose server would be stopped and lose its data.
+    """
+    return entry is not None and bool(entry.where) and topology.member_on(host) is None

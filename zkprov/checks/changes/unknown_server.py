@@ -1,0 +1,40 @@
+"""The error for a server that an operator wants to stop or remove, and that the survey does not have.
+
+It never proposes a similar name. The names of servers differ by one digit, so that would be another, healthy member.
+"""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.server import Server
+from zkprov.model.errors import BadInput
+
+MOST_NAMED = 5
+
+
+def unknown_server(topology: Topology, name: str) -> BadInput:
+    """The error for `name`. It names the members that the inventory lacks, because `name` may be one of them."""
+    what, place = f"no server {name!r}", topology.survey.ensemble
+    missing = _not_in_inventory(topology)
+    if not missing:
+        return BadInput(what, place=place, remedy="zkprov status  shows the name and the id of each server")
+
+    members = ", ".join(f"id {server.id} at {server.address}" for server in missing[:MOST_NAMED])
+    if len(missing) > MOST_NAMED:
+        members += ", …"
+    ways = (
+        "if that is this server, add it to the inventory, so that zkprov can stop it",
+        "if its host is gone for good, name the server by its id",
+        "zkprov status  shows the name and the id of each server",
+    )
+    lacks = "a member" if len(missing) == 1 else f"{len(missing)} members"
+    return BadInput(f"{what}; the inventory lacks {lacks}: {members}", place=place, remedy="\n".join(ways))
+
+
+def _not_in_inventory(topology: Topology) -> list[Server]:
+    """The members without a host in the inventory; none if the survey was made without an inventory."""
+    listed = [facts for facts in topology.survey.servers if "inventory" in facts.known_as]
+    if topology.live is None or not listed:
+        return []
+    ids = {topology.member_id(facts) for facts in listed if facts in topology.members}
+    return [server for server in topology.live.servers if server.id not in ids]

@@ -1,0 +1,1 @@
+"""Finds out what each server of a survey is, and which configurations the servers may use."""

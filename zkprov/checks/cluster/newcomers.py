@@ -1,0 +1,204 @@
+"""R2: which voters are newcomers, and whether newcomers and joiners could be a quorum.
+
+Together they must not be a quorum of any configuration that a plan passes through. A voter is a
+newcomer until it has voted on this disk for the newcomer period. A restart does not make it a
+newcomer again; a wipe does.
+
+The first servers of an ensemble are no newcomers while it has no data. `/zkprov/ensemble` records
+that `bootstrap` continues, and any znode of another client at the root ends this state. So R2
+applies again even if the run never ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Set
+
+import msgspec
+
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import format_ids
+from zkprov.model.host.disk_facts import History
+from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
+
+SEASON_S = 900.0
+"""The newcomer period by default: 15 minutes."""
+
+
+class Newcomer(msgspec.Struct, frozen=True):
+    """A newcomer.
+
+    `age_s`: for how long it has voted; `left_s`: seconds until it is no newcomer any more.
+    """
+
+    id: int
+    age_s: float
+    left_s: float
+
+
+def newcomers(
+    members: Members,
+    ledger: LedgerEntries | None,
+    season_s: float | None = None,
+    disks: dict[int, str] | None = None,
+    old: Set[int] = frozenset(),
+) -> tuple[Newcomer, ...]:
+    """The newcomers among the voters, by id.
+
+    If `ledger` is None, zkprov sees this ensemble for the first time, and no voter is a newcomer.
+    Nor are the first servers while there is no data.
+
+    A voter that the ledger does not know, or knows on another disk, is a newcomer from now on,
+    unless it is in `old`. `season_s` replaces the newcomer period of each entry. But a period of
+    the default length or more never shortens the one in an entry.
+    """
+    if ledger is None or not ledger.uuid or ledger.founding:
+        return ()
+    found = []
+    for server_id in sorted(members.voters):
+        entry = ledger.members.get(server_id)
+        if entry is None and server_id in old:
+            continue
+        if entry is None or is_another_disk(entry, (disks or {}).get(server_id)):
+            season = SEASON_S if season_s is None else season_s
+            found.append(Newcomer(server_id, 0.0, season))
+            continue
+        if entry.seasoned:
+            continue
+        season = entry.season_s if season_s is None else season_s
+        if season >= SEASON_S:
+            # the default of one run must not shorten the time that another run must wait; a shorter
+            # period needs its own reason
+            season = max(season, entry.season_s)
+        age = max(0.0, (ledger.now_ms - entry.since_ms) / 1000)
+        if age < season:
+            found.append(Newcomer(server_id, age, season - age))
+    return tuple(found)
+
+
+def longest_join_s(settings: Iterable[Mapping[str, str]]) -> float:
+    """The shortest newcomer period allowed (R2): 2 × initLimit × tickTime, the longest of all `settings`.
+
+    ZooKeeper's defaults (10 and 2000 ms) replace what is not set or not a number.
+    """
+
+    def number(one: Mapping[str, str], key: str, default: int) -> int:
+        text = one.get(key, "").strip()
+        return int(text) if text.isdecimal() else default
+
+    each = (2 * number(one, "initLimit", 10) * number(one, "tickTime", 2000) / 1000 for one in settings)
+    return max(each, default=0.0) or 40.0
+
+
+def least_season_of(topology: Topology) -> float:
+    """The shortest newcomer period that the members' settings allow, in seconds."""
+    return longest_join_s(x.settings for f in topology.members for x in (f.conf.value, f.disk.value) if x is not None)
+
+
+def why_season_too_short(topology: Topology, season_s: float) -> str:
+    """Why a newcomer period is too short for the members' settings; empty if it is not."""
+    least = least_season_of(topology)
+    return (
+        ""
+        if season_s >= least
+        else f"{season_s:g} s is shorter than 2 × initLimit × tickTime of the members ({least:g} s)"
+    )
+
+
+def ledger_of(survey: Survey) -> LedgerEntries | None:
+    """The newest ledger that a member has.
+
+    Another ensemble's ledger at a known address does not count.
+    """
+    return ledger_in(topology_of(survey))
+
+
+def ledger_in(topology: Topology) -> LedgerEntries | None:
+    """Like `ledger_of`, for a survey whose servers are already classified."""
+    seen = [f.ledger.value for f in topology.members if f.ledger.value and f.ledger.value.uuid]
+    return max(seen, key=lambda x: (x.now_ms, len(x.members)), default=None)
+
+
+def invalid_entries(topology: Topology) -> list[str]:
+    """The znodes of the members' ledger that no zkprov can have written."""
+    return sorted({path for f in topology.members if f.ledger.value for path in f.ledger.value.invalid})
+
+
+def is_ledger_known(topology: Topology) -> bool:
+    """Whether a quorum of the members has reported the ledger, or that there is none.
+
+    What none of them reported does not exist.
+    """
+    known = (f for f in topology.members if f.ledger.value is not None or f.ledger.outcome is Outcome.ABSENT)
+    return topology.live is not None and topology.live.quorums.contains_quorum(
+        frozenset(map(topology.member_id, known))
+    )
+
+
+def disks_of(topology: Topology) -> dict[int, str]:
+    """Id → the mark on the disk of each member that was read; empty if there is no mark."""
+    return {topology.member_id(f): f.disk.value.disk_id for f in topology.members if f.disk.value}
+
+
+def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int = 0) -> tuple[Newcomer, ...]:
+    """The newcomers among the voters of the live configuration.
+
+    `now_ms`: the present time, if known better than by the survey.
+    """
+    ledger = ledger_in(topology)
+    if topology.live is None or ledger is None:
+        return ()
+    ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
+    return newcomers(topology.live, ledger, season_s, disks_of(topology), old_voters(topology, ledger))
+
+
+def old_voters(topology: Topology, ledger: LedgerEntries) -> frozenset[int]:
+    """The voters without a ledger entry because they were down when the ledger was created.
+
+    Their disks have files from before that time.
+    """
+    gone = {r.id for r in ledger.retired}
+    found = set()
+    for facts in topology.members:
+        server_id, history = topology.member_id(facts), facts.disk.value.history if facts.disk.value else History()
+        files = (*history.snapshots, *history.logs)
+        if server_id in ledger.absent.ids and server_id not in gone and files and min(files) < ledger.absent.zxid:
+            found.add(server_id)
+    return frozenset(found)
+
+
+def is_another_disk(entry: LedgerMember, disk: str | None) -> bool:
+    """Whether a voter's disk was wiped or replaced since its ledger entry.
+
+    `disk`: the mark on it; None if the disk was not read, empty if it has no mark.
+    """
+    return bool(entry.disk) and disk is not None and disk != entry.disk
+
+
+class NewMajority(msgspec.Struct, frozen=True):
+    """Why R2 refuses a configuration: the newcomers and joiners in `unseasoned` are a quorum of it."""
+
+    members: Members
+    unseasoned: frozenset[int]
+
+    def __str__(self) -> str:
+        return f"newcomers: {format_ids(self.unseasoned)}; {self.members.quorums.describe()}"
+
+
+def newcomers_rule(after: Members, unseasoned: Set[int]) -> NewMajority | None:
+    """R2 for one configuration: None if it holds. `unseasoned`: joiners and newcomers."""
+    among = frozenset(unseasoned) & after.voters
+    return NewMajority(after, among) if after.quorums.contains_quorum(among) else None
+
+
+def newcomers_to_await(after: Members, found: Iterable[Newcomer], joiner: int) -> tuple[Newcomer, ...]:
+    """The newcomers whose time must end before R2 allows `after`, the next to end first.
+
+    `joiner`: the server that votes only in `after`, or is new again
+    """
+    left = sorted((n for n in found if n.id != joiner), key=lambda n: n.left_s)
+    count = 0
+    while count < len(left) and newcomers_rule(after, {joiner, *(n.id for n in left[count:])}):
+        count += 1
+    return tuple(left[:count])

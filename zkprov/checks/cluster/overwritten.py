@@ -1,0 +1,129 @@
+"""Recognizes that another program has written a static zoo.cfg again, although the ensemble had a dynamic configuration (R10)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import leads, list_on_disk, names_us, own_list
+from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.model.cluster.members import Members
+from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.survey.facts import ServerFacts
+
+REPAIR = "zkprov adopt    repairs zoo.cfg; first stop the program that wrote it; do not restart a server"
+CONSEQUENCES = frozenset({"one leader", "members answer", "same config", "voting", "spare", "one quorum"})
+"""The gates that an overwritten zoo.cfg can fail, and that pass again after the repair."""
+
+
+def has_static_file(disk: Disk) -> bool:
+    """Whether zoo.cfg was read, and neither names a dynamic configuration nor has a version."""
+    return disk.acting is not None and not disk.acting.members.version and POINTER not in disk.settings
+
+
+def started_static(facts: ServerFacts) -> bool:
+    """Whether a server reports a static configuration.
+
+    A leader may not: its `/zookeeper/config` has what was there before its restart.
+    """
+    by_conf = facts.conf.value.members if facts.conf.value else None
+    return any(m is not None and m.servers and not m.version for m in (facts.config.value, by_conf))
+
+
+def started_with_file(facts: ServerFacts) -> bool:
+    """Whether the running server has read the zoo.cfg that was surveyed, as it is now.
+
+    If a static file has replaced zkprov's link, the server still reads the moved one, and its `conf` has a version.
+    """
+    disk, by_conf = facts.disk.value, facts.conf.value.members if facts.conf.value else None
+    if disk is None or disk.written_since is not False:
+        return False
+    return not (has_static_file(disk) and by_conf is not None and by_conf.version)
+
+
+def related_servers(topology: Topology) -> list[ServerFacts]:
+    """The members, and the servers whose files name members. An outdated static configuration leaves those out."""
+    live = topology.live
+    if live is None:
+        return []
+    members = topology.with_standing(ServerStanding.MEMBER)
+    return [f for f in topology.survey.servers if f in members or names_us(list_on_disk(f), live)]
+
+
+def configs_seen(topology: Topology) -> Iterator[Members]:
+    """The configurations in the memory and on the disks of the related servers."""
+    for facts in related_servers(topology):
+        yield from (m for m in (facts.config.value, list_on_disk(facts)) if m is not None)
+
+
+def confirmed_version(topology: Topology) -> int:
+    """The newest version of the configuration that the ledger has; 0 if it has none."""
+    ledger = ledger_in(topology)
+    return max((m.confirmed for m in ledger.members.values()), default=0) if ledger else 0
+
+
+def has_static_leader(topology: Topology) -> bool:
+    """Whether the leader was started with a static configuration, and still uses it."""
+    serving = [f for f in topology.members if f.serving]
+    leader = next((f for f in serving if leads(f)), None)
+    if leader is None:
+        return False
+    disk = leader.disk.value
+    if disk is not None and started_with_file(leader):
+        return has_static_file(disk)
+    if started_static(leader):
+        return True
+    # a follower with a version cannot join a leader without one
+    followers = [f for f in serving if f is not leader]
+    return bool(followers) and all(map(started_static, followers))
+
+
+def was_dynamic(topology: Topology) -> bool:
+    """Whether the ensemble has or had a dynamic configuration that still counts.
+
+    Without a ledger, an ensemble that is static on every disk and in its leader is simply a static one.
+    """
+    if confirmed_version(topology):
+        return True
+    if any((m := list_on_disk(f)) is not None and m.version for f in related_servers(topology)):
+        return True
+    return not has_static_leader(topology) and any(m.version for m in configs_seen(topology))
+
+
+def overwritten(topology: Topology) -> tuple[str, ...]:
+    """The names of the members that have lost the dynamic configuration, in zoo.cfg or in memory."""
+    names = tuple(
+        f.name for f in topology.members if started_static(f) or (f.disk.value and has_static_file(f.disk.value))
+    )
+    return names if names and was_dynamic(topology) else ()
+
+
+def other_danger(gates: Sequence[GateResult]) -> GateResult | None:
+    """The first gate with a danger that is more than a possible second quorum, such as a second ensemble that serves."""
+    return next((g for g in gates if g.unsafe and g.verdict is Verdict.FAIL and g.gate != "one quorum"), None)
+
+
+def second_side(topology: Topology) -> tuple[str, ...]:
+    """The evidence that the servers may serve as two ensembles, even if no gate has proved it; empty if there is none."""
+    serving = [f for f in related_servers(topology) if f.serving]
+    leaders = [f for f in serving if leads(f)]
+    if len(leaders) > 1:
+        return tuple(f"{f.name} claims to lead" for f in leaders)
+    if not leaders or has_static_leader(topology) or (led := own_list(leaders[0])) is None:
+        return ()
+    # a server with other members in its static configuration cannot have joined this leader
+    apart = [f for f in serving if started_static(f) and (own := own_list(f)) and not own.same_servers(led)]
+    return tuple(f"{f.name} serves with other members than leader {leaders[0].name}" for f in apart)
+
+
+def with_repair_advice(gates: Sequence[GateResult], topology: Topology) -> tuple[GateResult, ...]:
+    """The gates, of which those that fail for an overwritten zoo.cfg name the repair. Starting a server would do harm then."""
+    if not any(g.stops for g in gates) or not overwritten(topology):
+        return tuple(gates)
+    if other_danger(gates) or second_side(topology):
+        return tuple(gates)
+    return tuple(msgspec.structs.replace(g, remedy=REPAIR) if g.gate in CONSEQUENCES and g.stops else g for g in gates)

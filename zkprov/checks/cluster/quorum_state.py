@@ -1,0 +1,70 @@
+"""Decides whether the ensemble has a quorum, and so whether clients can write.
+
+Only a server that opens ordinary sessions counts as serving. A server in read-only mode
+(`readonlymode.enabled`) answers readers and `mntr`, but does so because it has no quorum.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.survey.facts import Outcome
+
+MAY_SERVE_OTHERS = (Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.JUNK, Outcome.CLOSED)
+"""A firewall, `maxClientCnxns` or a port for TLS may keep out only zkprov."""
+
+
+class QuorumState(StrEnum):
+    """`held`: a member serves, which it does only while its leader has a quorum.
+
+    `lost`: so many voters are down, or say that they have no quorum, that the rest is none.
+    `unreachable`: no member serves, but those that do not answer may serve other clients.
+    `unknown`: too few servers could be asked, or their answers contradict each other.
+    """
+
+    HELD = "held"
+    LOST = "lost"
+    UNREACHABLE = "unreachable"
+    UNKNOWN = "unknown"
+
+    @property
+    def stops_writes(self) -> bool:
+        """Whether a client on this machine certainly cannot write."""
+        return self in (QuorumState.LOST, QuorumState.UNREACHABLE)
+
+
+def quorum_state(topology: Topology) -> QuorumState:
+    """The state of the quorum of the live configuration."""
+    live = topology.live
+    if live is None:
+        return _without_configuration(topology)
+
+    serving = {topology.member_id(f) for f in topology.members if f.serving}
+    late = _members_with(topology, *MAY_SERVE_OTHERS)
+    # a server that does not trust zkprov's certificate runs, and may serve others
+    unasked = _members_with(topology, Outcome.DENIED, Outcome.NOT_ASKED)
+    possible = live.quorums.contains_quorum((serving | late | unasked) & live.voters)
+    if serving:
+        # a leader serves for a moment after its followers have ended, and a firewall may refuse only zkprov
+        return QuorumState.HELD if possible else QuorumState.UNKNOWN
+    if not possible:
+        return QuorumState.LOST
+    if live.quorums.contains_quorum(unasked & live.voters):
+        return QuorumState.UNKNOWN
+    return QuorumState.UNREACHABLE
+
+
+def _members_with(topology: Topology, *outcomes: Outcome) -> set[int]:
+    """The ids of the members for which `srvr` had one of these outcomes."""
+    return {topology.member_id(f) for f in topology.members if f.srvr.outcome in outcomes}
+
+
+def _without_configuration(topology: Topology) -> QuorumState:
+    """Without a quorum, only the disks show the configuration, and `--connect` cannot read them."""
+    servers = topology.survey.servers
+    if any(f.serving for f in servers):
+        return QuorumState.UNKNOWN
+    if any(f.srvr.outcome is Outcome.NOT_SERVING for f in servers):
+        return QuorumState.UNREACHABLE
+    return QuorumState.UNKNOWN

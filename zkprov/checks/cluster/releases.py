@@ -1,0 +1,113 @@
+"""Checks which release each member runs, whether it is the intended one, and whether a host can get another."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+import msgspec
+
+from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.verdict import Evidence, GateResult
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import CONCERNS, Concern, Release, nearest_secure, vulnerabilities, why_refused
+from zkprov.model.security.sasl import client_sasl, quorum_sasl
+
+DIGEST_MD5 = "digest-md5"
+"""The word with which an operator accepts that clients are rejected if they log in with DIGEST-MD5."""
+
+
+TRUST_EMPTY = "snapshot.trust.empty=true"
+"""Lets a server start without a snapshot. It then writes one as soon as it is in sync (ZOOKEEPER-3781, from 3.5.10)."""
+
+
+def running_releases(topology: Topology) -> dict[int, Release]:
+    """Id → release, for each member that reports it."""
+    reported = ((topology.member_id(f), reported_release(f)) for f in topology.members)
+    return {server_id: release for server_id, release in reported if server_id is not None and release is not None}
+
+
+def with_warnings(result: GateResult, topology: Topology) -> GateResult:
+    """The result of the gate `release`, with a warning for each dangerous, vulnerable or unknown release that runs."""
+    warnings = []
+    for release in sorted(set(running_releases(topology).values())):
+        servers = ", ".join(f.name for f in topology.members if reported_release(f) == release)
+        if warning := _warning(release):
+            warnings.append(Evidence(servers, warning))
+    return msgspec.structs.replace(result, warnings=tuple(warnings))
+
+
+@lru_cache(maxsize=64)
+def _warning(release: Release) -> str:
+    """What is wrong with a server that runs `release`; empty if nothing is."""
+    problems = [str(problem) for problem in (why_refused(release), vulnerabilities_text(release)) if problem]
+    if problems:
+        return f"runs {release}: {'; '.join(problems)}; upgrade to {nearest_secure(release)}"
+    if not release.known:
+        return f"runs {release}, which this version of zkprov does not know"
+    return ""
+
+
+def vulnerabilities_text(release: Release) -> str:
+    """The known vulnerabilities of `release`, in words; empty if it has none.
+
+    A server does not report the version of its Debian package. The text therefore names the package with each fix.
+    """
+    names = [
+        f"{found.id} (fixed in Debian's {found.debian})" if found.is_fixed_by_debian(release) else found.id
+        for found in vulnerabilities(release)
+    ]
+    if not names:
+        return ""
+    return f"known {'vulnerability' if len(names) == 1 else 'vulnerabilities'} {', '.join(names)}"
+
+
+def needs_setting(topology: Topology, release: Release) -> tuple[Concern, tuple[str, ...]] | None:
+    """A problem that `release` would cause because zoo.cfg lacks a line, and the members without that line."""
+    for concern in CONCERNS:
+        if not concern.unless or not concern.concerns(release):
+            continue
+        evidence = tuple(
+            f"{facts.name}: zoo.cfg has no {concern.unless}"
+            for facts in topology.members
+            if (disk := facts.disk.value) is not None
+            and (_has_logins(disk) if concern.accept == DIGEST_MD5 else facts.zabstate.value is not None)
+            and not concern.spares(disk.effective)
+        )
+        if evidence:
+            return concern, evidence
+    return None
+
+
+def _has_logins(disk: Disk) -> bool:
+    """Whether the server has SASL logins, for clients or for other servers."""
+    return client_sasl(disk.effective) or quorum_sasl(disk.effective) or (disk.flags is not None and disk.flags.logins)
+
+
+def too_old(topology: Topology) -> str:
+    """Which member runs a release that is too old for changes of members, in words; empty if none does."""
+    for facts in topology.members:
+        release = reported_release(facts)
+        if release is not None and not release.allows_membership_changes:
+            return f"{facts.name}: runs {release}; {release.least_advice}"
+    return ""
+
+
+def why_not_installable(host: InventoryHost, release: str) -> str:
+    """Why the inventory does not allow to install `release` on the host.
+
+    Empty if it does, or if it may be installed already.
+    """
+    source = host.source_of(release)
+    if source is None:
+        return f"zkprov_releases does not name {release}"
+    if host.connection == "local":
+        return "" if source.classpath else f"zkprov_releases has no classpath for {release}"
+    return "" if source.archive else f"zkprov_releases has no archive for {release}"
+
+
+def lacks_snapshot(topology: Topology, name: str) -> bool:
+    """Whether a server has transactions, but no snapshot. 3.4 writes the first one only after many transactions."""
+    disk = topology.survey.disk(name)
+    return disk is not None and bool(disk.history.logs) and not disk.history.snapshots

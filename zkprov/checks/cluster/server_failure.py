@@ -1,0 +1,113 @@
+"""Says what the failure in a server's log means, which file or setting causes it, and what to do."""
+
+from __future__ import annotations
+
+import re
+
+from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.text.shell import shell_command
+
+DAMAGED = frozenset({FailureKind.LOG, FailureKind.SNAPSHOT, FailureKind.NO_SNAPSHOT, FailureKind.EPOCH})
+"""Kinds after which the server cannot use its data."""
+_REPEATED = frozenset({FailureKind.TOO_LARGE, FailureKind.KEY_STORE, FailureKind.LATER_EPOCH})
+"""Kinds after which a server tries again forever, with the same result."""
+REPEATS = 3
+"""After so many equal failures, zkprov does not wait for another attempt."""
+
+
+def is_hopeless(failure: ServerFailure) -> bool:
+    """Whether waiting longer for a server that still runs is of no use."""
+    if not failure.is_recent:
+        return False
+    return failure.kind is FailureKind.MEMORY or (failure.kind in _REPEATED and failure.times >= REPEATS)
+
+
+def evidence_of(failure: ServerFailure, host: InventoryHost) -> tuple[str, ...]:
+    """What the log says, and what that means if it is known."""
+    files, data, logs = ", ".join(failure.files), f"{host.data_dir}/version-2", f"{host.data_log_dir}/version-2"
+    meanings = {
+        FailureKind.THREADS: "the host allows it no more threads",
+        FailureKind.MEMORY: "it has too little memory for the data",
+        FailureKind.DISK_SPACE: "its disk is full",
+        FailureKind.OPEN_FILES: "it may not open more files and connections",
+        FailureKind.KEY_STORE: "it cannot read a key store or a trust store",
+        FailureKind.ACCESS: "its user may not read or write one of its files",
+        FailureKind.PORT: "another process has one of its ports",
+        FailureKind.ADDRESS: "its configuration has an address that is not on this host",
+        FailureKind.TOO_LARGE: "a znode or a transaction is larger than its jute.maxbuffer",
+        FailureKind.EMPTY_LOG: f"transaction log without content: {files}",
+        FailureKind.LOG: f"damaged transaction log: {files}" if files else f"a transaction log in {logs} is damaged",
+        FailureKind.SNAPSHOT: f"no snapshot in {data} can be read",
+        FailureKind.NO_SNAPSHOT: f"{logs} has transaction logs, but {data} has no snapshot",
+        FailureKind.LATER_EPOCH: f"{data}/acceptedEpoch has a later epoch than the leader",
+        FailureKind.EPOCH: f"currentEpoch or acceptedEpoch in {data} is damaged, or does not fit the data",
+    }
+    said = f"its log says: {failure.said}"
+    return (said, meanings[failure.kind]) if failure.kind in meanings else (said,)
+
+
+def remedy_for(failure: ServerFailure, host: InventoryHost, *, has_quorum: bool, then: str = "") -> str:
+    """What to do, a line for each step; empty for an unknown failure.
+
+    `has_quorum`: whether the other members serve, so that this one can get their data
+    `then`: the command to type after a correction; empty if the caller adds it
+    """
+    steps = _corrections(failure, host)
+    if steps and then:
+        steps.append(then)
+    may_be_damage = failure.kind is FailureKind.TOO_LARGE and failure.while_loading
+    if failure.kind in DAMAGED or may_be_damage:
+        if steps:
+            steps.append("otherwise its data is damaged:")
+        steps += _replace_data(host, has_quorum=has_quorum)
+    return "\n".join(steps)
+
+
+def _corrections(failure: ServerFailure, host: InventoryHost) -> list[str]:
+    """What corrects the failure and keeps the server's data."""
+    name, folders = host.name, list(dict.fromkeys((host.data_dir, host.data_log_dir)))
+    if failure.kind is FailureKind.EMPTY_LOG:
+        # ZooKeeper reads every file in version-2 whose name begins with `log.`
+        logs = [path for path in failure.files if _is_transaction_log(path, host)]
+        move = shell_command("mv {} {}/", logs, host.data_log_dir)
+        return [f"{move}    on {name}; no transaction is lost by that"]
+    flags = "-Xmx in zkprov_jvm_flags" if host.connection == "local" else "zkprov_heap, or -Xmx in your own unit"
+    ports = f"{host.client_port}, {host.quorum_port} and {host.election_port}"
+    corrections = {
+        FailureKind.THREADS: f"raise TasksMax of the unit on {name}, or ulimit -u of the server's user",
+        FailureKind.MEMORY: f"give {name} a larger heap ({flags}); its host must have that much memory",
+        FailureKind.DISK_SPACE: shell_command("df -h {}", folders)
+        + f"    on {name}: free disk space there, or raise the quota",
+        FailureKind.OPEN_FILES: f"raise LimitNOFILE of the unit on {name}, or ulimit -n of the server's user",
+        FailureKind.KEY_STORE: f"correct location, type and password of ssl.*keyStore and ssl.*trustStore on {name}",
+        FailureKind.ACCESS: shell_command("ls -lR {}", folders)
+        + f"    on {name}: the server's user must be able to write all of this",
+        FailureKind.PORT: f"ss -ltnp    on {name}: shows what listens at the ports {ports}; stop that process",
+        FailureKind.ADDRESS: f"ip address    on {name}: it must show the address of its server line and clientPortAddress",
+        FailureKind.TOO_LARGE: f"give {name} the -Djute.maxbuffer of the other members (zkprov_jvm_flags)",
+        FailureKind.NO_SNAPSHOT: f"mount {host.data_dir} on {name}; for data of 3.4, set snapshot.trust.empty=true once",
+        FailureKind.LATER_EPOCH: "zkprov heal --plan    shows how it can join again",
+    }
+    return [corrections[failure.kind]] if failure.kind in corrections else []
+
+
+def _is_transaction_log(path: str, host: InventoryHost) -> bool:
+    """Whether a path that the host reported is a transaction log of its server, by the inventory."""
+    folder, _, name = path.rpartition("/")
+    return folder == f"{host.data_log_dir}/version-2" and re.fullmatch(r"log\.[0-9a-f]+", name) is not None
+
+
+def _replace_data(host: InventoryHost, *, has_quorum: bool) -> list[str]:
+    folders = [f"{folder}/version-2" for folder in dict.fromkeys((host.data_dir, host.data_log_dir))]
+    aside = " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)
+    if not has_quorum:
+        return [
+            f"{aside}    on {host.name}, if another member has the data; otherwise restore a backup",
+            "zkprov status    then shows the way to a quorum",
+        ]
+    return [
+        "zkprov abort",
+        f"{aside}    on {host.name}: its data is damaged",
+        f"zkprov replace-node {host.name} --same-host    starts it with the data of the others",
+    ]

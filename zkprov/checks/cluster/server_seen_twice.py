@@ -1,0 +1,75 @@
+"""Finds a server that a survey shows twice.
+
+The inventory has a wrong client port for it, so its disk and its answers seem to be two servers.
+
+Two disks may have one id, and each may vote (R1). So an equal id does not prove that disk and
+answers belong together. Nor does an equal mark, because a copied disk has it too. The port does: a
+machine gives a port to only one process, and the process that runs on this disk serves clients at
+exactly the port that answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from zkprov.checks.cluster.server_reports import client_of, own_list
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+
+if TYPE_CHECKING:
+    from zkprov.model.cluster.server import Server
+
+
+def serves_at(facts: ServerFacts) -> Server | None:
+    """The server line by which the process on this disk serves clients at another port than the one asked.
+
+    None if that is not proved. Reasons are that no process is seen to run on the disk, that zoo.cfg
+    was written after its start, that something answers at the port that was asked, or that the line
+    has another address, which may be another machine.
+    """
+    disk = facts.disk.value
+    if disk is None or disk.my_id is None or disk.acting is None or facts.client is None:
+        return None
+    # the server itself writes a configuration with a version
+    if disk.active is not True or (disk.written_since and not disk.acting.members.version):
+        return None
+    line = disk.acting.members.get(disk.my_id)
+    at = client_of(line) if line is not None else None
+    other = at is not None and at.host == facts.client.host and at.port != facts.client.port
+    return line if other and facts.srvr.outcome is Outcome.REFUSED and not facts.serving else None
+
+
+def distinct_servers(survey: Survey) -> Iterator[ServerFacts]:
+    """The servers of a survey, each of them once.
+
+    A server that `serves_at` another port and answers there is returned under the name of the
+    answer, with its disk.
+    """
+    disks = [(f, line) for f in survey.servers if (line := serves_at(f)) is not None]
+    one = {}
+    for facts in survey.servers:
+        here = [f for f, line in disks if _is_at(facts, line)]
+        if len(here) == 1:
+            one[facts.name] = here[0]
+    merged = {f.name for f in one.values()}
+    for facts in survey.servers:
+        if facts.name in one:
+            yield msgspec.structs.replace(facts, disk=one[facts.name].disk)
+        elif facts.name not in merged:
+            yield facts
+
+
+def _is_at(facts: ServerFacts, line: Server) -> bool:
+    """Whether a server answers at the line's client port."""
+    own = own_list(facts)
+    said = own.get(line.id) if own is not None else None
+    return (
+        facts.serving
+        and facts.disk.value is None
+        and facts.client == client_of(line)
+        and facts.id == line.id
+        and said is not None
+        and said.same_place(line)
+    )

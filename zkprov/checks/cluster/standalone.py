@@ -1,0 +1,44 @@
+"""Recognises a standalone server that `adopt` may convert into an ensemble."""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.server_reports import is_standalone
+from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.model.text.shell import shell_command
+
+CONVERT = "zkprov adopt  converts the standalone server into an ensemble of one, with one short outage"
+
+
+def lone_standalone(survey: Survey) -> ServerFacts | None:
+    """The standalone server, if no other host is known to have a server or data.
+
+    Otherwise it may be a member that has lost its configuration, and must not begin a second ensemble.
+    """
+    in_use = [facts for facts in survey.servers if facts.up or _has_server(facts)]
+    return in_use[0] if len(in_use) == 1 and is_standalone(in_use[0]) else None
+
+
+def stopped_standalone(survey: Survey) -> ServerFacts | None:
+    """The only server with data, if it is stopped and its zoo.cfg has no server lines."""
+    in_use = [facts for facts in survey.servers if facts.up or _has_server(facts)]
+    disk = in_use[0].disk.value if len(in_use) == 1 else None
+    if disk is None or disk.acting is None or disk.acting.members.servers or disk.active is not False:
+        return None
+    # a member whose zoo.cfg has lost its server lines must not be started
+    is_alone = len(survey.servers) == 1 and not disk.history.current
+    return in_use[0] if is_alone and not in_use[0].up else None
+
+
+def how_to_convert(facts: ServerFacts) -> str:
+    """The next command for the server of `lone_standalone`."""
+    if "inventory" in facts.known_as:
+        return CONVERT
+    return (
+        shell_command("zkprov discover --connect {}", str(facts.client))
+        + "  writes an inventory, with which zkprov adopt converts the server"
+    )
+
+
+def _has_server(facts: ServerFacts) -> bool:
+    disk = facts.disk.value
+    return disk is not None and (disk.has_data or bool(disk.active))

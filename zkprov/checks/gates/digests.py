@@ -1,0 +1,244 @@
+"""The gate `digests`: whether all servers have the same data, by the digests of their trees (from 3.6).
+
+There are two sources. The AdminServer has each server's log of digests (`digest_comparison`). And
+`mntr` counts the transactions after which a server did not have the leader's digest. That count
+never falls, and a sync under writes raises it, so only its growth shows a difference.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+import msgspec
+
+from zkprov.checks.cluster.digest_comparison import (
+    Agreement,
+    Comparison,
+    compare_digests,
+    logged_digests,
+)
+from zkprov.checks.cluster.server_reports import leads, reported_release
+from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
+from zkprov.checks.gates.leaders import number_in
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
+from zkprov.model.survey.facts import MISMATCHES, Outcome, ServerFacts, Survey
+from zkprov.model.survey.server_settings import makes_no_digests
+
+GATE = "digests"
+LOST = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED})
+"""Outcomes of a question that the next survey may answer."""
+UNREADABLE = frozenset({Outcome.REFUSED, Outcome.CLOSED, Outcome.DENIED, Outcome.JUNK, Outcome.ANOTHERS})
+"""Outcomes of a question that stay until a setting changes."""
+BUSY = LOST | {Outcome.NOT_SERVING}
+"""Outcomes of the measurement of new mismatches at a server that may still be catching up."""
+SETTLED_S = 10.0
+"""A server that has followed its leader for less time may not have applied what it missed."""
+NOT_COMPARED = Evidence("", "not compared yet: servers make them every 128 writes")
+COMPARE_TREES = "zkprov check --trees    find the znodes that differ"
+TREES_INSTEAD = "zkprov check --trees    compare the znodes instead"
+NEXT_DIGEST = "zkprov check    repeat it after the next common digest, at most 128 transactions later"
+ENABLE_DIGESTS = "enable the AdminServer and digest.enabled on all members\n" + COMPARE_TREES
+
+_Pairs = dict[tuple[str, str], Comparison]
+"""The names of two servers → their newest common digests."""
+
+
+class _Finding(msgspec.Struct, frozen=True):
+    """Why the gate does not pass.
+
+    `passing`: for an unknown result, whether a later survey can decide it
+    """
+
+    verdict: Verdict
+    evidence: Evidence
+    passing: bool = True
+
+
+def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None = None) -> GateResult:
+    """Whether the newest common digests are equal, and no server goes on counting mismatches.
+
+    A doubt stops a change. If there is nothing to compare, as with 3.5, that is only reported.
+    """
+    serving = [f for f in (*topology.members, *topology.with_standing(ServerStanding.JOINER)) if f.serving]
+    pairs = {
+        (one.name, other.name): comparison
+        for number, one in enumerate(serving)
+        for other in serving[number + 1 :]
+        if (comparison := compare_digests(one, other, earlier)) is not None
+    }
+    of_servers = (_judge_server(facts, serving, pairs, topology.survey, earlier) for facts in serving)
+    findings = [*_judge_pairs(pairs), *filter(None, of_servers)]
+
+    failed = [f.evidence for f in findings if f.verdict is Verdict.FAIL]
+    unknown = [f.evidence for f in findings if f.verdict is Verdict.UNKNOWN]
+    passing = any(f.passing for f in findings)
+    alone = topology.live is not None and len(topology.live.servers) == 1 and len(serving) == 1
+    to_know = NEXT_DIGEST if passing else ENABLE_DIGESTS if findings else ""
+    if not findings and not pairs and not alone:
+        never = _why_never_compared(serving)
+        unknown = [Evidence("", never) if never else NOT_COMPARED]
+        to_know = TREES_INSTEAD if never else ""
+    return gate_result(
+        GATE,
+        failed,
+        unknown,
+        f"equal in {len(pairs)} pair{'' if len(pairs) == 1 else 's'} of servers",
+        ("AdminServer hash", f"mntr {MISMATCHES}"),
+        required=bool(unknown and findings) and (passing or purpose is Purpose.CHANGE),
+        unsafe=True,
+        remedy=COMPARE_TREES,
+        to_know=to_know,
+    )
+
+
+def _why_never_compared(serving: Sequence[ServerFacts]) -> str:
+    """Why more writes will bring no digests to compare; empty if they may."""
+    reasons = {facts.name: _why_no_digests(facts) for facts in serving}
+    if len(serving) < 2 or sum(not reason for reason in reasons.values()) >= 2:
+        return ""
+    reason = next(filter(None, reasons.values()))
+    return f"not compared: {reason}; zkprov check --trees compares the znodes"
+
+
+def _why_no_digests(facts: ServerFacts) -> str:
+    release = reported_release(facts)
+    if release is not None and not release.has_digests:
+        return f"{release} has no digests"
+    if makes_no_digests(facts):
+        return "digest.enabled is false"
+    if facts.hash.outcome in UNREADABLE:
+        return "the AdminServers cannot be read"
+    if facts.admin is None and facts.hash.outcome is Outcome.NOT_ASKED:
+        return "no AdminServer is known"
+    return ""
+
+
+def awaits_digest(gates: Sequence[GateResult]) -> bool:
+    """Whether the gate has a doubt that the next digest may decide."""
+    return any(gate.gate == GATE and gate.verdict is Verdict.UNKNOWN and gate.required for gate in gates)
+
+
+def _judge_pairs(pairs: _Pairs) -> list[_Finding]:
+    """One finding for each server and difference. Servers that differ from it in the same way share one."""
+    others: dict[tuple[str, Comparison], list[str]] = defaultdict(list)
+    for (name, other), comparison in pairs.items():
+        if comparison.agreement is not Agreement.EQUAL:
+            others[name, comparison].append(other)
+
+    findings = []
+    for (name, found), names in others.items():
+        difference = f"from {listed(names)} at zxid {found.zxid:#x}"
+        if found.agreement is Agreement.DIFFERENT:
+            what = f"its data differs {difference} (digests {found.digest:#x}, {found.other_digest:#x})"
+            findings.append(_Finding(Verdict.FAIL, Evidence(name, what)))
+        else:
+            what = f"its digest differs {difference}, which may date from a sync"
+            findings.append(_Finding(Verdict.UNKNOWN, Evidence(name, what)))
+    return findings
+
+
+def _judge_server(
+    facts: ServerFacts, serving: Sequence[ServerFacts], pairs: _Pairs, survey: Survey, earlier: Survey | None
+) -> _Finding | None:
+    """What one server's count of mismatches says; None if it gives no reason for doubt."""
+    count = _mismatches_of(facts)
+    if not count:
+        # the AdminServer answered other questions, so the missing digests may hide a difference
+        if facts.hash.outcome in LOST and (facts.zabstate.value or facts.leader.value):
+            return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"its digests could not be read ({facts.hash})"))
+        return None
+
+    def finding(verdict: Verdict, more: str, *, passing: bool = True) -> _Finding:
+        return _Finding(verdict, Evidence(facts.name, f"{MISMATCHES} is {count}{more}"), passing)
+
+    before = _with_lower_count(facts, earlier)
+    if _count_grows(facts, before, survey, earlier):
+        return finding(Verdict.FAIL, ", and grows")
+
+    is_steady = facts.new_mismatches.value == 0
+    if is_steady and _transactions_are_compared(serving):
+        return None
+    if _has_later_digest(facts, pairs, since=(zxid_of(before) or 0)):
+        return None
+    if facts.hash.value is not None:
+        return finding(Verdict.UNKNOWN, ", which may date from a sync")
+    if is_steady:
+        return finding(Verdict.UNKNOWN, " and does not grow, but the leader may send no digests", passing=False)
+    return finding(Verdict.UNKNOWN, f", and its digests could not be read ({facts.hash})")
+
+
+def _with_lower_count(facts: ServerFacts, earlier: Survey | None) -> ServerFacts | None:
+    """The server in the earlier survey, if it served then and its count has grown since."""
+    before = earlier.by_name(facts.name) if earlier else None
+    if before is None or not before.serving:
+        return None
+    count_before = _mismatches_of(before)
+    return before if count_before is not None and count_before < (_mismatches_of(facts) or 0) else None
+
+
+def _count_grows(facts: ServerFacts, before: ServerFacts | None, survey: Survey, earlier: Survey | None) -> bool:
+    """Whether the server counts mismatches although it has caught up. `before`: see `_with_lower_count`."""
+    if facts.new_mismatches.value is not None:
+        return facts.new_mismatches.value > 0
+    if before is None or earlier is None or facts.new_mismatches.outcome in BUSY:
+        return False
+    head = max((zxid_of(other) or 0 for other in earlier.servers), default=0)
+    followed_s = _uptime_s(before)
+    has_settled = followed_s is None or followed_s >= SETTLED_S
+    had_caught_up = has_settled and head - (zxid_of(before) or 0) <= MAX_BEHIND
+    return had_caught_up and not _has_synced_since(before, facts, survey.began - earlier.began)
+
+
+def _has_synced_since(before: ServerFacts, facts: ServerFacts, elapsed_s: float) -> bool:
+    """Whether the server began to serve again between two surveys. Without `zk_uptime`, it has not."""
+    served_s = _uptime_s(facts)
+    return served_s is not None and served_s < max(_uptime_s(before) or 0.0, elapsed_s)
+
+
+def _has_later_digest(facts: ServerFacts, pairs: _Pairs, since: int) -> bool:
+    """Whether the server was compared with another at a zxid after `since`. If they differ, `_judge_pairs` says so."""
+    doubtful = facts.hash.value.twice if facts.hash.value else frozenset()
+    after = max([since, *doubtful])
+    return any(facts.name in names and comparison.zxid > after for names, comparison in pairs.items())
+
+
+def _transactions_are_compared(serving: Sequence[ServerFacts]) -> bool:
+    """Whether the leader sends its digest with each transaction, and another server compares it."""
+    comparing = [facts for facts in serving if _compares_digests(facts)]
+    return any(map(leads, comparing)) and len(comparing) >= min(2, len(serving))
+
+
+def _compares_digests(facts: ServerFacts) -> bool:
+    """Whether the running server is known to have digests enabled, and reports its mismatches."""
+    count = _mismatches_of(facts)
+    if count is None:
+        return False
+    if count or logged_digests(facts):
+        return True
+    has_logged_zeros = bool(facts.hash.value and facts.hash.value.by_zxid)
+    disk = facts.disk.value
+    # ZooKeeper itself rewrites zoo.cfg with each change of members, and keeps its settings
+    if has_logged_zeros or disk is None or (disk.written_since and not disk.written_by_server):
+        return False
+    setting = disk.effective.get("digest.enabled")
+    knows_all_flags = disk.flags is not None and not disk.flags.unseen
+    if "digest.enabled" not in disk.settings and not knows_all_flags:
+        return False
+    return setting is None or setting.strip().lower() == "true"
+
+
+def _mismatches_of(facts: ServerFacts) -> int | None:
+    """`zk_digest_mismatches_count`; None if it is not reported, 1 if it is not a number."""
+    mntr = facts.mntr.value or {}
+    if MISMATCHES not in mntr:
+        return None
+    count = number_in(mntr, MISMATCHES)
+    return 1 if count is None else count
+
+
+def _uptime_s(facts: ServerFacts) -> float | None:
+    """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
+    uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
+    return None if uptime_ms is None else uptime_ms / 1000

@@ -1,0 +1,120 @@
+"""Whether the files on a host are those of a member, whether it may be started with them, and how to correct them."""
+
+from __future__ import annotations
+
+import posixpath
+
+import msgspec
+
+from zkprov.checks.gates.next_start import why_start_fails
+from zkprov.model.cluster.server import Server
+from zkprov.model.host.disk_facts import Disk, History
+from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.text.shell import shell_command
+
+
+def why_not_its_disk(disk: Disk | None, server: Server, *, left: bool = False) -> str:
+    """Why the files on a host may not be those of the member `server`, in words; empty if they are.
+
+    Compares the id on the disk, and the address that the configuration there gives to this id. If
+    the server has `left`, the configuration need not name it any more. A mark that the ledger does
+    not know proves nothing here, because a disk that was wiped still belongs to its server.
+    """
+    if disk is None:
+        return "its disk was not read"
+    if disk.server_elsewhere or disk.data_elsewhere:
+        return disk.server_elsewhere or disk.data_elsewhere
+    if disk.my_id != server.id:
+        return f"its myid is {'missing' if disk.my_id is None else disk.my_id}"
+    if disk.acting is None:
+        return "there is no configuration on its disk"
+    named = disk.acting.members.get(server.id)
+    if named is None and not left:
+        return f"it is not in the configuration on its disk: {disk.acting.source} has {disk.acting.members}"
+    if named is not None and not named.same_place(server):
+        return (
+            f"{disk.acting.source} has server {server.id} at {named.address}; the ensemble has it at {server.address}"
+        )
+    return ""
+
+
+def is_blank(disk: Disk) -> bool:
+    """Whether the disk has no transaction. An epoch is no data, and neither is the `snapshot.0` of an empty server."""
+    history = disk.history
+    is_known = history != History()
+    return not disk.has_data or (is_known and not history.logs and not history.end)
+
+
+def why_not_start(disk: Disk | None, server: Server, release: Release | None = None) -> str:
+    """Why the member `server`, which is down, must not be started on its files, in words; empty if it may.
+
+    A voter that lost its data would count like one that has it. `release`: the one that it runs, if
+    known.
+    """
+    why = why_not_its_disk(disk, server)
+    if why or disk is None:
+        return why
+    if not disk.has_data:
+        return "its data is gone"
+    return next((f"ZooKeeper would not start: {x}" for x in why_start_fails(disk, release)), "")
+
+
+def why_not_new(facts: ServerFacts | None, server: Server) -> str:
+    """Why the disk of the member `server`, which is down, is not new, in words; empty if it is.
+
+    A disk that was not read is not new. Its old configuration files may still be there, and are
+    moved aside. Data must not be there, in either of its two folders.
+    """
+    if why := why_unread(facts):
+        return why
+    disk = facts.disk.value if facts is not None else None
+    if disk is None:
+        return ""
+    if disk.active or disk.server_elsewhere:
+        return disk.server_elsewhere or "a server runs on its files"
+    if disk.has_data:
+        return "it has data, so it is not a new disk"
+    if disk.initialize:
+        return "with its `initialize` file it could vote while it is empty"
+    if disk.data_elsewhere:
+        return disk.data_elsewhere
+    if disk.my_id not in (None, server.id):
+        return f"its myid is {disk.my_id}"
+    # myid was lost with the data
+    return why_not_its_disk(msgspec.structs.replace(disk, my_id=server.id), server) if disk.acting is not None else ""
+
+
+def why_unread(facts: ServerFacts | None) -> str:
+    """Why the state of the disk is unknown, in words; empty if it is known."""
+    if facts is None:
+        return "it was not read"
+    disk = facts.disk.value
+    if disk is None:
+        return "" if facts.disk.outcome is Outcome.ABSENT else str(facts.disk)
+    if disk.active is None:
+        return "cannot determine whether a server runs on its files"
+    return next((p for p in disk.problems if not p.endswith(": missing")), "")
+
+
+def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str, str] | None:
+    """What to type on the host `name`, and when. None if more than the id is wrong, or nothing is."""
+    if disk is None or disk.my_id == server.id or not disk.has_data or disk.acting is None:
+        return None
+    own, folder = disk.acting.members.get(server.id), disk.settings.get("dataDir")
+    if disk.server_elsewhere or disk.data_elsewhere or own is None or not own.same_place(server) or not folder:
+        return None
+    command = shell_command("echo {} > {}", server.id, posixpath.join(folder, "myid"))
+    return command, f"on {name}, if its data is its own, not a copy"
+
+
+def how_to_find_server(disk: Disk | None, otherwise: str) -> str:
+    """How zkprov can find the server.
+
+    That is `otherwise`, unless its file has another name, such as Kafka's `zookeeper.properties`.
+    """
+    file = disk.server_file if disk else ""
+    folder, _, name = file.rpartition("/")
+    if name in ("", "zoo.cfg"):
+        return otherwise
+    return f"set zkprov_config_file: {file}, and do not name {folder} in zkprov_config_dir"

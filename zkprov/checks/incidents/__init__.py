@@ -1,0 +1,1 @@
+"""Recognizes known incidents, such as a split or a lost history."""

@@ -1,0 +1,66 @@
+"""Checks whether a certificate chain leads to a trusted certificate, by the rules of Java's trust manager.
+
+Measured on 3.9.5 with Java 25: the issuer is searched in the trust store and among the certificates
+that were sent along. The issuers' names must match, and the signatures must be valid. A certificate
+outside the trust store must belong to a CA, and must be valid now, to sign another one.
+Certificates in the trust store may have expired.
+
+A server's certificate that is itself in a trust store is trusted too. But the server shows it only
+to a peer whose trust store also names its issuer. That is true for a self-signed certificate, but
+not for one of a CA that is missing there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+
+from zkprov.model.host.certificates import Certificate
+
+MAX_CHAIN = 10
+
+
+def leads_to(chain: Sequence[Certificate], trusted: Sequence[Certificate], now_s: float | None = None) -> bool:
+    """Whether the first certificate of `chain` is trusted.
+
+    `now_s`: seconds since 1970. Without it, no certificate has expired.
+    """
+    anchors, issuers = {t.sha256 for t in trusted}, {t.subject for t in trusted}
+    if chain and chain[0].sha256 in anchors and chain[0].issuer in issuers:
+        return True
+    reached, seen = list(chain[:1]), set[str]()
+    for _ in range(MAX_CHAIN):
+        if any(_signed(c, t) for c in reached for t in trusted):
+            return True
+        seen |= {c.sha256 for c in reached}
+        further = (o for o in chain if o.sha256 not in seen and any(_signed(c, o) for c in reached))
+        reached = [o for o in further if _is_ca(o) and (now_s is None or o.not_before <= now_s <= o.not_after)]
+    return False
+
+
+def _signed(certificate: Certificate, by: Certificate) -> bool:
+    return certificate.issuer == by.subject and _good_signature(certificate.pem, by.pem)
+
+
+@lru_cache(maxsize=4096)
+def _good_signature(pem: str, by: str) -> bool:
+    """Each pair is computed once, because every survey of a run has the same pairs."""
+    from cryptography import x509
+    from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+
+    try:
+        issuer = x509.load_pem_x509_certificate(by.encode())
+        x509.load_pem_x509_certificate(pem.encode()).verify_directly_issued_by(issuer)
+    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+        return False
+    return True
+
+
+def _is_ca(certificate: Certificate) -> bool:
+    from cryptography import x509
+
+    try:
+        read = x509.load_pem_x509_certificate(certificate.pem.encode())
+        return bool(read.extensions.get_extension_for_class(x509.BasicConstraints).value.ca)
+    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension):
+        return False

@@ -1,0 +1,1 @@
+"""The commands that change an ensemble, and those that control their runs."""

@@ -1,0 +1,88 @@
+"""The command `plan`, with one command for each change, and `plan configure`."""
+
+from __future__ import annotations
+
+import shlex
+from functools import partial
+from importlib import import_module
+from typing import Any
+
+import click
+
+from zkprov.cli import CHANGES, COMMANDS
+from zkprov.cli.common import completion
+from zkprov.cli.common.options import output_option
+from zkprov.cli.common.output import print_document
+from zkprov.cli.common.suggested import typed_target
+from zkprov.cli.common.target_options import ensemble_of, source_options, target_options
+from zkprov.live.line import working
+
+FORMER_NAMES = {kinds[0]: command for command, kinds in CHANGES.items() if kinds[0] != command}
+"""`add` → `add-node`: short names that keep working."""
+WITHOUT_PLAN_FILE = ("bootstrap", "recover", "grant")
+
+
+class _Plans(click.Group):
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        return super().get_command(ctx, FORMER_NAMES.get(cmd_name, cmd_name))
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Raises `UsageError` with the right command for a change whose plan cannot be saved."""
+        if args[0] in WITHOUT_PLAN_FILE and not ctx.resilient_parsing:
+            command = f"zkprov{typed_target()} {shlex.join(args)} --dry-run"
+            raise click.UsageError(f"To see this plan, run: {command}", ctx)
+        return super().resolve_command(ctx, args)
+
+
+@click.group(cls=_Plans)
+def plan() -> None:
+    """Show the steps of a change without making it.
+
+    Save the plan with --out FILE, and run it later with `zkprov apply FILE`.
+
+    `add`, `remove` and `replace` are short for `add-node`, `remove-node` and `replace-node`.
+    """
+
+
+for command, (kind, *_) in CHANGES.items():
+    module = COMMANDS[command][0].partition(":")[0]
+    plan.add_command(getattr(import_module(module), f"plan_{kind}".replace("-", "_")))
+
+
+@plan.command("configure")
+@target_options()
+@click.option(
+    "--only",
+    "--limit",
+    "limit",
+    multiple=True,
+    metavar="HOST",
+    shell_complete=completion.hosts,
+    help="Only these hosts, as zk1,zk2 or one option each. [default: all]",
+)
+@source_options()
+@click.option("--diff", is_flag=True, help="Show the differences line by line, with secrets hidden.")
+@output_option
+@click.option("--detailed-exitcode", is_flag=True, help="Exit 10 if anything differs.")
+@click.pass_context
+def plan_configure_command(
+    ctx: click.Context, /, limit: tuple[str, ...], diff: bool, output: str, detailed_exitcode: bool, **given: Any
+) -> None:
+    """Show how hosts differ from the inventory. Nothing is changed.
+
+    zkprov compares the files on each host with its templates and variables. `zkprov restart --config` applies the differences.
+
+    The list of members is never compared: the running ensemble decides it (R10). Exit codes: 3 if a rule forbids the new
+    files, 4 if a host cannot be read.
+    """
+    from zkprov.operations.capacity import size_for_drift
+    from zkprov.operations.configure.request import find_drift
+    from zkprov.reports.configure import drift_document, show
+
+    with ensemble_of(given) as ensemble, working("reading the hosts"):
+        drift = find_drift(ensemble, [name for given_at_once in limit for name in given_at_once.split(",") if name])
+        size, warnings = size_for_drift(ensemble, drift)
+    print_document(drift_document(drift, size, warnings), output, partial(show, diff=diff))
+    ctx.exit(3 if drift.refused else 4 if drift.unread else 10 if detailed_exitcode and drift.differs else 0)

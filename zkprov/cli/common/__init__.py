@@ -1,0 +1,1 @@
+"""What many commands share: options, help, output and questions."""

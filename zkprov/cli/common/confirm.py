@@ -1,0 +1,63 @@
+"""Questions to the operator before a change."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+import click
+
+from zkprov.cli.common.suggested import typed_target
+from zkprov.live.area import AREA
+from zkprov.model.errors import BadInput
+from zkprov.model.text.shell import shell_command
+
+if TYPE_CHECKING:
+    from zkprov.ensemble.ledger.store import RunDocument
+
+
+def accept_unknown(releases: Sequence[str], *, may_ask: bool = True) -> None:
+    """Ask whether to continue with releases that zkprov does not know. `--yes` does not answer that, `--accept` does."""
+    if not releases:
+        return
+    what = f"this version of zkprov does not know ZooKeeper {', '.join(releases)} and its bugs"
+    if not may_ask or not sys.stdin.isatty():
+        raise click.UsageError(f"{what}; use a newer zkprov, or add --accept unknown-release when you plan")
+    _ask(f"{what[0].upper()}{what[1:]}. Continue?")
+
+
+def ask_to_apply(yes: bool) -> None:
+    if yes:
+        return
+    if not sys.stdin.isatty():
+        dry = any(param.name == "dry_run" for param in click.get_current_context().command.params)
+        only = ", or --dry-run to see the plan" if dry else ""
+        raise BadInput(
+            f"nothing was changed, because zkprov cannot ask without a terminal; add --yes to continue{only}"
+        )
+    _ask("Apply?")
+
+
+def _ask(question: str) -> None:
+    """Ends the command unless the operator agrees."""
+    if not _agrees(question):
+        click.echo("nothing was changed", err=True)
+        raise click.exceptions.Exit(0)
+
+
+def _agrees(question: str, *, err: bool = False) -> bool:
+    with AREA.suspended():
+        return click.confirm(f"\n{question}", default=False, err=err)
+
+
+def confirm_run(found: RunDocument, why: str) -> bool:
+    """Show a run that any client may have written, and ask whether to continue it."""
+    from zkprov.reports.text import show_unconfirmed
+
+    show_unconfirmed(found, why)
+    if not _agrees("Is this your run?", err=True):
+        end = shell_command("zkprov abort --ledger-only {}", found.run) + typed_target()
+        click.echo(f"nothing was changed\nnext   {end}  # ends this run", err=True)
+        raise click.exceptions.Exit(0)
+    return True

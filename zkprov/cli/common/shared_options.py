@@ -1,0 +1,46 @@
+"""Gives every command what all commands have in common, when it is loaded. A new command needs no code for that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from weakref import WeakSet
+
+import click
+
+from zkprov.cli.common.verbose_option import add_verbose_option
+
+_prepared: WeakSet[click.Command] = WeakSet()
+
+
+class HelpContext(click.Context):
+    def get_help(self) -> str:
+        """Click calls this for `--help`. The layout and the examples are loaded only then."""
+        from zkprov.cli.common.help_layout import help_text
+
+        return help_text(self)
+
+
+def prepare(command: click.Command, path: tuple[str, ...]) -> click.Command:
+    """Prepare the command and all commands below it, each only once. `path`: its words after `zkprov`."""
+    for one_path, one in with_subcommands(command, path):
+        if one not in _prepared:
+            _prepared.add(one)
+            _prepare_one(one, one_path)
+    return command
+
+
+def with_subcommands(command: click.Command, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], click.Command]]:
+    """The command and all commands below it, each with its words after `zkprov`.
+
+    A group that makes commands on demand must call `prepare` itself: making them all here would slow each start.
+    """
+    yield path, command
+    if isinstance(command, click.Group):
+        for name, below in command.commands.items():
+            yield from with_subcommands(below, (*path, name))
+
+
+def _prepare_one(command: click.Command, path: tuple[str, ...]) -> None:
+    """The place for everything that each command gets."""
+    command.context_class = HelpContext
+    add_verbose_option(command)

@@ -1,0 +1,51 @@
+"""Stops a command that changes something, on SIGINT and SIGTERM."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable
+
+from zkprov.cli.common.interrupted import on_signal
+from zkprov.live.area import AREA
+from zkprov.log_writer import drain_before_exit
+
+GIVE_UP_S = 4.2
+"""Time from the first signal until the process ends. It may end anywhere, because each action is recorded before it begins."""
+
+
+class SignalHandler:
+    """Sets `stop` at the first SIGINT or SIGTERM, and ignores later ones until the process ends.
+
+    If a server hangs, the process ends after `GIVE_UP_S` seconds with exit code 7. Without `give_up` it waits.
+    """
+
+    def __init__(
+        self,
+        stop: threading.Event | None = None,
+        *,
+        give_up: bool = True,
+        again: str = "",
+        first: str = "recording what was done",
+    ) -> None:
+        """`again`: the command that continues later. `first`: the last action before the process ends."""
+        self.stop = stop or threading.Event()
+        self._gives_up, self._again, self._first = give_up, again, first
+        self.last_acts: list[Callable[[], None]] = []
+        on_signal(self._caught)
+
+    def _caught(self, _number: int, _frame: object) -> None:
+        if not self.stop.is_set():
+            self.stop.set()
+            AREA.interject(f"stopping; {self._first}")
+            if self._gives_up:
+                timer = threading.Timer(GIVE_UP_S, self._give_up)
+                timer.daemon = True
+                timer.start()
+
+    def _give_up(self) -> None:
+        for last_act in self.last_acts:
+            last_act()
+        drain_before_exit()
+        AREA.interject(f"interrupted\nnext   {self._again}", last=True)
+        os._exit(7)

@@ -1,0 +1,136 @@
+"""The command `prove`: checks whether two quorums can exist (R1), by the servers or by copies of their files."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from zkprov.cli.common.duration_types import Duration
+from zkprov.cli.common.options import output_option
+from zkprov.cli.common.sudo_option import sudo_option
+from zkprov.cli.common.target_options import connect_options, ensemble_of, ensemble_option, inventory_option
+from zkprov.live.line import working
+from zkprov.model.errors import BadInput
+
+if TYPE_CHECKING:
+    from zkprov.model.host.disk_facts import Disk
+    from zkprov.model.survey.facts import Fact, Survey
+    from zkprov.proof.possible_configs import ServerUnderProof
+    from zkprov.reports.proof import ProofDocument
+
+LOOK_S, SEARCH_S = 3.0, 10.0
+UNBOUNDED = 2**62
+
+
+@click.command()
+@click.argument("folder", metavar="[DIR]", required=False, type=click.Path(path_type=Path))
+@inventory_option
+@ensemble_option
+@sudo_option
+@connect_options
+@click.option(
+    "--timeout",
+    "timeout_s",
+    type=Duration(0, 3600),
+    default=None,
+    help=f"Time to wait for all servers [default: {LOOK_S:g}s], and for the search [default: {SEARCH_S:g}s].",
+)
+@output_option
+@click.pass_context
+def prove(ctx: click.Context, /, folder: Path | None, timeout_s: float | None, output: str, **given: Any) -> None:
+    """Check whether two leaders could be elected at the same time. Nothing is changed.
+
+    If so, zkprov prints which servers could elect them, and the files that allow it. Exit codes: 0 safe, 3 unsafe, 4 unknown.
+
+    Without DIR, zkprov asks the servers of the inventory or of --connect.
+
+    With DIR, it reads copies of their files instead. DIR has one folder for each server, with zoo.cfg, myid,
+    zoo.cfg.dynamic.<hex> and zoo.cfg.dynamic.next. Add version-2 to show whether a server is empty.
+    """
+    search_s = SEARCH_S if timeout_s is None else timeout_s
+    if folder is not None:
+        if any(given.values()):
+            raise click.UsageError("use only one of DIR, --connect, and -i with -E")
+        with working("proving"):
+            document = prove_folders(folder, search_s)
+    else:
+        given["timeout_s"] = LOOK_S if timeout_s is None else max(timeout_s, 0.05)
+        with ensemble_of(given) as ensemble:
+            survey = ensemble.survey()
+        with working("proving"):
+            document = prove_survey(survey, search_s)
+    from zkprov.reports.documents import as_json
+    from zkprov.reports.proof import text
+
+    click.echo(as_json(document) if output == "json" else text(document))
+    ctx.exit({"safe": 0, "unsafe": 3, "unknown": 4}[str(document.verdict)])
+
+
+def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
+    """The proof for the servers whose folders are in `folder`. Raises `BadInput` if there are none."""
+    from zkprov.checks.cluster.electorate import servers_on_disks
+
+    disks = _disks(folder)
+    read = [fact.value for _, fact in disks if fact.value]
+    notes = [problem for disk in read for problem in disk.problems]
+    notes += [f"a server cannot start: {problem}" for disk in read for problem in disk.start_problems]
+    return _prove(str(folder), servers_on_disks(disks), tuple(notes), search_s)
+
+
+def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
+    from zkprov.checks.cluster.electorate import servers_of
+    from zkprov.checks.cluster.topology import topology_of
+    from zkprov.checks.gates.next_start import next_start
+    from zkprov.checks.verdict import Purpose
+
+    topology = topology_of(survey)
+    notes = tuple(map(str, next_start(topology, Purpose.LOOK).warnings))
+    return _prove(survey.ensemble, servers_of(topology), notes, search_s)
+
+
+def _prove(target: str, servers: Sequence[ServerUnderProof], notes: tuple[str, ...], search_s: float) -> ProofDocument:
+    from zkprov.proof import prove
+    from zkprov.reports.proof import proof_document
+
+    began = time.monotonic()
+    result = prove.Proof(prove.Verdict.UNKNOWN, reason="no server's configuration could be read")
+    if servers:
+        result = prove.prove(servers, steps=UNBOUNDED, clock=time.monotonic, budget_s=search_s)
+    # the files to fetch are listed with the same text
+    fetch = "\n".join(result.fetch)
+    notes = tuple(note for note in notes if note not in fetch)
+    unseen = ", ".join(s.name for s in servers if not s.seen and not s.gone)
+    if unseen and result.safe:
+        notes += (f"the files of {unseen} were not read: they may have any configuration that was found",)
+    if result.witness and not result.smallest:
+        notes += ("fewer servers may be enough: a longer --timeout finds the smallest example",)
+    return proof_document(target, result, notes=notes, took_s=time.monotonic() - began)
+
+
+def _disks(folder: Path) -> list[tuple[str, Fact[Disk]]]:
+    """(name, files) of each server's folder, ordered by the numbers in their names."""
+    from zkprov.model.survey.facts import Outcome
+    from zkprov.observe.host.disk import read_folder
+
+    remedy = "DIR must have a folder for each server, with zoo.cfg, myid and the dynamic files"
+    try:
+        entries = sorted((p for p in folder.iterdir() if not p.name.startswith(".") and p.is_dir()), key=_in_order)
+    except OSError as error:
+        raise BadInput(error.strerror or str(error), place=str(folder), remedy=remedy) from None
+    found = [(p.name, read_folder(p, p.name)) for p in entries]
+    servers = [(name, fact) for name, fact in found if fact.outcome is not Outcome.ABSENT]
+    if not servers:
+        if (folder / "zoo.cfg").exists():
+            remedy = "this is one server's folder; name the folder that contains those of all servers"
+        raise BadInput("it has no folder of a server", place=str(folder), remedy=remedy)
+    return servers
+
+
+def _in_order(path: Path) -> list[tuple[int, str]]:
+    """A key that sorts zk2 before zk10."""
+    return [(int(part), "") if part.isdecimal() else (-1, part) for part in re.split(r"(\d+)", path.name)]

@@ -1,0 +1,64 @@
+"""The command `report`, which shows one run from this machine's journal."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from zkprov.cli.common.options import output_option
+from zkprov.cli.common.output import print_document, replace_file
+from zkprov.cli.running.run_command import open_journal
+from zkprov.model.errors import BadInput
+
+if TYPE_CHECKING:
+    from zkprov.reports.run.document import RunReport
+
+
+@click.command()
+@click.argument("run")
+@click.option("-E", "--ensemble", metavar="GROUP", help="With `last`: the last run of this ensemble.")
+@click.option(
+    "--html",
+    type=click.Path(path_type=Path),
+    help="Write a self-contained web page with the timeline.",
+)
+@click.option("--md", is_flag=True, help="Print Markdown, for a ticket.")
+@output_option
+@click.pass_context
+def report(ctx: click.Context, run: str, ensemble: str | None, html: Path | None, md: bool, output: str) -> None:
+    """Show what a run did.
+
+    The report has the steps, leaders, write pauses, gates with their evidence, the operator, and data that was moved aside.
+
+    RUN is an id from `zkprov history`, the beginning of one, or `last`. zkprov reads only the journal on this machine.
+    """
+    from zkprov.reports.run.build import run_report
+    from zkprov.reports.run.text import markdown, show
+
+    if md and output == "json":
+        raise BadInput("both print to stdout", place="--md, --output json", remedy="use only one of them")
+    with open_journal(ctx) as journal:
+        record = journal.with_killed_stopped(journal.find_run(run, ensemble))
+        made = run_report(record, journal.events(record.id), str(journal.path))
+    if html is not None:
+        _write(html, made)
+    if md:
+        click.echo(markdown(made), nl=False)
+    elif output == "json" or html is None:
+        print_document(made, output, show)
+    if html is not None:
+        click.echo(f"{html}: run {made.run}, {made.state}", err=md or output == "json")
+
+
+def _write(path: Path, made: RunReport) -> None:
+    """Write the whole page, or keep the old file. Raises `BadInput`."""
+    from zkprov.reports.run.html import page
+
+    text = page(made)
+    try:
+        replace_file(path, text.encode(errors="replace"))
+    except OSError as wrong:
+        remedy = "name a writable file with --html"
+        raise BadInput(f"cannot write the page: {wrong.strerror}", place=str(path), remedy=remedy) from None

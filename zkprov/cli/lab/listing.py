@@ -1,0 +1,53 @@
+"""The command `lab list`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from zkprov.cli.common.options import output_option
+from zkprov.cli.common.output import print_document
+from zkprov.cli.lab.busy import load_text
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import shell_command
+
+if TYPE_CHECKING:
+    from zkprov.lab.record import LabList, LabSummary
+
+
+@click.command("list")
+@output_option
+def list_(output: str) -> None:
+    """List your labs.
+
+    For each lab, it shows the release, how many servers are up, the load, the connect string and the inventory.
+    The exit code is 0, also if there is no lab or a lab is damaged.
+    """
+    from zkprov.lab.lab import Lab
+    from zkprov.lab.status import list_of
+
+    print_document(list_of(Lab.list()), output, _show)
+
+
+def _show(document: LabList) -> None:
+    if not document.labs:
+        click.echo("there is no lab\nnext   zkprov lab up")
+        return
+    click.echo("\n\n".join("\n".join(map(printable, _lines(lab))) for lab in document.labs))
+
+
+def _lines(lab: LabSummary) -> list[str]:
+    if lab.problem:
+        remove = shell_command("zkprov lab down --name {:text}", lab.name)
+        return [
+            f"lab {lab.name}: cannot be read; servers up: {lab.servers_up}",
+            f"  problem    {lab.problem}",
+            f"  next       {remove}  # removes it",
+        ]
+    return [
+        f"lab {lab.name}: ZooKeeper {lab.release}, {lab.servers_up} of {lab.servers} servers up",
+        f"  inventory  {lab.inventory}",
+        f"  connect    {lab.connect}",
+        f"  load       {load_text(lab.load) if lab.load else 'none'}",
+    ]

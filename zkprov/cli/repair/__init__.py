@@ -1,0 +1,1 @@
+"""The commands that repair an ensemble, and those for backups."""

@@ -1,0 +1,90 @@
+"""Makes the verbs of runbooks from the commands, so that their options have the same names."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import cache
+
+import click
+
+from zkprov.cli import CHANGES, zkprov
+from zkprov.cli.common.options import operator_option, plan_options, run_options
+from zkprov.cli.common.target_options import target_options
+from zkprov.cli.running.fleet_change import fleet_change
+from zkprov.runbooks.verbs import OWN, Kind, Option, Verb
+
+LOOKS = {
+    "check": ("check",),
+    "ok-to-stop": ("ok-to-stop",),
+    "ok-to-remove": ("ok-to-remove",),
+    "backup": ("backup", "create"),
+}
+
+
+@click.command()
+@target_options(connect=True)
+@plan_options
+@run_options
+@operator_option
+@fleet_change()
+def _shared() -> None:
+    """Has the options that apply to a whole runbook, or only to the screen."""
+
+
+@cache
+def verbs() -> dict[str, Verb]:
+    """Name → verb, in the order of the help."""
+    from zkprov.cli.change.plan import plan
+
+    changes = {
+        name: _verb(name, Kind.CHANGE, ("plan", command), plan.commands[command])
+        for command, (kind, *_) in CHANGES.items()
+        for name in (command, kind)
+    }
+    looks = {name: _verb(name, Kind.LOOK, words, _command(words)) for name, words in LOOKS.items()}
+    planning = Verb("plan", Kind.OWN, "Plan a change of this kind, for a later `apply`.", (), kinds=changes)
+    return {**looks, **changes, "plan": planning, **OWN}
+
+
+def _command(words: Sequence[str]) -> click.Command:
+    found: click.Command = zkprov
+    for word in words:
+        assert isinstance(found, click.Group)  # noqa: S101 — the table above is ours
+        found = found.get_command(click.Context(found), word) or found
+    return found
+
+
+def _verb(name: str, kind: Kind, words: tuple[str, ...], command: click.Command) -> Verb:
+    unsaid = {o.name for o in _options(_shared)} | {"alert-rules", "verbose"}
+    options = tuple(o for o in _options(command) if o.name not in unsaid)
+    return Verb(name, kind, command.get_short_help_str(200), options, words, _parser(command))
+
+
+def _options(command: click.Command) -> Iterator[Option]:
+    return filter(None, map(_option, command.params))
+
+
+def _option(param: click.Parameter) -> Option | None:
+    choices = tuple(str(c) for c in param.type.choices) if isinstance(param.type, click.Choice) else ()
+    if isinstance(param, click.Argument):
+        many = param.nargs != 1
+        return Option(param.name or "", "", many=many, argument=True, required=param.required, choices=choices)
+    assert isinstance(param, click.Option)  # noqa: S101 — click has these two
+    name = next((o[2:] for o in param.opts if o.startswith("--")), "")
+    if not name or param.hidden:
+        return None
+    return Option(
+        name, param.help or "", flag=param.is_flag, many=param.multiple, required=param.required, choices=choices
+    )
+
+
+def _parser(command: click.Command) -> Callable[[Sequence[str]], str]:
+    def said(words: Sequence[str]) -> str:
+        """Click's error message for these arguments; empty if they are valid. Nothing is run."""
+        try:
+            command.make_context(command.name or "", list(words)).close()
+        except click.ClickException as wrong:
+            return wrong.format_message()
+        return ""
+
+    return said

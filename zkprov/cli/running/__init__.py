@@ -1,0 +1,1 @@
+"""What all changing commands do: plan, show, ask, run and report."""

@@ -1,0 +1,52 @@
+"""Completes the commands in a notification, whose reader has another folder and another environment than zkprov."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+from pathlib import Path
+
+import click
+
+from zkprov.cli import COMMANDS
+from zkprov.cli.common.config_file import VARIABLE, path_in_use
+from zkprov.cli.common.suggested import completed
+from zkprov.cli.running.run_command import journal_path
+from zkprov.model.errors import BadInput
+from zkprov.model.text.shell import shell_command
+from zkprov.runbooks.commands import is_usual_journal
+
+SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE")
+_COMMAND = re.compile(r"(?:^|(?<=: ))(?=(?:[A-Z_]+=\S+ )?zkprov (?P<first>[\w-]+))")
+"""The place where a command begins: at the start of the text, or after a colon."""
+
+
+def from_any_folder(suggestion: str) -> str:
+    """The suggestion, with what its commands need in any shell of this machine.
+
+    They change the folder first, because `ansible.cfg`, templates and probes are found from there, not only the inventory.
+    """
+
+    def prefix(found: re.Match[str]) -> str:
+        if found["first"] not in COMMANDS and not found["first"].startswith("-"):
+            return ""
+        return _prefix(names_journal=found["first"] == "--journal")
+
+    return _COMMAND.sub(prefix, completed(suggestion))
+
+
+def _prefix(*, names_journal: bool) -> str:
+    variables = {name: os.environ[name] for name in SELECTING if os.environ.get(name)}
+    with contextlib.suppress(BadInput):
+        journal = journal_path(click.get_current_context())
+        if not names_journal and not is_usual_journal(journal):
+            variables["ZKPROV_JOURNAL"] = str(journal)
+    with contextlib.suppress(BadInput):
+        if file := path_in_use(click.get_current_context()):
+            variables[VARIABLE] = file
+    assignments = "".join(f"{name}={shell_command('{:text}', value)} " for name, value in variables.items())
+    try:
+        return shell_command("cd {} && ", str(Path.cwd())) + assignments
+    except OSError:  # the folder was deleted
+        return assignments

@@ -1,0 +1,117 @@
+"""Reads what this machine's journal knows about the runs that `status` has to show."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING
+
+import click
+
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.overall import Condition
+from zkprov.cli.running.run_command import open_journal
+from zkprov.model.errors import ZkprovError
+from zkprov.model.survey.facts import Outcome
+from zkprov.plan.plan import HEAL
+from zkprov.plan.run_state import State
+from zkprov.plan.step import SPLIT_STEPS
+from zkprov.reports.repair_advice import UnfinishedRepair
+from zkprov.reports.run_advice import RunsHere, fence_holders
+
+if TYPE_CHECKING:
+    from zkprov.checks.health import Health
+    from zkprov.engine.journal.store import Journal
+    from zkprov.model.survey.facts import Survey
+
+
+def runs_here(ctx: click.Context, health: Health) -> RunsHere:
+    """Nothing if the journal cannot be used, or if the ensemble shows no sign of a run.
+
+    The ledger cannot show a run that began without a quorum, so every ensemble that is not safe may have one.
+    """
+    survey = health.topology.survey
+    ledger = ledger_of(survey)
+    has_open_run = ledger is not None and ledger.open_run is not None
+    may_hide_fence = any(facts.disk.outcome is Outcome.TIMEOUT for facts in survey.servers)
+    if has_open_run or fence_holders(survey) or may_hide_fence or health.condition is not Condition.SAFE:
+        with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
+            return _read(journal, survey)
+    return RunsHere()
+
+
+def _read(journal: Journal, survey: Survey) -> RunsHere:
+    from zkprov.engine.admission.left_fences import remedy_without_plan
+    from zkprov.engine.admission.open_run import find_open_run
+    from zkprov.engine.resume.repair import can_repair, unneeded_members
+    from zkprov.operations.registry import HANDLERS
+
+    if repair := _unfinished_recovery(journal, survey) or _unfinished_own_run(journal, survey):
+        return RunsHere(repair=repair)
+    run = find_open_run(survey, journal, survey.ensemble, HANDLERS)
+    if run is None:
+        has_no_plan = any(remedy_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
+        return RunsHere(fences=_remedies_of_fences(journal, survey), needs_all_hosts=has_no_plan)
+    found = journal.step_in_hand(survey.ensemble)
+    if found is None or found[0].id != run.run:
+        known = journal.get_run(run.run)
+        return RunsHere(run, is_aborted=known is not None and known.kind == HEAL and known.state is State.ABORTED)
+    record, step = found
+    return RunsHere(run, can_repair(record.plan, step, survey), unneeded_members(record.plan, step))
+
+
+def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
+    from zkprov.operations.recover.abort import has_moved_data
+    from zkprov.operations.recover.steps import unfinished_recovery
+
+    begun = unfinished_recovery(journal, survey.ensemble)
+    if begun is None:
+        return None
+    recovery, record = begun.recovery, journal.get_run(begun.id)
+    return UnfinishedRepair(
+        f"the {recovery.noun}",
+        recovery.command,
+        begun.needed_hosts,
+        may_abort=not has_moved_data(begun, survey),
+        running=record is not None and journal.with_killed_stopped(record).state is State.RUNNING,
+    )
+
+
+def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
+    from zkprov.engine.admission.open_run import find_own_run
+    from zkprov.operations.registry import HANDLERS
+
+    record = find_own_run(journal, survey.ensemble, HANDLERS)
+    if record is None:
+        return None
+    left = record.plan.steps[record.head - 1 :]
+    return UnfinishedRepair(
+        f"run {record.id} ({record.kind})",
+        "zkprov resume",
+        record.plan.hosts,
+        needs_leader=record.kind == HEAL and all(step.kind not in SPLIT_STEPS for step in left),
+        running=journal.with_killed_stopped(record).state is State.RUNNING,
+    )
+
+
+def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
+    from zkprov.engine.admission.left_fences import (
+        is_rebuild,
+        last_attempt_of_ended,
+        remedy_of_unknown_run,
+        remedy_without_plan,
+    )
+    from zkprov.operations.registry import HANDLERS
+
+    remedies = {}
+    serves = any(facts.serving for facts in survey.servers)
+    for name, holder in fence_holders(survey).items():
+        if serves and is_rebuild(holder):
+            # this machine has no unfinished restore, so `backup restore` would begin a new one
+            remedies[name] = remedy_of_unknown_run(holder, name)
+        elif remedy := remedy_without_plan(holder, HANDLERS):
+            remedies[name] = f"{remedy}: run {holder} is unfinished"
+        elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
+            remedies[name] = remedy_of_unknown_run(holder, name)
+        elif serves:
+            remedies[name] = f"zkprov abort  cleans up on {name}, where run {holder} has left its fence"
+    return remedies

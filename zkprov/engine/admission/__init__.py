@@ -1,0 +1,1 @@
+"""Checks whether a run may begin."""

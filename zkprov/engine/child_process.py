@@ -1,0 +1,149 @@
+"""Starts and stops other zkprov processes, one for each ensemble of a fleet, and reads their output."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+import msgspec
+
+from zkprov import debug_log
+from zkprov.debug_log import Exchange, Shown
+from zkprov.engine.journal.event_file import EventFile
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
+from zkprov.limited_read import read_bytes, read_tail
+from zkprov.model.errors import BadInput
+from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.system.environment import for_zkprov
+from zkprov.system.this_zkprov import this_zkprov
+
+GIVE_UP_S = 4.5
+"""After SIGTERM, a zkprov ends sooner than this. If not, it is killed, and `resume` can continue its run."""
+
+
+class ChangeOutput(msgspec.Struct, frozen=True):
+    """The fields of `--output json` that are needed here."""
+
+    plan: Plan | None = None
+    refusal: Refusal | None = None
+    result: Result | None = None
+
+
+class Child:
+    """A process `zkprov ARGUMENTS`. It has a session of its own, so that a key pressed at the terminal does not stop it directly."""
+
+    def __init__(self, arguments: Sequence[str], folder: Path, ensemble: str = "") -> None:
+        """`folder`: is created for its output. `ensemble`: its name in the debug log.
+
+        Raises `BadInput` if the process cannot be started.
+        """
+        self.arguments = tuple(arguments)
+        self._began = time.monotonic()
+        self.took_s = 0.0
+        self._out, self._err = folder / "out", folder / "err"
+        self._events = EventFile(folder / "events")
+        environment = for_zkprov(os.environ, reports=False)  # the fleet command writes one report for all
+        command = this_zkprov(arguments)
+        self._logged = Exchange(ensemble, "run zkprov for this ensemble", Shown.TWICE)
+        try:
+            folder.mkdir(mode=0o700)
+            with self._out.open("wb") as out, self._err.open("wb") as err, debug_log.child_log(ensemble) as self._log:
+                self._process = subprocess.Popen(
+                    command,
+                    stdin=subprocess.DEVNULL,
+                    stdout=out,
+                    stderr=err,
+                    env={**environment, **self._log.environment},
+                    pass_fds=self._log.descriptors,
+                    start_new_session=True,
+                )
+        except OSError as wrong:
+            self._logged.end(wrong)
+            raise BadInput(f"cannot start another zkprov process: {wrong.strerror}", remedy="--parallel 1") from None
+
+    @property
+    def code(self) -> int | None:
+        """Its exit code; None while it runs, 7 if a signal ended it."""
+        code = self._process.poll()
+        if code is None:
+            return None
+        if not self.took_s:
+            self.took_s = time.monotonic() - self._began
+            self._log.wait_for_last_lines()
+            self._logged.answer(debug_log.exit_text(code))
+            self._logged.end()
+        return code if code >= 0 else 7
+
+    @property
+    def killed_by(self) -> int:
+        """The signal that ended it; 0 if none did."""
+        return max(0, -(self._process.returncode or 0))
+
+    def stop(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            self._process.send_signal(signal.SIGTERM)
+
+    def kill(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            self._process.kill()
+
+    def said(self) -> ChangeOutput:
+        with contextlib.suppress(msgspec.MsgspecError):
+            return msgspec.json.decode(self.output, type=ChangeOutput)
+        return ChangeOutput()
+
+    @property
+    def output(self) -> bytes:
+        with contextlib.suppress(OSError):
+            return read_bytes(self._out, CHILD_OUTPUT)
+        return b""
+
+    def complaint(self) -> tuple[str, tuple[str, ...]]:
+        """Its error message, and the commands that it suggested."""
+        text = ""
+        with contextlib.suppress(OSError):
+            text = read_tail(self._err, LOG_TAIL)
+        lines = [line.rstrip() for line in text.splitlines() if line.strip()]
+        for word in ("error: ", "Error: "):
+            for number, line in enumerate(lines):
+                if line.startswith(word):
+                    rest = lines[number + 1 :]
+                    at = next((n for n, x in enumerate(rest) if x.startswith("next ")), len(rest))
+                    more = [x.strip() for x in rest[:at] if x.startswith("  ")]
+                    steps = [x.removeprefix("next").strip() for x in rest[at:] if x.startswith(("next ", "  "))]
+                    return "; ".join([line.removeprefix(word), *more])[:2000], _suggestions(steps)
+        return (lines[-1][:2000] if lines else "it printed no message"), ()
+
+    def events(self) -> list[Event]:
+        """Its events since the last call."""
+        return self._events.new_events()
+
+
+def end_all(children: Sequence[Child]) -> None:
+    """Stops all processes, and kills those that do not end within `GIVE_UP_S`."""
+    for child in children:
+        child.stop()
+    until = time.monotonic() + GIVE_UP_S
+    while any(child.code is None for child in children) and time.monotonic() < until:
+        time.sleep(0.02)
+    for child in children:
+        if child.code is None:
+            child.kill()
+
+
+def _suggestions(steps: Iterable[str]) -> tuple[str, ...]:
+    """Commands with their purposes after two blanks. On the screen a purpose is a comment, perhaps on a line of its own."""
+    found: list[str] = []
+    for step in steps:
+        if found and step.startswith("# "):
+            found[-1] += f"  {step[2:]}"
+        else:
+            found.append(step.replace("  # ", "  ", 1))
+    return tuple(found)

@@ -1,0 +1,1 @@
+"""What is recorded about runs on this machine: plans, events and results."""

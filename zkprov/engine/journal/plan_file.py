@@ -1,0 +1,72 @@
+"""Writes plans to files and reads them."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from pathlib import Path
+
+import msgspec
+
+from zkprov.limited_read import read_bytes
+from zkprov.model.errors import BadInput
+from zkprov.model.limits import PLAN_FILE
+from zkprov.model.text.shell import plain_name
+from zkprov.plan.bounds import unsafe_name_in
+from zkprov.plan.plan import FORMAT, Plan
+
+
+class PlanFile(msgspec.Struct, frozen=True):
+    """What `plan --out` writes. `sha256`: of the encoded plan, to detect edits."""
+
+    plan: Plan
+    sha256: str
+    format: int = 1
+
+
+def save_plan(plan: Plan, path: Path) -> None:
+    """Raises `BadInput` where the file cannot be written."""
+    digest = hashlib.sha256(msgspec.json.encode(plan)).hexdigest()
+    data = msgspec.json.format(msgspec.json.encode(PlanFile(plan, digest, plan.format)), indent=1)
+    part = path.with_name(f".{path.name}.{os.getpid()}")
+    try:
+        part.write_bytes(data + b"\n")
+        part.replace(path)
+    except OSError as wrong:
+        part.unlink(missing_ok=True)
+        what = f"cannot be written: {wrong.strerror}"
+        raise BadInput(what, place=str(path), remedy="give --out another file") from None
+
+
+def load_plan(path: Path) -> Plan:
+    """Raises `BadInput` if the file is not a plan, or is incomplete, edited or of a newer format."""
+    again = PLAN_FILE.remedy
+    try:
+        data = read_bytes(path, PLAN_FILE, pipe=True)
+    except OSError as wrong:
+        raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy=again) from None
+    try:
+        head = msgspec.json.decode(data)
+        if isinstance(head, dict) and isinstance(head.get("format"), int) and head["format"] > FORMAT:
+            plan = head.get("plan")
+            writer = plain_name(str(plan["zkprov"])) if isinstance(plan, dict) and "zkprov" in plan else "a newer one"
+            what = f"the plan has format {head['format']}; this zkprov reads formats up to {FORMAT}"
+            raise BadInput(what, place=str(path), remedy=f"use zkprov {writer}")
+        if isinstance(head, dict) and "drift" in head:
+            what = "this is output of `plan configure`, which cannot be applied"
+            raise BadInput(what, place=str(path), remedy="zkprov restart --config  writes the current differences")
+        document = msgspec.json.decode(data, type=PlanFile)
+    except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
+        raise BadInput(f"this is not a plan, or it is incomplete: {wrong}", place=str(path), remedy=again) from None
+    # the digest is that of the bytes in the file, because a plan from an older zkprov has fewer fields than `document.plan`
+    written = msgspec.json.format(bytes(msgspec.json.decode(data, type=_RawPlanFile).plan), indent=-1)
+    if document.sha256 != hashlib.sha256(written).hexdigest():
+        raise BadInput("the plan was edited after it was made", place=str(path), remedy=again)
+    # the digest shows accidents only: an editor can compute a new one
+    if unsafe := unsafe_name_in(document.plan):
+        raise BadInput(f"zkprov did not write this plan: {unsafe}", place=str(path), remedy=again)
+    return document.plan
+
+
+class _RawPlanFile(msgspec.Struct):
+    plan: msgspec.Raw

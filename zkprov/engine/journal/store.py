@@ -1,0 +1,382 @@
+"""The journal: the record of all runs on this machine, in SQLite. Whatever a run does is on disk here before it is done."""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from zkprov.engine.journal import database
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.process_lock import AttemptLocks, ProcessLock
+from zkprov.engine.journal.progress import ProgressSampler
+from zkprov.model.errors import BadInput, InterruptedRun, ZkprovError
+from zkprov.plan.plan import Plan
+from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.step import Step
+
+FORMAT = 1
+
+SCHEMA = """
+CREATE TABLE IF NOT EXISTS run (
+  id TEXT PRIMARY KEY, ensemble TEXT NOT NULL, kind TEXT NOT NULL, inventory TEXT NOT NULL, plan BLOB NOT NULL,
+  who TEXT NOT NULL, zkprov TEXT NOT NULL, began REAL NOT NULL, ended REAL, state TEXT NOT NULL, head INTEGER NOT NULL DEFAULT 1,
+  attempt INTEGER NOT NULL DEFAULT 0);
+CREATE TABLE IF NOT EXISTS event (run TEXT NOT NULL, seq INTEGER PRIMARY KEY AUTOINCREMENT, event BLOB NOT NULL);
+CREATE INDEX IF NOT EXISTS event_of_run ON event (run, seq);
+"""
+# added in a later release; older releases ignore this table
+LATER = "CREATE TABLE IF NOT EXISTS document (kind TEXT NOT NULL, key TEXT NOT NULL, document BLOB NOT NULL, PRIMARY KEY (kind, key))"
+LOCKED_S = 10.0
+"""How long to wait for other zkprov processes that write to the journal. On a busy machine each write takes a second or more."""
+MEASURED_RUNS = 20
+"""How many of an ensemble's last runs are used to estimate how long a step takes."""
+
+COLUMNS = "id, ensemble, kind, inventory, plan, who, began, ended, state, head, attempt"
+
+
+class _Connection(sqlite3.Connection):
+    """Repeats a statement while another process has locked the file. SQLite's own wait is short, because it blocks signals."""
+
+    def execute(self, sql: str, parameters: Any = ()) -> sqlite3.Cursor:
+        deadline = time.monotonic() + LOCKED_S
+        while True:
+            try:
+                return super().execute(sql, parameters)
+            except sqlite3.OperationalError as wrong:
+                if "locked" not in str(wrong) or time.monotonic() > deadline:
+                    raise
+            time.sleep(0.02)
+
+
+class NotRecorded(InterruptedRun):
+    """The journal cannot be written, so the run must stop."""
+
+
+class Run(msgspec.Struct, frozen=True):
+    """The record of a run. `head`: the number of the step that is in progress or next. `attempt`: grows with each resume."""
+
+    id: str
+    ensemble: str
+    kind: str
+    inventory: str
+    plan: Plan
+    who: str
+    began: float
+    ended: float | None
+    state: State
+    head: int
+    attempt: int
+
+
+def _placeholders(values: Sequence[str], first: int) -> str:
+    """Placeholders for so many values, such as `?5,?6`."""
+    return ",".join(f"?{first + number}" for number in range(len(values)))
+
+
+class Journal:
+    """Raises `BadInput` if the file cannot be used, and `NotRecorded` if a run in progress cannot be recorded."""
+
+    def __init__(self, path: Path, *, create: bool = True) -> None:
+        self.path = path
+        self._sampler = ProgressSampler()
+        self._lock = threading.RLock()
+        """Held for each use of the connection. On Python 3.14, two threads can otherwise get each other's rows."""
+        with self._translating_errors():
+            self._open(path, create=create)
+
+    def _open(self, path: Path, *, create: bool) -> None:
+        """Sets `_db` to a connection that has all tables."""
+        if create:
+            path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+        elif not path.exists():
+            self._db = database.in_memory(f"{SCHEMA};{LATER}")
+            return
+        self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
+        found = self._format()
+        if found > FORMAT:
+            raise BadInput(
+                f"the journal has format {found}; this zkprov reads formats up to {FORMAT}",
+                place=str(path),
+                remedy="use a newer zkprov, or another --journal",
+            )
+        tables = {name for (name,) in self._db.execute("SELECT name FROM sqlite_master WHERE type='table'")}
+        if tables and not {"run", "event"} <= tables:
+            raise BadInput(
+                "this file is not a zkprov journal", place=str(path), remedy="name another file with --journal"
+            )
+        database.check_structure(self._db, f"{SCHEMA};{LATER}")
+        self._db.execute("PRAGMA journal_mode=WAL")
+        self._db.execute("PRAGMA synchronous=FULL")
+        if found == 0:
+            self._create_tables()
+        self._db.execute(LATER)
+        self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
+        path.chmod(0o600)
+        database.share_between_threads(self._db)
+
+    def _format(self) -> int:
+        return int(self._db.execute("PRAGMA user_version").fetchone()[0])
+
+    def _create_tables(self) -> None:
+        """Creates the tables in one transaction, because two runs may find the file empty at the same time."""
+        self._db.execute("BEGIN IMMEDIATE")
+        try:
+            if self._format() == 0:
+                for statement in SCHEMA.split(";"):
+                    self._db.execute(statement)
+                self._db.execute(f"PRAGMA user_version={FORMAT}")
+            self._db.execute("COMMIT")
+        finally:
+            if self._db.in_transaction:
+                self._db.execute("ROLLBACK")
+
+    @contextlib.contextmanager
+    def _translating_errors(self, problem: type[ZkprovError] = BadInput) -> Iterator[None]:
+        try:
+            yield
+        except sqlite3.Error as wrong:
+            database.raise_if_interrupted(wrong)
+            text = database.error_text(wrong)
+            if "malformed" not in text and ("disk" in text or "full" in text):
+                remedy = "free disk space for the journal; zkprov changes nothing that it cannot record"
+            elif "locked" in text:
+                remedy = "another zkprov is writing to it; try again"
+            elif "readonly" in text or "unable to open" in text:
+                remedy = "set --journal or ZKPROV_JOURNAL to a writable file"
+            else:
+                remedy = "move the file away; `zkprov resume` then uses the record in the ensemble"
+            raise problem(f"the journal cannot be used: {text}", place=str(self.path), remedy=remedy) from None
+        except OSError as wrong:
+            raise problem(
+                f"the journal cannot be used: {wrong.strerror}",
+                place=str(self.path),
+                remedy="set --journal or ZKPROV_JOURNAL",
+            ) from None
+
+    def _read(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
+        with self._lock, self._translating_errors():
+            return self._db.execute(sql, values).fetchall()
+
+    def _stream(self, sql: str, values: Sequence[object]) -> Iterator[tuple[Any, ...]]:
+        """The rows, one at a time. Other threads may use the journal between two rows."""
+        with self._lock:
+            cursor = self._db.execute(sql, values)
+        try:
+            while True:
+                with self._lock:
+                    row = cursor.fetchone()
+                if row is None:
+                    return
+                yield row
+        finally:
+            # the journal may be closed already
+            with self._lock, contextlib.suppress(sqlite3.ProgrammingError):
+                cursor.close()
+
+    def _write(self, sql: str, *values: object) -> None:
+        """The change is on disk when this returns."""
+        with self._lock, self._translating_errors(NotRecorded):
+            self._db.execute(sql, values)
+
+    def begin(self, plan: Plan, inventory: str, who: str, now: float, *, head: int = 1, attempt: int = 0) -> None:
+        """Records a run with its whole plan, before anything is done. `head`: the step at which it begins."""
+        with self._lock, self._translating_errors():
+            self._db.execute(
+                "INSERT OR REPLACE INTO run VALUES (?,?,?,?,?,?,?,?,NULL,?,?,?)",
+                (
+                    plan.id, plan.ensemble, plan.kind, inventory, msgspec.json.encode(plan), who, plan.zkprov, now,
+                    State.RUNNING, head, attempt,
+                ),
+            )  # fmt: skip
+
+    def advance(self, run: str, head: int, plan: Plan | None = None) -> None:
+        """Records that step `head` begins. `plan`: replaces the one in the journal, because the order of its steps may have changed."""
+        now = None if plan is None else msgspec.json.encode(plan)
+        self._write("UPDATE run SET head=?, state=?, plan=coalesce(?, plan) WHERE id=?", head, State.RUNNING, now, run)
+
+    def finish(self, run: str, state: State, now: float) -> None:
+        self._write("UPDATE run SET state=?, ended=? WHERE id=?", state, now, run)
+
+    def record(self, event: Event) -> None:
+        """Records an event. Of the `progress` events, which come every second, only a sample is kept."""
+        if self._sampler.keeps(event):
+            self._write("INSERT INTO event (run, event) VALUES (?,?)", event.run, msgspec.json.encode(event))
+
+    def runs(
+        self, ensemble: str | None = None, states: Sequence[State] = tuple(State), *, kinds: Sequence[str] = ()
+    ) -> tuple[Run, ...]:
+        return tuple(self.each(ensemble, states, kinds=kinds))
+
+    def each(
+        self,
+        ensemble: str | None = None,
+        states: Sequence[State] = tuple(State),
+        *,
+        kinds: Sequence[str] = (),
+        since: float | None = None,
+        until: float | None = None,
+        limit: int | None = None,
+        exit_code: int | None = None,
+    ) -> Iterator[Run]:
+        """The runs, newest first, read one at a time. Raises `BadInput` for a record that cannot be read.
+
+        `since`, `until`: only runs that began from then on, and before then, in seconds since 1970
+        `exit_code`: only runs that ended with it
+        """
+        left_out = [str(state) for state in State if state not in states]
+        with self._translating_errors():
+            rows = self._stream(
+                f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2 IS NULL OR began>=?2)"  # noqa: S608 — ours
+                f" AND (?3 IS NULL OR began<?3) AND state NOT IN ({_placeholders(left_out, 5)})"
+                f" AND {f'kind IN ({_placeholders(kinds, 5 + len(left_out))})' if kinds else 1} ORDER BY began DESC LIMIT ?4",
+                (ensemble, since, until, -1 if limit is None or exit_code is not None else limit, *left_out, *kinds),
+            )
+            wanted = (row for row in rows if exit_code is None or self.exit_code(row[0]) == exit_code)
+            for row in islice(wanted, limit):
+                yield self._decoded(row)
+
+    def find_run(self, run: str, ensemble: str | None = None) -> Run:
+        """A run by its id, by the unique beginning of it, or by `last`. Raises `BadInput` if there is none."""
+        rows = self._read(
+            f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2='last' OR substr(id,1,length(?2))=?2)"  # noqa: S608
+            " ORDER BY began DESC",
+            ensemble,
+            run,
+        )
+        found = rows[:1] if run == "last" else [r for r in rows if r[0] == run] or rows
+        if not run or not found:
+            what = "this journal has no runs" if run == "last" else f"no run {run!r}"
+            raise BadInput(what, place=str(self.path), remedy="zkprov history")
+        if len(found) > 1:
+            ids = ", ".join(r[0] for r in found[:5]) + (", …" if len(found) > 5 else "")
+            raise BadInput(
+                f"{len(found)} runs begin with {run!r}: {ids}",
+                remedy="give more characters of the id, or last",
+            )
+        return self._decoded(found[0])
+
+    def get_run(self, run: str) -> Run | None:
+        """The run with exactly this id."""
+        rows = self._read(f"SELECT {COLUMNS} FROM run WHERE id=?", run)  # noqa: S608 — ours
+        return self._decoded(rows[0]) if rows else None
+
+    def _decoded(self, row: tuple[Any, ...]) -> Run:
+        try:
+            plan = msgspec.json.decode(row[4], type=Plan)
+            known = dict(zip(Run.__struct_fields__, row, strict=True))
+            return Run(**{**known, "plan": plan, "state": State(row[8])})
+        except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
+            raise self._unreadable(f"run {row[0]}", wrong) from None
+
+    def _unreadable(self, what: str, wrong: Exception) -> BadInput:
+        remedy = "use the zkprov that wrote it"
+        return BadInput(f"{what} cannot be read: {wrong}", place=str(self.path), remedy=remedy)
+
+    def with_killed_stopped(self, run: Run) -> Run:
+        """The run; STOPPED without an end if its process was killed, which could not record that itself.
+
+        A run whose lock is not on this machine stays as it is recorded.
+        """
+        if run.state is State.RUNNING and self.process_lock().is_abandoned(run.id, run.attempt):
+            return msgspec.structs.replace(run, state=State.STOPPED)
+        return run
+
+    def process_lock(self) -> AttemptLocks:
+        """A new holder of locks on the runs of this journal. It holds none yet."""
+        return ProcessLock(self.path)
+
+    def with_first_start(self, run: Run) -> Run:
+        """The run with the time of its first event, because each resume records another start."""
+        if not run.attempt:
+            return run
+        rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq LIMIT 1", run.id)
+        try:
+            began = datetime.fromisoformat(msgspec.json.decode(rows[0][0], type=Event).time).timestamp()
+        except (msgspec.MsgspecError, ValueError, IndexError):
+            return run
+        return msgspec.structs.replace(run, began=min(began, run.began))
+
+    def earlier_ends(self, run: Run) -> tuple[State, ...]:
+        """How the run had ended before its plan was applied again, each state once. Its record has only the last end."""
+        events = self.events(run.id) if run.attempt else ()
+        ends, state = [], None
+        for event in events:
+            if event.kind == "run.ended":
+                state = event.evidence.get("state")
+            elif event.kind == "run.begun" and state in (State.ABORTED, State.UNDONE):
+                ends.append(State(str(state)))
+        return tuple(dict.fromkeys(ends))
+
+    def unfinished(self, ensemble: str) -> tuple[Run, ...]:
+        """The runs that `resume` can continue, as far as this machine knows; newest first."""
+        return tuple(run for run in self.runs(ensemble, OPEN_STATES) if run.plan.steps)
+
+    def step_in_hand(self, ensemble: str) -> tuple[Run, Step] | None:
+        """The newest unfinished run, and the step that it was at."""
+        run = next(iter(self.unfinished(ensemble)), None)
+        if run is None or not 0 < run.head <= len(run.plan.steps):
+            return None
+        return run, run.plan.steps[run.head - 1]
+
+    def events(self, run: str) -> tuple[Event, ...]:
+        rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq", run)
+        try:
+            return tuple(msgspec.json.decode(row[0], type=Event) for row in rows)
+        except (msgspec.MsgspecError, ValueError) as wrong:
+            raise self._unreadable(f"an event of run {run}", wrong) from None
+
+    def was_begun(self, run: str, step: int) -> bool:
+        """Whether the run may have begun this step. True if the journal has no events of the run."""
+        events = self.events(run)
+        return not events or any(e.kind == "step.begun" and e.step == step for e in events)
+
+    def longest_steps(self, ensemble: str) -> dict[str, float]:
+        """Kind of step → the longest time in seconds that one took in the last runs on this ensemble."""
+        rows = self._read(
+            "SELECT event FROM event WHERE run IN (SELECT id FROM run WHERE ensemble=? ORDER BY began DESC LIMIT ?)"
+            " AND CAST(event AS TEXT) LIKE '%\"step.done\"%' ORDER BY seq DESC LIMIT 1000",
+            ensemble,
+            MEASURED_RUNS,
+        )
+        longest: dict[str, float] = {}
+        for (row,) in rows:
+            with contextlib.suppress(msgspec.MsgspecError, ValueError):
+                done = msgspec.json.decode(row, type=Event).evidence
+                kind, took = str(done.get("step", "")).partition(" ")[0], done.get("took_s")
+                if isinstance(took, int | float):
+                    longest[kind] = max(longest.get(kind, 0.0), float(took))
+        return longest
+
+    def keep(self, kind: str, key: str, document: bytes) -> None:
+        """Stores a document of `kind` under `key`, and replaces an earlier one."""
+        self._write("INSERT OR REPLACE INTO document VALUES (?,?,?)", kind, key, document)
+
+    def drop(self, kind: str, key: str) -> None:
+        self._write("DELETE FROM document WHERE kind=? AND key=?", kind, key)
+
+    def documents(self, kind: str, key: str | None = None) -> tuple[bytes, ...]:
+        """All documents of `kind` in the order of their keys, or the one under `key`."""
+        query = "SELECT document FROM document WHERE kind=?1 AND (?2 IS NULL OR key=?2) ORDER BY key"
+        return tuple(row[0] for row in self._read(query, kind, key))
+
+    def exit_code(self, run: str) -> int | None:
+        """The exit code of its last attempt; None if that is unknown."""
+        rows = self._read(
+            'SELECT event FROM event WHERE run=? AND CAST(event AS TEXT) LIKE \'%"kind":"run.ended"%\' ORDER BY seq DESC LIMIT 1',
+            run,
+        )
+        code = msgspec.json.decode(rows[0][0], type=Event).evidence.get("exit_code") if rows else None
+        return code if isinstance(code, int) else None
+
+    def close(self) -> None:
+        with self._lock:
+            self._db.close()

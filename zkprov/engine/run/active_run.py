@@ -1,0 +1,226 @@
+"""A run in progress: what its steps can use, and how each step is recorded before it acts."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+from zkprov.engine.journal.events import Event, Events
+from zkprov.engine.journal.progress import Meters, ProgressMeter
+from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.gates import GateWaiter
+from zkprov.engine.run.texts import paused_text
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.ledger.store import Ledger, RunDocument
+from zkprov.ensemble.servers import RunCanary
+from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
+from zkprov.model.survey.facts import Survey
+from zkprov.plan.plan import Plan
+from zkprov.plan.run_state import State
+from zkprov.plan.step import Step
+from zkprov.system.clock import Clock
+from zkprov.system.tasks import at_once
+
+if TYPE_CHECKING:
+    from kazoo.client import KazooClient
+
+LOOK_S = 0.3
+"""Time between two surveys while a run waits for the ensemble."""
+
+
+class RunContext(Protocol):
+    """What the runner gives to every run. `readers` get each event. A signal sets `stop`."""
+
+    ensemble: Ensemble
+    journal: Journal
+    who: str
+    clock: Clock
+    stop: threading.Event
+    readers: list[Callable[[Event], None]]
+
+
+class BaseRun:
+    """Any run, also one without a plan: it has an ensemble and a clock, and a signal ends it."""
+
+    again = "zkprov resume"
+    """The command that continues it."""
+
+    def __init__(self, context: RunContext, attempt: int = 0) -> None:
+        self.ensemble, self.clock, self.stop, self.attempt = context.ensemble, context.clock, context.stop, attempt
+        self._context = context
+
+    @property
+    def meters(self) -> Meters:
+        """Reports long phases. The journal (the first reader) has no record of a run without a plan."""
+        return Meters.outside_run(*self._context.readers[1:], clock=self.clock)
+
+    def checkpoint(self) -> None:
+        """Raises `InterruptedRun` after a signal."""
+        if self.stop.is_set():
+            raise InterruptedRun("stopped by a signal", remedy=self.again)
+
+    def pause(self, wait_s: float) -> None:
+        """Waits. Raises `InterruptedRun` as soon as there is a signal."""
+        if self.clock.wait(self.stop, wait_s):
+            raise InterruptedRun("stopped by a signal", remedy=self.again)
+
+
+class PlanRun(BaseRun):
+    """A run of a plan, one step after the other."""
+
+    def __init__(self, plan: Plan, context: RunContext, attempt: int = 0) -> None:
+        super().__init__(context, attempt)
+        self.plan, self.journal, self.who = plan, context.journal, context.who
+        self.events = Events(plan.id, self.clock.now, context.readers)
+        self.current_step: Step | None = None
+        self.not_undone: list[str] = []
+        """What was not undone and why, in words. The result has it as evidence."""
+
+    @property
+    def meters(self) -> Meters:
+        return Meters(self.events, self.clock)
+
+    def announce(self) -> None:
+        """Emits the first event of a run."""
+        plan = self.plan
+        self.events.emit(
+            "run.begun",
+            plan=plan.id,
+            kind_of=plan.kind,
+            who=self.who,
+            ensemble=plan.ensemble,
+            base=plan.base.version_hex,
+            steps=len(plan.steps),
+            titles=[step.title for step in plan.steps],
+        )
+
+    def report_not_undone(self, what: str) -> None:
+        """Reports why a server is left as it is, in an event and in the result."""
+        self.not_undone.append(what)
+        self.events.emit("undo", what=what)
+
+    def take_steps(self, first: int, last: int) -> None:
+        """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""
+        for number in range(first, last + 1):
+            if number > first:
+                self.rest(number)
+            self._run_step(self.plan.steps[number - 1])
+
+    def _run_step(self, step: Step) -> None:
+        self.current_step, self.events.step = step, step.number
+        step = self.prepare(step)
+        self.checkpoint()
+        began = self.clock.monotonic()
+        self.events.emit("step.begun", step=step.name, title=step.title, host=step.host)
+        self.record_intent(step)
+        said, pause_s = self.act(step)
+        took_s = self.clock.monotonic() - began
+        self.events.emit(
+            "step.done", step=step.name, said=said, took_s=round(took_s, 2), longest_pause_s=round(pause_s, 3)
+        )
+
+    def rest(self, number: int) -> None:
+        """Called between two steps. Raises `InterruptedRun` if step `number` must not begin now."""
+
+    def prepare(self, step: Step) -> Step:
+        """Called before a step begins. Returns the step to run, because the order may change."""
+        return step
+
+    def act(self, step: Step) -> tuple[str, float]:
+        """Runs a step. Returns what was done, in words, and the longest write pause in seconds."""
+        raise NotImplementedError
+
+    def record_intent(self, step: Step) -> None:
+        """Records that `step` begins. The record is on disk when this returns."""
+        self.fence(step.number)
+
+    def fence(self, head: int) -> None:
+        """Records that the run is at step `head`. Raises `InterruptedRun` if another process has taken the run over."""
+        self.journal.advance(self.plan.id, head, self.plan)
+
+    def ensure_alone(self) -> None:
+        """Called before a host is changed while no member commits writes. Normally the lock of the ensemble is enough."""
+
+    def survey_until(self, done: Callable[[Survey], bool]) -> Survey | None:
+        """The first survey that is `done`; None if the time limit of a step is over before."""
+        limit = time_limit(self)
+        deadline = limit.deadline
+        meter = ProgressMeter(self.events, self.clock, limit_s=limit.seconds)
+        while not done(survey := self.ensemble.survey(clients=False)):
+            meter.report("waiting for the servers")
+            if self.clock.monotonic() > deadline:
+                return None
+            self.pause(LOOK_S)
+        return survey
+
+
+class ActiveRun(PlanRun):
+    """A run on an ensemble with one leader. It has gates, a session and the ledger, and its caller holds the lock."""
+
+    def __init__(
+        self, plan: Plan, context: RunContext, *, client: KazooClient, ledger: Ledger, attempt: int = 0
+    ) -> None:
+        super().__init__(plan, context, attempt)
+        self.client, self.ledger = client, ledger
+        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop, unneeded=plan.unneeded)
+        self.canary: RunCanary | None = None
+        self.first = 1
+        """The number of the first step of this attempt."""
+        self.promoted_at: dict[int, float] = {}
+        """The servers that this run made voters, and when by the monotonic clock."""
+        self.stands = ""
+        """What a step has done to a server, until that server is complete."""
+        self.keeps_what_was_written: list[str] = []
+        """Hosts that got their former files back after another client had started the server with the new ones."""
+
+    def checkpoint(self) -> None:
+        """Raises `InterruptedRun` after a signal, or while the ensemble is paused."""
+        super().checkpoint()
+        reason = self.ledger.paused()
+        if reason is not None:
+            raise InterruptedRun(paused_text(reason), remedy="zkprov unpause\nzkprov resume")
+
+    def record_intent(self, step: Step) -> None:
+        """Records that `step` begins, on disk and in the ensemble."""
+        self.journal.advance(self.plan.id, step.number, self.plan)
+        self.fence(step.number)
+
+    def fence(self, head: int) -> None:
+        """Records that the run is at step `head`. Raises `InterruptedRun` if the run was taken over.
+
+        This is a quorum write. After it, the outcome of every earlier request of this session is final.
+        """
+        self.ledger.advance(self.document(State.RUNNING, head))
+
+    def unfence(self, *, given_up: bool = False) -> tuple[str, ...]:
+        """Removes the run's fence from every host. Returns the hosts that could not be reached and still have it.
+
+        Only the host of a server that is being removed may keep its fence. If the run is `given_up`, any host
+        may, because a machine may never answer again.
+        """
+        may_keep = set(self.plan.hosts) if given_up else {x.host for x in self.plan.leavers}
+
+        def unfence(name: str) -> str:
+            try:
+                self.ensemble.host(name).unfence(self.plan.id, self.attempt)
+            except InterruptedRun:
+                raise
+            except BusyError:
+                pass  # another run has the host now
+            except ZkprovError:
+                if name not in may_keep:
+                    raise
+                return name
+            return ""
+
+        return tuple(filter(None, at_once(self.ensemble.tasks, unfence, self.plan.hosts)))
+
+    def document(self, state: State, head: int) -> RunDocument:
+        return RunDocument(self.plan.id, state, head, self.attempt, self.who, self.plan)
+
+    def end(self, state: State, head: int) -> None:
+        """Records how the run ended, in the ensemble and here."""
+        self.ledger.advance(self.document(state, head))
+        self.journal.finish(self.plan.id, state, self.clock.now())

@@ -1,0 +1,91 @@
+"""Watches a server that starts or catches up: reports its progress, and renews the time limit while there is any."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from zkprov.checks.changes.start_progress import Backlog, Phase, StartProgress
+from zkprov.engine.journal.progress import ProgressMeter
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.text.durations import short_duration
+
+if TYPE_CHECKING:
+    from zkprov.engine.journal.events import Events
+    from zkprov.engine.run.time_limit import TimeLimit
+    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.survey.facts import ServerFacts, Survey
+    from zkprov.system.clock import Clock
+
+FIRST_READ_S = 2.0
+"""The host is asked for its process only after this time. A server with little data serves before."""
+READ_EVERY_S, TIMES = 0.5, 10
+"""Time between two such questions, and how many times longer than a question it is at least."""
+
+
+class StartMeter:
+    """For one start of the server on host `name`. Without `events`, it only renews the limit."""
+
+    def __init__(
+        self, ensemble: Ensemble, name: str, clock: Clock, limit: TimeLimit, events: Events | None = None
+    ) -> None:
+        self._ensemble, self._name, self._clock, self._limit = ensemble, name, clock, limit
+        self._progress = StartProgress(ensemble.size.snapshot_bytes if ensemble.size else None)
+        self._meter = ProgressMeter(events, clock, name, limit.seconds) if events else None
+        self._backlog = BacklogMeter(events, clock, limit) if events else None
+        self._next_read = clock.monotonic() + FIRST_READ_S
+
+    def see(self, facts: ServerFacts) -> None:
+        """Takes the result of a quick look at the server."""
+        progress = self._progress
+        has_new_phase = progress.see_port(facts.srvr.outcome)
+        has_read_more = not facts.serving and progress.see_bytes(self._bytes_read())
+        if has_new_phase or has_read_more:
+            self._limit.renew()
+        if self._meter is None or self._backlog is None:
+            return
+        survey = self._ensemble.last
+        if facts.serving and survey is not None and self._backlog.see(survey):
+            return
+        self._meter.limit_s = self._limit.seconds
+        if progress.phase in (Phase.LOADING, Phase.RECEIVING) and progress.bytes_read and progress.snapshot_bytes:
+            # the total is an estimate
+            total = max(progress.snapshot_bytes, progress.bytes_read)
+            self._meter.report(progress.phase, progress.bytes_read, total, "bytes")
+        else:
+            self._meter.report(progress.phase)
+
+    def why_not_serving(self, facts: ServerFacts) -> str:
+        """The summary for a server that does not serve when the time is over."""
+        summary = f"{self._name} does not serve after {short_duration(round(self._limit.elapsed_s))}"
+        if facts.srvr.outcome in (Outcome.NOT_SERVING, Outcome.TIMEOUT):
+            return f"{summary}: it is still {self._progress.phase}"
+        return f"{summary}: {facts.srvr}"
+
+    def _bytes_read(self) -> int | None:
+        """What the process has read; None if that is unknown, or if it is too early to ask again."""
+        began = self._clock.monotonic()
+        if began < self._next_read:
+            return None
+        disk = self._ensemble.disk_of(self._name)
+        ended = self._clock.monotonic()
+        self._next_read = ended + max(READ_EVERY_S, TIMES * (ended - began))
+        return disk.process.bytes_read if disk is not None and disk.process is not None else None
+
+
+class BacklogMeter:
+    """For one wait in which a server may apply the transactions that it has missed."""
+
+    def __init__(self, events: Events, clock: Clock, limit: TimeLimit) -> None:
+        self._limit, self._backlog = limit, Backlog()
+        self._meter = ProgressMeter(events, clock, limit_s=limit.seconds)
+
+    def see(self, survey: Survey) -> bool:
+        """Returns whether a server is behind."""
+        backlog = self._backlog
+        if backlog.see(survey):
+            self._limit.renew()
+        if backlog.server:
+            self._meter.limit_s = self._limit.seconds
+            phase = f"{backlog.server} is {Phase.CATCHING_UP}"
+            self._meter.report(phase, backlog.most - backlog.left, backlog.most, "transactions")
+        return bool(backlog.server)

@@ -1,0 +1,1 @@
+"""Parts that the steps of many capabilities share."""

@@ -1,0 +1,16 @@
+"""Reports a start with another release than planned, where a server must be started in any case."""
+
+from __future__ import annotations
+
+from zkprov.engine.run.active_run import PlanRun
+from zkprov.model.release.release import Release
+
+
+def report_other_release(run: PlanRun, name: str, planned: str) -> None:
+    """Call it before the server `name` is started. `planned`: its release by the plan; empty if unknown."""
+    expected, start = Release.read(planned), run.ensemble.next_start_of(name).value
+    if expected is None or start is None:
+        return
+    for jar in start.jars:
+        if Release.read(jar.release) not in (None, expected):
+            run.events.emit("mend", what=f"{name} starts with {jar.release} instead of {expected} ({jar.path})")

@@ -1,0 +1,80 @@
+"""Reads a server's line in the configuration, and restores its vote, when a step is undone."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from zkprov.checks.changes.stop_or_remove import current_blockers
+from zkprov.checks.gates.digests import awaits_digest
+from zkprov.checks.gates.one_quorum import prove_step
+from zkprov.checks.health import Condition, Health
+from zkprov.engine.run.gates import POLL_S
+from zkprov.engine.run.start_meter import BacklogMeter
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.ensemble.surveys.next_digest import cause_digest
+from zkprov.ensemble.write import reconfig
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.errors import InterruptedRun, StaleError
+from zkprov.plan.plan import Plan
+from zkprov.plan.step import Step
+
+if TYPE_CHECKING:
+    from zkprov.engine.run.active_run import ActiveRun
+
+
+def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> str | None:
+    """Makes an observer a voter again. Returns that in words, or None if it remains an observer.
+
+    It must serve, and there must be no second quorum. ZooKeeper refuses this (-13) if there is only one other voter, because an observer
+    does not count for the new quorum.
+    """
+    health = _await_stable(run, step)
+    seen = health.topology.member(step.server)
+    seat = run.plan.base.seat(meant.id)
+    why_not = next((str(r) for r in current_blockers(health)), "")
+    # if the configuration got or lost quorum groups, another client changed it, and the former group is not valid any more
+    if health.topology.live != live or seen is None or not seen.serving or live.hierarchical is (seat is None):
+        why_not = why_not or f"{step.host} does not serve, or another client changed the configuration"
+    if why_not or any(not p.safe for _, p in prove_step(health.topology, live, live.with_server(meant, seat), meant)):
+        run.report_not_undone(f"{step.host} does not get its vote back: {why_not or 'a second quorum may be possible'}")
+        return None
+    run.fence(step.number)
+    what = f"reconfig joining {meant.line} from config {live.version_hex}"
+    run.events.emit("undo", what=what, from_config=live.version_hex)
+    outcome = reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock)
+    run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
+    if run.stop.is_set():
+        raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
+    run.fence(step.number)
+    return f"{step.host} votes again" if run.ledger.live().get(step.server) == meant else None
+
+
+def _await_stable(run: ActiveRun, step: Step) -> Health:
+    """Surveys until there is one leader and the server has caught up, or the ensemble is unsafe, or time runs out."""
+    limit = time_limit(run)
+    backlog = BacklogMeter(run.events, run.clock, limit)
+    while True:
+        health = run.gates.health()
+        seen = health.topology.member(step.server)
+        is_down = seen is None or not seen.up
+        has_caught_up = seen is not None and seen.config.value is not None and not awaits_digest(health.gates)
+        backlog.see(health.topology.survey)
+        if is_down or health.condition is Condition.UNSAFE or limit.is_over:
+            return health
+        if has_caught_up and not current_blockers(health):
+            return health
+        cause_digest(run.ensemble, health)
+        run.gates.pause(limit.pause_s(POLL_S))
+
+
+def config_line_of(plan: Plan, live: Members, server_id: int) -> Server | None:
+    """The server's line in the configuration; None if it is no member. Raises `StaleError` if another server has its id."""
+    found, meant = live.get(server_id), plan.server(server_id)
+    if found is not None and not found.same_place(meant):
+        raise StaleError(
+            f"the configuration has {found.line}, the plan has {meant.line}: another server uses this id",
+            place=f"config {live.version_hex}",
+            remedy=f"if server {server_id} is not needed, remove it from the configuration, then: zkprov abort",
+        )
+    return found

@@ -1,0 +1,1 @@
+"""Reads and checks the hosts of an ensemble."""

@@ -1,0 +1,105 @@
+"""Renders the files of a server, and checks them before they are installed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_list
+from zkprov.inventory.sasl_users import jaas_of
+from zkprov.inventory.super_user import super_settings
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.config.jaas import NAME
+from zkprov.model.errors import BadInput
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.survey.kept_settings import kept_settings
+
+if TYPE_CHECKING:
+    from zkprov.ensemble.ensemble import Ensemble
+
+
+def render_joiner(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
+    """The joiner's files (R1, R5, R10). Raises `BadInput` if a template breaks a rule."""
+    return _render(ensemble, name, server, joiner_list(live, server), release, joiner=True)
+
+
+def render_first_server(ensemble: Ensemble, name: str, server: Server, release: str) -> dict[str, str]:
+    """The files of a configuration of itself alone. `initialize` lets the server vote without data."""
+    return {**_render(ensemble, name, server, Members.of(server), release), "initialize": ""}
+
+
+def render_member(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
+    """The files of a member with a new disk.
+
+    They have the live configuration as version 0, so that the server adopts the ensemble's own (R10). A static
+    configuration is written into zoo.cfg, as on the other members. With `reconfigEnabled`, the server would give it a
+    version once it leads, and members without that setting could not rejoin after a restart.
+    """
+    files = _render(ensemble, name, server, live.at_version(0), release)
+    return files if live.version else as_static(files, live, ensemble.inventory_host(name))
+
+
+def _render(
+    ensemble: Ensemble, name: str, server: Server, wish: Members, release: str, *, joiner: bool = False
+) -> dict[str, str]:
+    known = Release.parse(release, place=f"{ensemble.inventory.path}: zkprov_release")
+    files, violations = render_checked(ensemble, ensemble.inventory_host(name), server.id, wish, known, joiner=joiner)
+    if violations:
+        raise BadInput(
+            f"the templates made invalid files for {name}: " + "; ".join(str(v) for v in violations[:3]),
+            place=str(ensemble.templates or "templates"),
+            remedy=f"zkprov render {name}",
+        )
+    return files
+
+
+def render_checked(
+    ensemble: Ensemble,
+    host: InventoryHost,
+    server_id: int,
+    wish: Members,
+    release: Release,
+    *,
+    joiner: bool,
+    live: Disk | None = None,
+) -> tuple[dict[str, str], tuple[Violation, ...]]:
+    """The files of a server, and the rules that they break. See `check_rendered_files`."""
+    from zkprov.hosts.templates import render_host
+
+    host = with_super_user(ensemble.inventory, host).able_to_read(wish)
+    if host.kept_settings:
+        survey = ensemble.last or ensemble.survey(clients=False)
+        members = {facts.name for facts in topology_of(survey).members}
+        kept = kept_settings(host, live, survey, members)
+        host = msgspec.structs.replace(host, settings={**kept, **host.settings})
+    files = render_host(host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id)
+    if passwords := jaas_of(ensemble.inventory, host):
+        files[NAME] = passwords  # no template makes this file
+    violations = check_rendered_files(
+        files, wish=wish, server_id=server_id, host=host, release=release, live=live, joiner=joiner
+    )
+    return files, violations
+
+
+def with_super_user(inventory: Inventory, host: InventoryHost) -> InventoryHost:
+    return msgspec.structs.replace(host, settings={**super_settings(inventory), **host.settings})
+
+
+def as_static(files: Mapping[str, str], members: Members, host: InventoryHost) -> dict[str, str]:
+    """The same files, with the configuration in zoo.cfg and nowhere else."""
+    left_out = ("dynamicConfigFile", "reconfigEnabled")
+    kept = [x for x in files["zoo.cfg"].splitlines() if x.partition("=")[0].strip() not in left_out]
+    port = [f"clientPort={host.client_port}"] + [f"clientPortAddress={host.client_host}"] * bool(host.client_host)
+    bare = msgspec.structs.replace(
+        members, servers=tuple(msgspec.structs.replace(s, client=None) for s in members.servers)
+    )
+    own = [] if host.client_part is None else port
+    text = "".join(f"{line}\n" for line in (*kept, *own, *bare.lines))
+    rest = {name: content for name, content in files.items() if not name.startswith("zoo.cfg")}
+    return {**rest, "zoo.cfg": text}

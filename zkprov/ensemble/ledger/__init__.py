@@ -1,0 +1,1 @@
+"""The ledger: what zkprov stores in the ensemble, below `/zkprov`."""

@@ -1,0 +1,124 @@
+"""Closes the ledger to clients without rights, and records since when it is closed.
+
+Older releases created `/zkprov` and `/zkprov/lock` with the ACL `world:anyone`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Sequence, Set
+from typing import TYPE_CHECKING, Any
+
+from zkprov.ensemble import acls
+from zkprov.model.security.acls import ANYONE, READ, WRITE, Acl, Identity, Right, is_open, writers, written_only_by
+
+if TYPE_CHECKING:
+    from kazoo.client import KazooClient
+
+ROOT = acls.LEDGER
+CLOSED = f"{ROOT}/closed"
+SINCE = f"{CLOSED}/since"
+FOLDERS = (f"{ROOT}/members", f"{ROOT}/retired")
+ENTRIES = (*FOLDERS, *(f"{ROOT}/{name}" for name in ("ensemble", "run", "lock", "clock", "canary", "paused")))
+MOST = 1000
+"""How many entries of a folder are checked, as in a survey."""
+
+
+def protected_since(client: KazooClient, ours: Set[Identity]) -> int | None:
+    """The zxid since which only identities with rights could write the ledger; None if any client can, or could until
+    now.
+
+    A corrected ACL does not make old content trustworthy, because any client could have written it before. So
+    `/zkprov/closed/since` is created once all ACLs are right. Whatever was written after that was written by an
+    identity with rights.
+
+    A client without rights cannot forge that record. The ACL of `/zkprov/closed` was never changed (its version is 0),
+    and lets no other client write. So an identity with rights created the znode below it. ZooKeeper deletes no znode
+    that has children, so the record cannot be replaced either, even if `/zkprov` is open again.
+
+    `ours`: the identities of this zkprov. Raises kazoo's exceptions.
+    """
+    from kazoo.exceptions import NoNodeError
+
+    found = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, f"{ROOT}/run"))
+    acl, version = found.get(CLOSED, ((), -1))
+    if version != 0 or not written_only_by(acl, _trusted(found, ours)):
+        return None
+    if any(path in found and is_open(found[path][0]) for path in (ROOT, f"{ROOT}/run")):
+        return None
+    try:
+        _, stat = client.get_async(SINCE).get(timeout=acls.ANSWER_S)
+    except NoNodeError:
+        return None
+    return int(stat.czxid)
+
+
+def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tuple[str, ...]:
+    """Give the ACL `acl` to every znode of the ledger that identities without rights can write. Returns those znodes.
+
+    Nothing is changed if zkprov lacks the right to do so, or if others have rights that only the super user can see,
+    because they would lose them. Raises kazoo's exceptions.
+    """
+    from kazoo.exceptions import NoAuthError, NodeExistsError
+
+    found = acls.read_all(client, (acls.CONFIG, ROOT, *ENTRIES))
+    if protected_since(client, ours) is not None and not any(is_open(a) for a, _ in found.values()):
+        return ()
+    if _hides_others(found.get(acls.CONFIG, ((), 0))[0], ours):
+        return ()
+    trusted, corrected = _trusted(found, ours), list[str]()
+
+    def correct(paths: Iterable[str]) -> None:
+        for path, (now, _) in acls.read_all(client, paths).items():
+            if not written_only_by(now, trusted):
+                client.set_acls_async(path, acl).get(timeout=acls.ANSWER_S)
+                corrected.append(path)
+
+    with contextlib.suppress(NoAuthError):
+        if ROOT not in found:
+            with contextlib.suppress(NodeExistsError):
+                client.create_async(ROOT, b"", acl).get(timeout=acls.ANSWER_S)
+        # without the record, nothing counts as protected, wherever this is interrupted
+        _forget(client)
+        # a parent before its children, because they can be replaced while it is open
+        correct([ROOT])
+        correct(ENTRIES)
+        for folder in FOLDERS:
+            correct(f"{folder}/{child}" for child in acls.children(client, folder)[:MOST])
+        _record(client, acl)
+    return tuple(corrected)
+
+
+def _trusted(found: dict[str, tuple[Acl, int]], ours: Set[Identity]) -> frozenset[Identity]:
+    """The identities of this zkprov, and those that may change the ensemble."""
+    return frozenset({*ours, *(r.who for r in writers(found.get(acls.CONFIG, ((), 0))[0]))})
+
+
+def _hides_others(config: Acl, ours: Set[Identity]) -> bool:
+    """Whether others may change the ensemble, whose hashes the server does not show to this zkprov."""
+    own = {who.id.partition(":")[0] for who in ours if who.scheme == "digest"}
+    return any(r.who.masked and r.who.id.partition(":")[0] not in own for r in config if r.perms & WRITE)
+
+
+def _forget(client: KazooClient) -> None:
+    """Remove the record, and whatever a client may have put in its place."""
+    from kazoo.exceptions import NoNodeError
+
+    found = [CLOSED]
+    for path in found:  # it grows in the loop
+        found += [f"{path}/{child}" for child in acls.children(client, path)]
+    for path in reversed(found):
+        with contextlib.suppress(NoNodeError):
+            client.delete_async(path).get(timeout=acls.ANSWER_S)
+
+
+def _record(client: KazooClient, acl: Sequence[Any]) -> None:
+    from kazoo.exceptions import NoNodeError
+
+    with contextlib.suppress(NoNodeError):  # a release before 3.5 has no /zookeeper/config
+        if acls.may_write(client, acls.CONFIG):
+            # The super user needs no entry. Others could not check it, because the server hides the hash from them.
+            config, _ = acls.read(client, acls.CONFIG)
+            acl = acls.kazoo_acls((Right(ANYONE, READ), *writers(config)))
+    for path in (CLOSED, SINCE):
+        client.create_async(path, b"", list(acl)).get(timeout=acls.ANSWER_S)

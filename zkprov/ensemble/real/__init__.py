@@ -1,0 +1,1 @@
+"""The real `Servers` and `Machines`, which use the network. The simulation has its own."""

@@ -1,0 +1,233 @@
+"""The real `Machines`: this machine directly, and other hosts over SSH.
+
+Imports are late, because most commands need few of these modules.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import socket
+import threading
+from collections.abc import Callable, Sequence, Set
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
+
+from zkprov.connect.names import addresses_of, resolve
+from zkprov.debug_log import Exchange
+from zkprov.ensemble.machines import DiskReader, PlaySettings, PortsToTry, over_ssh, why_inaccessible
+from zkprov.ensemble.real.local_disks import LocalDisks, LocalLook
+from zkprov.hosts.own_files import own_files_digest
+from zkprov.limited_read import open_file
+from zkprov.model.errors import UnreachableError
+from zkprov.model.survey.facts import Fact, Outcome, Reach
+from zkprov.system.state_folder import default_path
+
+if TYPE_CHECKING:
+    from zkprov.connect.ssh.connections import Connections
+    from zkprov.hosts.ansible.playbooks import Plays
+    from zkprov.hosts.host import Host
+    from zkprov.hosts.standalone import Standalone
+    from zkprov.model.cluster.server import HostPort
+    from zkprov.model.config.secrets import Seal
+    from zkprov.model.host.boot import Boot
+    from zkprov.model.host.capacity import HostCapacity
+    from zkprov.model.host.certificates import Stores
+    from zkprov.model.host.disk_facts import Disk
+    from zkprov.model.host.installed import Installed
+    from zkprov.model.host.jvm import Jvm
+    from zkprov.model.host.server_failure import ServerFailure
+    from zkprov.model.host.start_facts import StartChange, StartFacts
+    from zkprov.model.inventory.hosts import Inventory, InventoryHost
+
+T = TypeVar("T")
+
+MAX_THREADS = 32
+
+
+class RealMachines:
+    """See `Machines` for what each method does."""
+
+    def __init__(self, inventory: Inventory) -> None:
+        self._inventory = inventory
+        self._local_disks = LocalDisks([host for host in inventory.hosts if host.connection == "local"])
+        self._connections: Connections | None = None
+        self._opening = threading.Lock()
+
+    @property
+    def connections(self) -> Connections:
+        from zkprov.connect.ssh.connections import Connections
+        from zkprov.inventory.sudo_passwords import SudoPasswords
+
+        with self._opening:
+            if self._connections is None:
+                self._connections = Connections(sudo_password=SudoPasswords(self._inventory).find)
+            return self._connections
+
+    @property
+    def last_opened(self) -> tuple[float, float]:
+        return self._connections.last_opened if self._connections else (0.0, 0.0)
+
+    def close(self) -> None:
+        if self._connections is not None:
+            self._connections.close()
+
+    # -- changes
+
+    def host(self, host: InventoryHost, settings: PlaySettings) -> Host:
+        if host.connection == "local":
+            from zkprov.hosts.local.host import LocalHost
+
+            return LocalHost(host)
+        from zkprov.hosts.ansible.host import AnsibleHost
+
+        return AnsibleHost(host, self.connections, self._plays(settings))
+
+    def standalone(self, host: Host) -> Standalone:
+        from zkprov.hosts.standalone import StandaloneHost
+
+        return StandaloneHost(host, lambda: self.connections)
+
+    def has_hook(self, playbooks: Path | None, name: str) -> bool:
+        from zkprov.hosts.ansible.playbooks import has_hook
+
+        return has_hook(playbooks, name)
+
+    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
+        if settings.playbooks is None:
+            return False
+        plays = self._plays(settings)
+        plays.timeout_s = max(plays.timeout_s, limit_s)
+        return plays.hooks(when, phase, host, run)
+
+    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
+        from zkprov.hosts.ansible.host import AnsibleHost
+
+        def check(host: InventoryHost) -> None:
+            with contextlib.suppress(UnreachableError):
+                AnsibleHost(host, self.connections, self._plays(settings)).check_python()
+
+        _on_all(hosts, check)
+
+    def _plays(self, settings: PlaySettings) -> Plays:
+        from zkprov.hosts.ansible.playbooks import Plays
+
+        return Plays(
+            self._inventory.path,
+            playbooks=settings.playbooks,
+            artifacts=default_path().parent / "plays",
+            on_event=settings.on_event,
+            stop=settings.stop,
+        )
+
+    # -- files and processes of hosts
+
+    def disk_reader(self) -> DiskReader:
+        return partial(self._read_disk, self._local_disks.of_look())
+
+    def _read_disk(self, local: LocalLook, host: InventoryHost) -> Fact[Disk]:
+        if host.connection == "local":
+            return local.read(host)
+        if not over_ssh(host):
+            return Fact("disk", Outcome.NOT_ASKED, detail=why_inaccessible(host))
+        from zkprov.observe.host.remote import read_remote
+
+        return read_remote(self.connections, host)
+
+    def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
+        from zkprov.ensemble.real.next_start import read_start
+
+        return read_start(host, lambda: self.connections, playbooks, change)
+
+    def stores(self, host: InventoryHost) -> Stores:
+        from zkprov.observe.host.key_stores import wished_stores
+
+        if host.connection == "local":
+            return wished_stores(host)
+        from zkprov.observe.host.remote import look_remote
+
+        return look_remote(self.connections, host).stores
+
+    def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
+        return _on_all(hosts, partial(self._read_installed, seal=seal))
+
+    def _read_installed(self, host: InventoryHost, *, seal: Seal) -> Fact[Installed]:
+        from zkprov.observe.host.installed import read_local_installed, read_remote_installed
+
+        if host.connection != "local":
+            return read_remote_installed(self.connections, host, seal)
+        from zkprov.hosts.local.host import LocalHost
+        from zkprov.hosts.local.processes import command_line
+
+        runs = [] if host.start_command else LocalHost(host).processes()
+        return read_local_installed(host, seal, command_line(runs[0]) if runs else None)
+
+    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
+        from zkprov.observe.host.jvm import read_jvm
+
+        return _on_all(hosts, lambda host: read_jvm(host, lambda: self.connections))
+
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
+        from zkprov.observe.host.capacity import read_capacity
+
+        return _on_all(hosts, lambda host: read_capacity(host, lambda: self.connections))
+
+    def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
+        from zkprov.observe.host.server_logs import first_cause
+
+        return first_cause(host, lambda: self.connections, within_s)
+
+    def reachability(self, asked: Sequence[PortsToTry], names: Sequence[str]) -> tuple[Reach, ...]:
+        from zkprov.observe.host.reachability import read_reachability
+
+        return read_reachability(self.connections, asked, names)
+
+    # -- the machine on which zkprov runs
+
+    def listening_here(self, places: Set[HostPort]) -> set[HostPort]:
+        return {place for place in places if _listens_at(place)}
+
+    def resolve(self, name: str) -> frozenset[str]:
+        return resolve(name)
+
+    def addresses(self, names: Sequence[str]) -> dict[str, frozenset[str]]:
+        with ThreadPoolExecutor(min(MAX_THREADS, len(names) or 1)) as pool:
+            return dict(zip(names, pool.map(addresses_of, names), strict=True))
+
+    def boot_here(self) -> Boot:
+        from zkprov.hosts.reboot import boot_here
+
+        return boot_here()
+
+    def has_folder_here(self, path: str) -> bool:
+        return Path(path).is_dir()
+
+    def archive_sha512(self, path: str) -> str | None:
+        digest = hashlib.sha512()
+        try:
+            with open_file(path) as file:
+                while piece := file.read(1 << 20):
+                    digest.update(piece)
+        except OSError:
+            return None
+        return digest.hexdigest()
+
+    def own_files_digest(self, templates: Path | None, playbooks: Path | None) -> str:
+        return own_files_digest(templates, playbooks)
+
+
+def _on_all(hosts: Sequence[InventoryHost], read: Callable[[InventoryHost], T]) -> dict[str, T]:
+    with ThreadPoolExecutor(min(MAX_THREADS, len(hosts) or 1)) as pool:
+        return dict(zip((host.name for host in hosts), pool.map(read, hosts), strict=True))
+
+
+def _listens_at(place: HostPort) -> bool:
+    with (
+        contextlib.suppress(OSError),
+        Exchange(place, "connect"),
+        socket.create_connection((place.host, place.port), 1.0),
+    ):
+        return True
+    return False

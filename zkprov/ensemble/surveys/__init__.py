@@ -1,0 +1,1 @@
+"""Surveys that need several requests, or a wait."""

@@ -1,0 +1,219 @@
+"""Compares the trees of the members that serve, by local reads.
+
+The same znodes are read on all servers, a batch at a time, and forgotten if they are equal. So the
+memory does not grow with the tree, and a comparison that ends early has seen the same part of each.
+
+Children are listed on one server. That is enough: if another server has other children, it lacks
+one of these, or the parent has another number of children there. Only then its list is read too.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from itertools import islice
+from typing import TYPE_CHECKING, NamedTuple
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.incidents.tree_comparison import Suspect, servers_by_equal_trees
+from zkprov.ensemble.servers import Reader
+from zkprov.model.survey.znode_stats import Compared, Difference, Reading, Scope, Unread, Znode
+from zkprov.system.clock import SYSTEM_CLOCK, Clock, sleep
+
+if TYPE_CHECKING:
+    from zkprov.ensemble.ensemble import Ensemble
+
+AT_ONCE = 250
+"""Questions in a batch. A server stops reading from all its clients if about 500 requests wait."""
+READINGS = 20
+"""How often a znode is read while clients keep changing it."""
+AGAIN_S = 0.02
+MOST_DIFFERENCES = 5_000
+"""If two trees have nothing in common, the first differences are enough."""
+MOST_MERGED = 50_000
+"""Up to this number of children, the lists of several servers are merged."""
+MOST_CHILDREN = 2_000_000
+"""A longer list is not asked for, because the server builds it in its heap."""
+MOST_NAMED = 3
+OWN = "/zookeeper"
+"""Left out, because it may differ: with a static configuration, each server shows what its snapshot held."""
+
+Report = Callable[[int], None]
+"""Takes the number of znodes that were read so far."""
+
+
+class Parent(NamedTuple):
+    """A znode whose children are still to be read. `servers`: those whose lists are needed."""
+
+    path: str
+    children: int
+    servers: tuple[str, ...]
+
+
+def compare(ensemble: Ensemble, topology: Topology, scope: Scope, report: Report) -> Compared:
+    """Never raises for what a server does."""
+    readable = [f for f in topology.members if f.serving and not f.accepts_no_clients]
+    at = {f.name: f.client for f in readable if f.client is not None}
+    absent = [f"{f.name}: it serves no clients" for f in topology.members if f.name not in at]
+    with ensemble.servers.tree_reader(at) as reader:
+        return Comparison(reader, tuple(at), scope, report, ensemble.clock).run(absent)
+
+
+class Comparison:
+    """One walk through the trees of `servers`, depth first."""
+
+    def __init__(
+        self, reader: Reader, servers: Sequence[str], scope: Scope, report: Report, clock: Clock = SYSTEM_CLOCK
+    ) -> None:
+        self._clock = clock
+        self._reader, self._servers, self._scope, self._report = reader, tuple(servers), scope, report
+        self._znodes = 0
+        self._suspects: list[Suspect] = []
+        self._differences: list[Difference] = []
+        self._unread: Counter[Unread] = Counter()
+        self._examples: dict[Unread, list[str]] = {why: [] for why in Unread}
+        self._stopped = ""
+
+    def run(self, absent: Sequence[str] = ()) -> Compared:
+        """`absent`: why other members are not read."""
+        self._walk()
+        self._settle()
+        servers, failed = self._servers, self._reader.failed
+        problems = [*absent, *(f"{name}: {why}" for name, why in failed.items()), self._stopped]
+        problems += [self._unread_text(why) for why in self._unread]
+        differences = tuple(sorted(self._differences, key=lambda difference: difference.path))
+        return Compared(
+            servers,
+            znodes=self._znodes if len(servers) > 1 else 0,
+            differences=differences,
+            alike=servers_by_equal_trees(servers, differences) if len(servers) > 1 and self._znodes else (),
+            problems=tuple(filter(None, problems)),
+            root=self._scope.root,
+            failed=tuple(failed),
+        )
+
+    def _walk(self) -> None:
+        # each entry gives the batches of paths below some parents
+        levels: list[Iterator[list[str]]] = [iter([[self._scope.root]])]
+        while levels and len(self._servers) > 1 and not self._stopped:
+            paths = next(levels[-1], None)
+            if paths is None:
+                levels.pop()
+                continue
+            if self._scope.most is not None and self._znodes + len(paths) > self._scope.most:
+                paths = paths[: self._scope.most - self._znodes]
+                self._stopped = f"the limit of {self._scope.most:,} znodes was reached (--max-znodes)"
+            if parents := self._read(paths):
+                levels.append(self._batches_below(parents))
+            if len(self._suspects) >= AT_ONCE:
+                self._settle()
+            if len(self._differences) >= MOST_DIFFERENCES:
+                self._stopped = "zkprov stopped, because so many znodes differ"
+            self._report(self._znodes)
+
+    def _read(self, paths: Sequence[str]) -> list[Parent]:
+        """Read the paths on all servers. Returns those with children."""
+        parents = []
+        for path, readings in zip(paths, self._stats(paths), strict=False):
+            first = readings[0]
+            equal = readings.count(first) == len(readings)
+            if equal and first is None:
+                continue  # deleted since its parent was listed
+            if Unread.DENIED in readings:
+                self._skip(path, Unread.DENIED)
+                continue
+            self._znodes += 1
+            if not equal:
+                self._suspects.append(Suspect(path, dict(zip(self._servers, readings, strict=True))))
+            if parent := self._parent(path, readings, equal=equal):
+                parents.append(parent)
+        return parents
+
+    def _parent(self, path: str, readings: Sequence[Reading], *, equal: bool) -> Parent | None:
+        on = zip(self._servers, readings, strict=True)
+        counts = {name: znode.children for name, znode in on if isinstance(znode, Znode) and znode.children}
+        if not counts:
+            return None
+        fullest = max(counts, key=counts.__getitem__)
+        if counts[fullest] > MOST_CHILDREN:
+            self._skip(path, Unread.TOO_MANY)
+            return None
+        merged = not equal and counts[fullest] <= MOST_MERGED
+        return Parent(path, counts[fullest], tuple(counts) if merged else (fullest,))
+
+    def _stats(self, paths: Sequence[str]) -> list[tuple[Reading, ...]]:
+        """For each path, its znode on each server. Empty if the comparison cannot continue."""
+        found = self._reader.stats(paths)
+        answering = tuple(name for name in self._servers if name in found)
+        if answering != self._servers and self._differences:
+            # the differences are about all servers so far, so none of these may be left out
+            self._stopped = "zkprov stopped, because a server does not answer"
+            return []
+        self._servers = answering
+        return list(zip(*(found[name] for name in answering), strict=True)) if len(answering) > 1 else []
+
+    def _batches_below(self, parents: Sequence[Parent]) -> Iterator[list[str]]:
+        paths = (path for group in _groups(parents) for path in self._paths_below(group) if path != OWN)
+        while batch := list(islice(paths, AT_ONCE)):
+            yield batch
+
+    def _paths_below(self, group: Sequence[Parent]) -> Iterator[str]:
+        """The children of parents that are listed on the same servers."""
+        paths = [parent.path for parent in group]
+        lists = [found for name in group[0].servers if (found := self._list(name, paths)) is not None]
+        if not lists:
+            others = (self._list(name, paths) for name in self._servers)
+            lists = list(islice(filter(None, others), 1))
+        for path, *each in zip(paths, *lists, strict=True):
+            listed = [names for names in each if not isinstance(names, Unread)]
+            if why := next((names for names in each if isinstance(names, Unread)), None):
+                self._skip(path, why)
+            names = listed[0] if len(listed) == 1 else sorted({name for some in listed for name in some})
+            yield from (f"{path.rstrip('/')}/{name}" for name in names)
+
+    def _list(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None:
+        return None if server in self._reader.failed else self._reader.children(server, paths)
+
+    def _settle(self) -> None:
+        """Read the znodes again that were not equal, until each is equal, differs for certain, or has changed too often."""
+        suspects, self._suspects = self._suspects, []
+        for _ in range(READINGS):
+            if not suspects:
+                return
+            sleep(self._clock, AGAIN_S)
+            readings = self._stats([suspect.path for suspect in suspects])
+            if not readings:
+                return
+            suspects = [
+                suspect.after(dict(zip(self._servers, again, strict=True)))
+                for suspect, again in zip(suspects, readings, strict=True)
+            ]
+            self._differences += [suspect.difference for suspect in suspects if suspect.differs]
+            suspects = [suspect for suspect in suspects if not suspect.differs and not suspect.equal]
+        for suspect in suspects:
+            self._znodes -= 1
+            self._skip(suspect.path, Unread.CHANGING)
+
+    def _skip(self, path: str, why: Unread) -> None:
+        self._unread[why] += 1
+        if len(self._examples[why]) < MOST_NAMED:
+            self._examples[why].append(path)
+
+    def _unread_text(self, why: Unread) -> str:
+        named = self._examples[why]
+        more = self._unread[why] - len(named)
+        return f"{why}: {', '.join(named)}" + (f" and {more:,} more" if more else "")
+
+
+def _groups(parents: Sequence[Parent]) -> Iterator[list[Parent]]:
+    """The parents in groups that are listed together: on the same servers, and with few children in all."""
+    group: list[Parent] = []
+    children = 0
+    for parent in parents:
+        if group and (parent.servers != group[0].servers or children + parent.children > AT_ONCE):
+            yield group
+            group, children = [], 0
+        group.append(parent)
+        children += parent.children
+    if group:
+        yield group

@@ -1,0 +1,50 @@
+"""Waits until no other run changes the ensemble, because no plan can be made while one restarts members."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.system.clock import SYSTEM_CLOCK, Clock, sleep
+
+T = TypeVar("T")
+
+EVERY_S = 1.0
+LOOKS = 3
+"""How often a plan is made again although no other run is seen: one may have ended just now, or be electing."""
+
+
+def plan_between_runs(
+    plan: Callable[[], T], refused: Callable[[T], bool], wait: Callable[[], bool], clock: Clock = SYSTEM_CLOCK
+) -> T:
+    """Make a plan while no other run changes the ensemble.
+
+    Another run may begin in the meantime, and then the members look unhealthy. So a plan that was refused for that is
+    made again.
+
+    `refused`: whether the ensemble was not healthy. `wait`: waits for other runs; False if none was seen, or if the
+    time is over
+    """
+    wait()
+    made, looks = plan(), 0
+    while refused(made) and looks < LOOKS:
+        looks = 0 if wait() else looks + 1
+        sleep(clock, EVERY_S)
+        made = plan()
+    return made
+
+
+def wait_for_others(ensemble: Ensemble, limit_s: float, tell: Callable[[str], None]) -> float:
+    """Returns how many seconds of `limit_s` are left. `tell` gets the name of each run that is waited for."""
+    deadline, reported = ensemble.clock.monotonic() + limit_s, ""
+    while (left_s := deadline - ensemble.clock.monotonic()) > 0:
+        known = ledger_of(ensemble.survey(clients=False))
+        if known is None or not known.lock_holder or known.paused:
+            return left_s
+        if known.lock_holder != reported:
+            reported = known.lock_holder
+            tell(reported)
+        sleep(ensemble.clock, min(EVERY_S, left_s))
+    return 0.0

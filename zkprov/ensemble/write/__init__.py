@@ -1,0 +1,1 @@
+"""Writes to the ensemble: `reconfig` and single znodes."""

@@ -1,0 +1,51 @@
+"""Sessions that may write, for as long as a command needs one."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.write.endpoints import endpoints_of
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.survey.facts import Survey
+
+if TYPE_CHECKING:
+    from kazoo.client import KazooClient
+
+
+@contextlib.contextmanager
+def acting_session(
+    ensemble: Ensemble, survey: Survey | None = None, stop: threading.Event | None = None
+) -> Iterator[KazooClient]:
+    """A client connected to the members that serve in `survey`. Raises `NotHealthyError` if there are none."""
+    endpoints = endpoints_of(survey or ensemble.recent_survey())
+    if not endpoints and survey is None:
+        # the recent survey may be from a moment before they served
+        endpoints = endpoints_of(ensemble.survey())
+    if not endpoints:
+        raise NotHealthyError(
+            "no member of the ensemble could be read", place=ensemble.inventory.path, remedy="zkprov status"
+        )
+    client = ensemble.connect(endpoints, stop)
+    try:
+        yield client
+    finally:
+        ensemble.servers.disconnect(client)
+
+
+@contextlib.contextmanager
+def writer(ensemble: Ensemble) -> Iterator[Ledger]:
+    with acting_session(ensemble) as client:
+        yield Ledger.of(ensemble, client)
+
+
+@contextlib.contextmanager
+def ledger_writer(ensemble: Ensemble) -> Iterator[Ledger]:
+    """The ledger, for commands that write one entry. Its ACLs are corrected first."""
+    with writer(ensemble) as ledger:
+        ledger.close_to_others(ensemble.identities)
+        yield ledger

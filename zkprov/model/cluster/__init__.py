@@ -1,0 +1,1 @@
+"""Servers, configurations and quorums."""

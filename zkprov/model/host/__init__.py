@@ -1,0 +1,1 @@
+"""What zkprov finds on a host."""

@@ -1,0 +1,122 @@
+"""How a running server is set up on its host, without its secrets: what `zkprov discover` finds there."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.disclosure import Withheld
+from zkprov.model.host.disk_facts import ListOnDisk
+
+
+class Supervised(msgspec.Struct, frozen=True):
+    """A server that supervisord runs.
+
+    `control`: `supervisorctl` with its options
+    `program`: the server's name there; empty if unknown
+    `has_exit_codes`: whether `status` fails for a stopped program, as since supervisord 4
+    """
+
+    control: tuple[str, ...]
+    program: str
+    has_exit_codes: bool = True
+
+
+class ServerSetup(msgspec.Struct, frozen=True):
+    """One running server. Paths are absolute; an empty text means unknown or none.
+
+    `zoo_cfg`: its configuration file, whatever its name
+    `same`: other paths of that file, of those that were asked for
+    `settings`: that file with only its harmless values; `withheld` has the others
+    `flags`: the settings on the command line, which that file overrides
+    `acting`: the configuration that the file has or names
+    `problem`: why a file could not be read
+    `contained`: whether it has a root folder of its own, as in a container
+    `java`: the program, if `java` starts another one on the host
+    `ports`: where it listens; None if that cannot be seen
+    `release`: by the names of its jars
+    `install_dir`: the folder with the releases that zkprov has installed for its unit
+    `unit`: the systemd service that runs it and nothing else, without `.service`
+    `shared_unit`: what else its service runs, as a sentence, if that service ends with the server
+    `started_in`: the service of another program that started it, such as sshd or cron
+    `script`, `pid_file`: the `zkServer.sh` beside its jars, and the file in which it keeps the pid
+    `variables`: those that the caller of that script has set; `secret_variables`: the names of further ones
+    `managed`: a comment in zoo.cfg that names another program as its author
+    `quorum_user`: its SASL name for other servers
+    `super_digest`: whether a super user with a password is set
+    """
+
+    pid: int
+    zoo_cfg: str
+    user: str = ""
+    same: tuple[str, ...] = ()
+    settings: dict[str, str] = {}
+    flags: dict[str, str] = {}
+    acting: ListOnDisk | None = None
+    problem: str = ""
+    contained: bool = False
+    my_id: int | None = None
+    data_dir: str = ""
+    data_log_dir: str = ""
+    log_dir: str = ""
+    java: str = ""
+    classpath: str = ""
+    heap: str = ""
+    ports: tuple[HostPort, ...] | None = None
+    unit: str = ""
+    started_in: str = ""
+    script: str = ""
+    pid_file: str = ""
+    managed: str = ""
+    quorum_user: str = ""
+    kerberos: bool = False
+    super_digest: bool = False
+    release: str = ""
+    install_dir: str = ""
+    shared_unit: str = ""
+    supervised: Supervised | None = None
+    variables: dict[str, str] = {}
+    secret_variables: tuple[str, ...] = ()
+    withheld: Withheld = msgspec.field(default_factory=Withheld)
+
+    @property
+    def effective(self) -> dict[str, str]:
+        """The settings that the server uses."""
+        return {**self.flags, **self.settings}
+
+    @property
+    def config_dir(self) -> str:
+        return self.zoo_cfg.rpartition("/")[0]
+
+
+class OtherServer(msgspec.Struct, frozen=True):
+    """A server that was not asked for. Its files are not read."""
+
+    zoo_cfg: str
+    ports: tuple[int, ...]
+
+    def __str__(self) -> str:
+        return f"{self.zoo_cfg} (ports {', '.join(map(str, self.ports)) or 'unknown'})"
+
+
+class HostSetup(msgspec.Struct, frozen=True):
+    """The servers of one host that were asked for.
+
+    `others`: further ones that run there
+    `hostname`: what the host calls itself
+    `hidden`: whether it hides the processes of other users
+    `problem`, `remedy`: why the host was not read, and what to do
+    `no_sudo`: why zkprov could not become root there, if it then read the host without that
+    `install_dir_taken`: whether the default of `zkprov_install_dir` is a release that another tool has unpacked
+    `addresses`: name that was asked for → those of the host's own addresses that it means there
+    """
+
+    servers: tuple[ServerSetup, ...] = ()
+    others: tuple[OtherServer, ...] = ()
+    hostname: str = ""
+    hidden: bool = False
+    problem: str = ""
+    remedy: str = ""
+    no_sudo: str = ""
+    install_dir_taken: bool = False
+    addresses: dict[str, tuple[str, ...]] = {}

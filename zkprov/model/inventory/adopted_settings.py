@@ -1,0 +1,43 @@
+"""The lines of zoo.cfg that `zkprov adopt` writes and the inventory does not name. New files keep them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from zkprov.model.inventory.hosts import InventoryHost
+
+WHITELIST = "4lw.commands.whitelist"
+OPENED = ("srvr", "mntr", "conf", "cons", "isro")
+"""The four-letter words that an adoption allows."""
+ADMIN_ENABLED = "admin.enableServer"
+LISTEN_ON_ALL = "quorumListenOnAllIPs"
+
+
+def words_in(whitelist: str) -> tuple[str, ...]:
+    return tuple(word.strip() for word in whitelist.split(",") if word.strip())
+
+
+def is_opened(whitelist: str, former: str) -> bool:
+    """Whether `whitelist` is what an adoption makes of `former`."""
+    return set(words_in(whitelist)) == {*words_in(former), *OPENED}
+
+
+def adopted_whitelist(host: InventoryHost, present: Mapping[str, str]) -> dict[str, str]:
+    """The whitelist in `present`, if an adoption has made it from the one in the inventory; otherwise nothing."""
+    former, whitelist = host.settings.get(WHITELIST), present.get(WHITELIST, "")
+    if may_be_adopted(host) and former is not None and is_opened(whitelist, former):
+        return {WHITELIST: whitelist}
+    return {}
+
+
+def adopted_settings(host: InventoryHost, present: Mapping[str, str], switches: Sequence[str]) -> dict[str, str]:
+    """The settings in a member's zoo.cfg that stay. `switches`: those that stay if they are true."""
+    if not may_be_adopted(host):
+        return {}
+    switched_on = [key for key in switches if present.get(key) == "true" and key not in host.settings]
+    return adopted_whitelist(host, present) | dict.fromkeys(switched_on, "true")
+
+
+def may_be_adopted(host: InventoryHost) -> bool:
+    """`zkprov adopt` needs this variable, and no other command does."""
+    return bool(host.foreign_config_manager)

@@ -1,0 +1,443 @@
+"""The hosts that an inventory names: where servers are, or would be, installed.
+
+The inventory never decides which servers are members (R10).
+"""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Role, Server, ServerAddress, loopback
+from zkprov.model.config import jaas
+from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.disclosure import public_flag, public_text, public_url, public_value, slow_digest
+from zkprov.model.inventory.dependents import Dependent
+from zkprov.model.security import sasl
+from zkprov.model.security.tls_mode import NETTY, SUPER_DN, X509, ClientFiles, TlsMode
+
+LOCAL = "127.0.0.1"
+
+SUPER_PASSWORD = "ZKPROV_SUPER_PASSWORD"  # noqa: S105 — the variable's name
+QUORUM_SASL_PASSWORD = "ZKPROV_QUORUM_SASL_PASSWORD"  # noqa: S105
+SASL_PASSWORD = "ZKPROV_SASL_PASSWORD"  # noqa: S105
+BECOME_PASSWORD = "ZKPROV_BECOME_PASSWORD"  # noqa: S105
+PASSWORDS = (SUPER_PASSWORD, QUORUM_SASL_PASSWORD, SASL_PASSWORD, BECOME_PASSWORD)
+"""Environment variables that only zkprov itself reads (see `model.environment`)."""
+
+CONFIG_FILE = "-F"
+"""Stands for ssh's option `-F` among the options of `Access`, because `ssh_config` has no keyword for it."""
+
+PYTHON = "python3"
+"""The interpreter on a host if the inventory names none."""
+
+MULTI_ADDRESS = "multiAddress.enabled"
+MULTI_ADDRESS_FLAG = f"-Dzookeeper.{MULTI_ADDRESS}=true"
+"""Without this Java flag, a server cannot read a configuration in which any member has several addresses."""
+
+STOPPED = "stopped"
+"""Value of `zkprov_foreign_config_manager` once no other program writes zoo.cfg."""
+
+
+class Access(msgspec.Struct, frozen=True):
+    """How to reach a host over SSH, from Ansible's variables.
+
+    None leaves the choice to `~/.ssh/config` and ssh's defaults.
+
+    `host`: `ansible_host`, otherwise the name in the inventory
+    `options`: pairs such as (`ProxyJump`, `bastion`) from `ansible_ssh_common_args` and similar
+        variables, with the keywords of `ssh_config`
+    `first_options`: the same from `ansible_ssh_args`, which ssh gets before port, key and user
+    `sudo`: whether zkprov must become root there, because it logs in as another user
+        (`ansible_become`)
+    `python`: the interpreter there (`ansible_python_interpreter`)
+    `ssh`: the ssh program on this machine (`ansible_ssh_executable`)
+    """
+
+    host: str
+    port: int | None = None
+    user: str | None = None
+    key_file: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
+    sudo: bool = False
+    python: str = PYTHON
+    first_options: tuple[tuple[str, str], ...] = ()
+    ssh: str = "ssh"
+
+
+class SudoPassword(msgspec.Struct, frozen=True):
+    """The password for sudo on a host. `source`: where it comes from, for messages."""
+
+    text: str
+    source: str
+
+    def __repr__(self) -> str:
+        return f"SudoPassword(from {self.source})"
+
+
+class ReleaseSource(msgspec.Struct, frozen=True):
+    """Where a release comes from.
+
+    `classpath`, `java` (empty: the host's): if the host is this machine
+    `archive`, `sha512`: for any other host; `archive` is a path on this machine, or a URL
+    """
+
+    classpath: str = ""
+    java: str = ""
+    archive: str = ""
+    sha512: str = ""
+
+
+class InventoryHost(msgspec.Struct, frozen=True):
+    """One host with its `zkprov_*` variables, read and checked. Paths are absolute, and on that host.
+
+    `address`: its name or address in server lines
+    `further_addresses`: the other addresses in its server line, each `HOST` or
+        `HOST:QUORUM_PORT:ELECTION_PORT`; None if not set
+    `id`: None to take the next free id
+    `connection`: Ansible's (`local`, `ssh`, …)
+    `access`: how to reach the host, unless it is `local`
+    `unit`, `user`: the server's systemd unit and system user
+    `config_file`: what a server that another tool installed reads in place of zoo.cfg in `config_dir`;
+        its folder may have files of other programs
+    `install_dir`: has the releases, and the link `current`
+    `archive`: a path on this machine, or a URL
+    `heap`: heap of the JVM, as in `-Xmx` (`512m`); empty to derive it from the host's memory
+    `client_host`: address in the client part of the server line; None to write only the port
+    `admin_address`: where the AdminServer listens; None means all addresses
+    `tunnel`: whether to reach the client port and the AdminServer over SSH, wherever they listen
+    `posture`: the TLS mode
+    `key_store`, `trust_store`: PEM files
+    `super_dn`: subject of the client certificate that makes its owner the super user (RFC 2253)
+    `enforce_auth`: whether clients must identify themselves by a certificate or by SASL, as far as
+        these are enabled
+    `quorum_sasl`, `client_sasl`: whether servers, and clients, authenticate by SASL
+    `quorum_sasl_user`: the name that all servers use
+    `sasl_user`: zkprov's name, which is the super user's with `sasl_super`
+    `sasl_users`: names of other clients
+    `releases`: the releases that `upgrade` may choose from, with their sources
+    `release`: the one that the operator wants in the end
+    `other_servers`: zoo.cfg of other ensembles' servers on the same host
+    `backup_dir`: where backups are kept; empty for a folder beside the data
+    `backup_keep`: how many backups are kept
+    `quorum_group`, `quorum_weight`: where it votes if there are groups; None if not set (the weight
+        is then 1)
+    `foreign_config_manager`: `stopped` once no other program (Puppet, Chef, Ansible) writes
+        zoo.cfg; otherwise empty
+    `kept_settings`: the lines of zoo.cfg whose values are not in the inventory, but stay as the servers have them
+    """
+
+    name: str
+    address: str
+    id: int | None = None
+    connection: str = "ssh"
+    client_port: int = 2181
+    client_host: str | None = None
+    quorum_port: int = 2888
+    election_port: int = 3888
+    admin_port: int | None = 8080
+    admin_address: str | None = LOCAL
+    tunnel: bool = False
+    config_dir: str = "/etc/zookeeper"
+    data_dir: str = "/var/lib/zookeeper"
+    data_log_dir: str = "/var/lib/zookeeper"
+    log_dir: str = "/var/log/zookeeper"
+    release: str | None = None
+    java: str = "java"
+    classpath: str = ""
+    jvm_flags: tuple[str, ...] = ()
+    settings: dict[str, str] = {}
+    start_command: str = ""
+    stop_command: str = ""
+    is_active_command: str = ""
+    access: Access | None = None
+    role: Role = Role.PARTICIPANT
+    archive: str = ""
+    archive_sha512: str = ""
+    install_dir: str = "/opt/zookeeper"
+    unit: str = "zookeeper"
+    user: str = "zookeeper"
+    heap: str = ""
+    posture: TlsMode = TlsMode.PLAIN
+    secure_client_port: int = 2281
+    key_store: str = ""
+    trust_store: str = ""
+    super_dn: str = ""
+    enforce_auth: bool = False
+    quorum_sasl: bool = False
+    quorum_sasl_user: str = "zookeeper"
+    client_sasl: bool = False
+    sasl_user: str = "zkprov"
+    sasl_super: bool = True
+    sasl_users: tuple[str, ...] = ()
+    other_servers: tuple[str, ...] = ()
+    backup_dir: str = ""
+    backup_keep: int = 5
+    releases: dict[str, ReleaseSource] = {}
+    foreign_config_manager: str = ""
+    quorum_group: int | None = None
+    quorum_weight: int | None = None
+    config_file: str = ""
+    further_addresses: tuple[str, ...] | None = None
+    kept_settings: tuple[str, ...] = ()
+
+    @property
+    def public(self) -> InventoryHost:
+        """The host with only the harmless values of its settings, flags, URLs and commands."""
+        releases = {
+            name: msgspec.structs.replace(source, archive=public_url(source.archive))
+            for name, source in self.releases.items()
+        }
+        return msgspec.structs.replace(
+            self,
+            settings={key: public_value(key, value) for key, value in self.settings.items()},
+            jvm_flags=tuple(map(public_flag, self.jvm_flags)),
+            archive=public_url(self.archive),
+            releases=releases,
+            start_command=public_text(self.start_command),
+            stop_command=public_text(self.stop_command),
+            is_active_command=public_text(self.is_active_command),
+        )
+
+    @property
+    def zoo_cfg(self) -> str:
+        """The path of its zoo.cfg, which may have another name. Over SSH, see `remote.zoo_cfg.zoo_cfg_in_use`."""
+        return self.config_file or f"{self.config_dir}/zoo.cfg"
+
+    @property
+    def zoo_cfg_dir(self) -> str:
+        return self.zoo_cfg.rpartition("/")[0] or "/"
+
+    @property
+    def own_config_dir(self) -> str:
+        """Where an adoption moves zoo.cfg if ZooKeeper cannot write next to it."""
+        return f"{self.data_dir}.config"
+
+    @property
+    def dynamic_file_dirs(self) -> tuple[str, ...]:
+        """The folders in which its dynamic configuration may be."""
+        return self.config_dir, self.zoo_cfg_dir, self.own_config_dir
+
+    def source_of(self, release: str | None) -> ReleaseSource | None:
+        """Where `release` comes from: `zkprov_releases`, or the host's own variables for `zkprov_release`.
+
+        None if the inventory does not say it.
+        """
+        if release in self.releases:
+            return self.releases[release]
+        own = ReleaseSource(self.classpath, self.java, self.archive, self.archive_sha512)
+        return own if release == self.release and (own.classpath or own.archive) else None
+
+    @property
+    def why_no_switch(self) -> str:
+        """Why zkprov cannot switch the server's release, in words.
+
+        Empty if nothing in the inventory prevents it.
+        """
+        if self.start_command:
+            return "zkprov_start_command starts it, so zkprov cannot choose its release"
+        if self.connection != "local" and self.classpath:
+            return "zkprov_classpath is set: zkprov can only switch releases in zkprov_install_dir"
+        return ""
+
+    @property
+    def backups(self) -> str:
+        """The folder of its backups.
+
+        By default it is beside the data, which is moved aside when a server is removed.
+        """
+        return self.backup_dir or f"{self.data_dir}.backups"
+
+    @property
+    def client(self) -> HostPort:
+        """Where clients are served, as known on this machine (see `tunnels`)."""
+        return self._reachable_at(*self._client)
+
+    @property
+    def client_part(self) -> ClientAddress | None:
+        """The part after `;` in its server line.
+
+        With TLS for clients, plain text is served only to the host itself, or not at all.
+        """
+        match self.posture:
+            case TlsMode.TLS:
+                return ClientAddress(self.client_port, "127.0.0.1")
+            case TlsMode.TLS_ONLY:
+                return None
+            case _:
+                return ClientAddress(self.client_port, self.client_host)
+
+    @property
+    def posture_settings(self) -> dict[str, str]:
+        """The lines that TLS and SASL need in zoo.cfg.
+
+        Measured: PEM files and the Netty factory are enough for TLS.
+        """
+        settings: dict[str, str] = {}
+        if self.posture.quorum:
+            settings |= {
+                "sslQuorum": "true",
+                "ssl.quorum.keyStore.location": self.key_store,
+                "ssl.quorum.trustStore.location": self.trust_store,
+            }
+        if self.posture.has_secure_port:
+            settings |= {
+                "secureClientPort": str(self.secure_client_port),
+                "serverCnxnFactory": NETTY,
+                "ssl.keyStore.location": self.key_store,
+                "ssl.trustStore.location": self.trust_store,
+                "authProvider.x509": X509,
+            }
+            settings |= {"secureClientPortAddress": self.client_host} if self.client_host else {}
+            settings |= {SUPER_DN: self.super_dn} if self.super_dn else {}
+        settings |= self._sasl_settings
+        schemes = [s for s, on in (("x509", self.posture.clients), ("sasl", self.client_sasl)) if on]
+        if self.enforce_auth and schemes:
+            settings |= {"enforce.auth.enabled": "true", "enforce.auth.schemes": ",".join(schemes)}
+        return settings
+
+    @property
+    def _sasl_settings(self) -> dict[str, str]:
+        settings = dict(sasl.QUORUM) if self.quorum_sasl else {}
+        if self.client_sasl:
+            settings |= sasl.CLIENTS
+            settings |= {sasl.SUPER_USER: self.sasl_user} if self.sasl_super else {}
+        # an older release ignores this line
+        return settings | ({sasl.FIPS: "false"} if self.has_sasl else {})
+
+    @property
+    def has_sasl(self) -> bool:
+        """Whether its server needs a file with SASL users and passwords."""
+        return self.quorum_sasl or self.client_sasl
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        """The JVM's flags: its own, the path of the file with SASL users and passwords, and that for several addresses."""
+        named = (f"-D{jaas.LOGIN_CONFIG}={self.config_dir}/{jaas.NAME}",) if self.has_sasl else ()
+        several = (MULTI_ADDRESS_FLAG,) if self.further_addresses and MULTI_ADDRESS_FLAG not in self.jvm_flags else ()
+        return (*self.jvm_flags, *named, *several)
+
+    @property
+    def effective(self) -> dict[str, str]:
+        """The settings that the inventory gives its server: its flags, overridden by `zkprov_settings`."""
+        return {**flags_of(self.jvm_flags).settings, **self.settings}
+
+    @property
+    def admin(self) -> HostPort | None:
+        """Where its AdminServer is, as known on this machine."""
+        return self._reachable_at(self.admin_address, self.admin_port) if self.admin_port else None
+
+    @property
+    def tunnels(self) -> dict[HostPort, HostPort]:
+        """Endpoint as known on this machine → endpoint on the host, for those that are reached only over SSH.
+
+        A port that listens only on the host's loopback is known by the host's address, because
+        `127.0.0.1` means this machine here.
+        """
+        listening = [self._client, *([(self.admin_address, self.admin_port)] if self.admin_port else [])]
+        return {
+            self._reachable_at(host, port): HostPort(LOCAL if host is None or host in WILDCARDS else host, port)
+            for host, port in listening
+            if self.connection != "local" and (self.tunnel or (host is not None and loopback(host)))
+        }
+
+    @property
+    def _client(self) -> tuple[str | None, int]:
+        return self.client_host, self.secure_client_port if self.posture.clients else self.client_port
+
+    def _reachable_at(self, host: str | None, port: int) -> HostPort:
+        if host is None or host in WILDCARDS or (self.connection != "local" and loopback(host)):
+            host = self.address
+        return HostPort(host, port)
+
+    @property
+    def server_address(self) -> ServerAddress:
+        return ServerAddress(self.address, self.quorum_port, self.election_port)
+
+    @property
+    def server_addresses(self) -> tuple[ServerAddress, ...]:
+        """All addresses of its server line."""
+        further = (further_address(text, self.server_address) for text in self.further_addresses or ())
+        return tuple(dict.fromkeys((self.server_address, *further)))
+
+    def able_to_read(self, members: Members) -> InventoryHost:
+        """The host, with the Java flag that its server needs if any of these lines has several addresses."""
+        if MULTI_ADDRESS_FLAG in self.flags or all(len(server.addresses) == 1 for server in members.servers):
+            return self
+        return msgspec.structs.replace(self, jvm_flags=(*self.jvm_flags, MULTI_ADDRESS_FLAG))
+
+    def has_addresses_of(self, server: Server) -> bool:
+        """Whether it names exactly the addresses of this server line, in any order."""
+        return Server(server.id, self.server_addresses).canonical.addresses == server.canonical.addresses
+
+    def at(self, server: Server) -> InventoryHost:
+        """The host, with addresses and ports from this server line."""
+        address, client = server.address_at(self.address), server.client
+        moved = msgspec.structs.replace(
+            self, address=address.host, quorum_port=address.quorum_port, election_port=address.election_port
+        )
+        if client is None:
+            return moved
+        return msgspec.structs.replace(moved, client_port=client.port, client_host=client.host)
+
+    def is_server(self, server: Server) -> bool:
+        """Whether a member's line names this host: one of its addresses, with the quorum port."""
+        return any(a.host == self.address and a.quorum_port == self.quorum_port for a in server.addresses)
+
+
+def further_address(text: str, first: ServerAddress) -> ServerAddress:
+    """An entry of `zkprov_further_addresses`. Without ports, it has those of `first`. Raises ValueError."""
+    with_ports = re.fullmatch(r"(?:\[([^\]]+)\]|([^:]+)):([0-9]{1,5}):([0-9]{1,5})", text)
+    if with_ports is None:
+        return ServerAddress(text, first.quorum_port, first.election_port)
+    return ServerAddress(with_ports[1] or with_ports[2], int(with_ports[3]), int(with_ports[4]))
+
+
+class Inventory(msgspec.Struct, frozen=True):
+    """One ensemble's hosts. zkprov's own passwords are not in it, but settings, flags and URLs may have secrets.
+
+    `ensemble`: name of the group
+    `digest`: changes whenever anything that was read changes
+    `public_digest`: the same without the hidden values
+    `auth_file`: a file on this machine with `scheme:credential` for `reconfig`
+    `super_password`: the host whose variables have the super user's password, if one has it
+    `passwords`: variable → the host whose variables have this SASL password
+    `password_files`: variable → a file on this machine
+    `client_files`: for TLS to the servers (`zkprov_ca_file`, `zkprov_cert_file`, `zkprov_key_file`)
+    `admin_files`: the same files for AdminServers that accept only HTTPS, whether or not clients use TLS
+    `dependents`: the systems that keep their state in the ensemble (`zkprov_dependents`)
+    `unwatched`: those of them that are switched off; they are not in `dependents`
+    `lab`: whether this is a test ensemble (`zkprov_lab`), which may use times that are too short
+        for real data
+    """
+
+    ensemble: str
+    path: str
+    hosts: tuple[InventoryHost, ...]
+    digest: str
+    auth_file: str | None = None
+    lab: bool = False
+    super_password: str = ""
+    client_files: ClientFiles | None = None
+    admin_files: ClientFiles | None = None
+    passwords: dict[str, str] = {}
+    password_files: dict[str, str] = {}
+    dependents: tuple[Dependent, ...] = ()
+    unwatched: tuple[Dependent, ...] = ()
+    public_digest: str = ""
+
+    @property
+    def stored_digest(self) -> str:
+        """The digest for plans. With `digest`, every reader of a plan could test guesses of a hidden value quickly."""
+        if self.public_digest in ("", self.digest):
+            return self.digest
+        return slow_digest(self.digest.encode(), self.public_digest.encode())
+
+    def has_digest(self, digest: str) -> bool:
+        """Whether a plan with this digest was made from an inventory that said the same. Older plans have `digest`."""
+        return digest in (self.digest, self.stored_digest)
+
+    def host(self, name: str) -> InventoryHost | None:
+        return next((h for h in self.hosts if h.name == name), None)

@@ -1,0 +1,1 @@
+"""ZooKeeper's releases, and the upgrade paths between them."""

@@ -1,0 +1,1 @@
+"""Backups, splits, lost quorums and stranded writes."""

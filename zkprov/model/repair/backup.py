@@ -1,0 +1,178 @@
+"""Backups as values: what a manifest says, and what ZooKeeper made of a backup that it loaded.
+
+`remote/backup.py` writes and reads the files.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+import msgspec
+
+from zkprov.model.cluster.members import Members
+from zkprov.model.errors import BadInput
+from zkprov.model.survey.facts import Identity
+
+BY_HAND = "by-hand"
+"""Begins the last part of a backup's name if the backup was made manually, not by a run."""
+
+
+class ServerFigures(msgspec.Struct, frozen=True):
+    """What a server reported: its last zxid and its number of znodes."""
+
+    zxid: int
+    nodes: int
+
+
+class BackupInfo(msgspec.Struct, frozen=True):
+    """What zkprov records about a new backup besides its files.
+
+    `made_at`: seconds since 1970
+    `run`: empty if the backup is made manually
+    `looks`: the server's state before and after its data was copied
+    `digests`: zxid in decimal → digest of the server's data, latest ones only
+    """
+
+    ensemble: str
+    host: str
+    server: int
+    release: str
+    made_at: float
+    by: str
+    run: str
+    zkprov: str
+    looks: tuple[ServerFigures, ...] = ()
+    digests: dict[str, int] = {}
+
+
+class Backup(msgspec.Struct, frozen=True):
+    """One backup on one host.
+
+    `state`: `whole`, `partial` (interrupted or still being written) or `damaged` (its manifest
+        cannot be read)
+    `size`: bytes
+    `zxid`: last complete transaction saved; 0 without data
+    `snapshot`: zxid of the snapshot; 0 without data
+    `number`: rises with each backup that the host completes; 0 if not recorded
+    """
+
+    name: str
+    size: int = 0
+    state: str = "whole"
+    count: int = 0
+    zxid: int = 0
+    snapshot: int = 0
+    ensemble: str = ""
+    host: str = ""
+    server: int = 0
+    release: str = ""
+    made_at: float = 0.0
+    by: str = ""
+    run: str = ""
+    zkprov: str = ""
+    looks: tuple[ServerFigures, ...] = ()
+    digests: dict[str, int] = {}
+    data: bool = False
+    format: int = 1
+    number: int = 0
+
+    @property
+    def what(self) -> str:
+        if self.state != "whole":
+            return ""
+        return "config, epochs, data" if self.data else "config, epochs"
+
+
+class LoadResult(msgspec.Struct, frozen=True):
+    """What ZooKeeper made of a backup that it loaded.
+
+    `damaged`: files that differ from what was saved
+    `said`: why the backup could not be loaded
+    `mismatches`: transactions after which the data differs from the digest in the log; None if the
+        release has no digests
+    `twice`: if there are mismatches, the transactions that the log contains twice; 3.6 sometimes
+        writes such a log
+    `once`: what loading the backup without these duplicates gave
+    """
+
+    zxid: int = 0
+    nodes: int = 0
+    release: str = ""
+    mismatches: int | None = None
+    digests: dict[str, int] = {}
+    took_s: float = 0.0
+    damaged: tuple[str, ...] = ()
+    said: str = ""
+    twice: int = 0
+    once: LoadResult | None = None
+
+
+class DataExtent(msgspec.Struct, frozen=True):
+    """How far the data on a server's disk reaches.
+
+    `accepted`, `current`: epochs; None if the file is missing or has no number
+    `zxid`: last complete transaction in the log, otherwise of the newest complete snapshot
+    `last_ms`: time of that transaction by the leader's clock, in ms since 1970; 0 if only a
+        snapshot shows it
+    `damaged`: what cannot be read before that point, in words
+    """
+
+    accepted: int | None = None
+    current: int | None = None
+    zxid: int = 0
+    snapshot: int = 0
+    last_ms: int = 0
+    damaged: str = ""
+
+    @property
+    def epoch(self) -> int:
+        """The highest epoch that the disk shows."""
+        return max(self.accepted or 0, self.current or 0, self.zxid >> 32)
+
+
+class BackupContent(msgspec.Struct, frozen=True):
+    """What a restore must know about the part of a backup that has the data.
+
+    `folder`: where it is on this machine; empty if it is on its host
+    `damaged`: a sentence for each file that differs from the manifest. If there is any, the rest was not read
+    `members`: the configuration that was saved with the data; None if there is none
+    `identity`: the znode that identifies its history; None if that cannot be read
+    `epoch`: the highest epoch in it
+    `compressed`: whether it has compressed snapshots
+    """
+
+    backup: Backup
+    folder: str = ""
+    damaged: tuple[str, ...] = ()
+    members: Members | None = None
+    identity: Identity | None = None
+    epoch: int = 0
+    compressed: bool = False
+
+
+class FileSum(msgspec.Struct, frozen=True):
+    path: str
+    size: int
+    sha256: str
+
+
+class Manifest(msgspec.Struct, frozen=True):
+    """The part of `manifest.json` that lists the files."""
+
+    files: tuple[FileSum, ...]
+    format: int = 1
+
+
+def name_of(made_at: float, run: str) -> str:
+    """The backup's name, such as `20261128T235508Z-4f1c2a`. It sorts by time and is equal on all hosts.
+
+    `run` must be unique, because two machines may start a backup in the same second.
+    """
+    return f"{datetime.fromtimestamp(made_at, UTC):%Y%m%dT%H%M%SZ}-{run}"
+
+
+def readable(format_number: int, place: str) -> None:
+    """Raises BadInput if this zkprov is too old to read a backup in this format."""
+    if format_number > 1:
+        what = f"its format is {format_number}, but this version of zkprov reads only 1"
+        raise BadInput(what, place=place, remedy="use the version of zkprov that made it, or a newer one")

@@ -1,0 +1,154 @@
+"""An ensemble that lost its quorum for good: what is left or lost, and which server starts it again."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.repair.backup import Backup, DataExtent
+from zkprov.model.survey.ledger_entries import Retired
+from zkprov.model.text.durations import utc
+from zkprov.model.text.shell import shell_command
+
+
+class Survivor(msgspec.Struct, frozen=True):
+    """A voter whose disk has data. `members`: the newest configuration there, committed or not."""
+
+    id: int
+    host: str
+    members: Members
+    reached: DataExtent
+
+    @property
+    def rank(self) -> tuple[int, int, int]:
+        """ZooKeeper's own order of preference for histories: epoch, zxid, then the id."""
+        return self.reached.current or 0, self.reached.zxid, self.id
+
+    def __str__(self) -> str:
+        last = f", last written {utc(self.reached.last_ms)}" if self.reached.last_ms else ""
+        epoch = "no epoch" if self.reached.current is None else f"epoch {self.reached.current}"
+        return f"{self.host}: {epoch}, up to {self.reached.zxid:#x}{last}, {self.members.config_text}"
+
+
+class LostVoter(msgspec.Struct, frozen=True):
+    """A voter without data that could be used.
+
+    `fate`: `wiped` (its host answers, its disk is empty) or `destroyed`
+    `why`: the operator's reason
+    `host`: its name in the inventory, otherwise its address
+    """
+
+    server: Server
+    host: str
+    fate: str
+    why: str
+
+    def __str__(self) -> str:
+        return f"{self.host}: {self.fate}: {self.why}"
+
+
+class TakenSettings(msgspec.Struct, frozen=True):
+    """What the first server of a restore takes from the members, because the inventory does not say it.
+
+    `hidden_settings`, `hidden_flags`: the names of those whose values may be secret, and are not stored
+    """
+
+    settings: dict[str, str] = {}
+    jvm_flags: tuple[str, ...] = ()
+    heap: str = ""
+    hidden_settings: tuple[str, ...] = ()
+    hidden_flags: tuple[str, ...] = ()
+
+
+class Restore(msgspec.Struct, frozen=True):
+    """What a recovery needs to know if its data comes from a backup.
+
+    `backup`: the part of the backup that has the data
+    `folder`: where that part is on this machine; empty if it is on its host
+    `served`: whether the ensemble served when the restore was planned
+    `epoch`: the highest epoch that was seen anywhere
+    `cleared`: the servers that keep no data in place, each with its host
+    `retired`: the removed servers in today's ledger; None if it could not be read
+    `on_disks`: the configurations that the servers had when the restore was planned
+    `unrelated`: the servers of other ensembles that ran then
+    `fence`: the name in its fences. A plan has one only if it replaces an unfinished restore, whose fences it keeps
+    `emptied`: host → the label with which a replaced restore has moved its data aside
+    """
+
+    backup: Backup
+    folder: str
+    served: bool
+    epoch: int
+    cleared: tuple[tuple[str, Server], ...]
+    retired: tuple[Retired, ...] | None
+    taken: TakenSettings = msgspec.field(default_factory=TakenSettings)
+    on_disks: tuple[Members, ...] = ()
+    unrelated: tuple[str, ...] = ()
+    fence: str = ""
+    emptied: dict[str, str] = {}
+
+
+class Recovery(msgspec.Struct, frozen=True):
+    """What `recover` or `backup restore` does.
+
+    `base`: the highest configuration known
+    `founder`: line of the first server, which starts alone in the new configuration
+    `survivors`: the best one first, on whose host the first server starts with a copy of its data.
+        The disks of all survivors are moved aside
+    `hosts`: the inventory hosts with something to move aside
+    `others`: the servers that join again empty, in order
+    `release`: the one that the first server ran last, and keeps; empty if unknown
+    `restore`: set if the data comes from a backup. Then there are no survivors
+    """
+
+    ensemble: str
+    base: Members
+    founder: Server
+    host: str
+    survivors: tuple[Survivor, ...]
+    gone: tuple[LostVoter, ...]
+    hosts: tuple[str, ...]
+    others: tuple[str, ...]
+    proof: str = ""
+    notes: tuple[str, ...] = ()
+    format: int = 1
+    release: str = ""
+    restore: Restore | None = None
+
+    @property
+    def restored_from(self) -> Restore:
+        """`restore`, for code that only handles restores."""
+        if self.restore is None:
+            raise AssertionError(self)
+        return self.restore
+
+    @property
+    def noun(self) -> str:
+        """What messages call it."""
+        return "restore" if self.restore else "recovery"
+
+    @property
+    def command(self) -> str:
+        """The command that continues it."""
+        return shell_command("zkprov backup restore {}", self.restore.backup.name) if self.restore else "zkprov recover"
+
+    @property
+    def run(self) -> str:
+        """The name in each host's fence. It contains the first server's host.
+
+        So if two operators choose different first servers, their recoveries block each other
+        instead of running side by side.
+        """
+        if self.restore:
+            return self.restore.fence or f"{RESTORE_FENCE}{self.host}"
+        return f"{FENCE}{self.host}"
+
+
+FENCE = "recover-"
+"""Begins the fence of a recovery. The host of the first server follows."""
+RESTORE_FENCE = "restore-"
+RECOVERED = "recovered-"
+"""Begins the label of the folders that a recovery or restore has moved aside."""
+UNFINISHED = "recovery"
+"""The kind of the journal's document for a recovery that has begun. Its key is the ensemble."""

@@ -1,0 +1,1 @@
+"""ACLs, SASL and TLS."""

@@ -1,0 +1,65 @@
+"""One look at the clients of the ensemble: their sessions on each server, and the znodes of the dependents."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.model.inventory.dependents import Dependent, DependentState
+
+
+class Connected(msgspec.Struct, frozen=True):
+    """A client's session on a server. `host`: the client's address, without its port."""
+
+    server: str
+    host: str
+    timeout_s: float
+
+    @property
+    def kind(self) -> tuple[str, float]:
+        """What stays the same if the client opens another session."""
+        return self.host, self.timeout_s
+
+
+class ClientLook(msgspec.Struct, frozen=True):
+    """`sessions`: id → connection, without zkprov's own sessions.
+
+    `unlisted`: server → why its sessions are unknown
+    `one_port`: the servers that may have clients on a second port, which their list lacks
+    `systems`: each dependent with its state on one member
+    `expired`: server → how many sessions it has expired since its start, if it reports that
+    `leader`: the server that expires sessions now; empty if it is unknown
+    `own_expired`: how many sessions of this zkprov have expired
+    `has_local_sessions`: whether sessions without ephemeral znodes end with their server, and are then not counted
+    `longest_session_s`: after this time without a server, every session has expired
+    `tick_s`: the longest tickTime
+    """
+
+    sessions: dict[int, Connected] = {}
+    unlisted: dict[str, str] = {}
+    one_port: frozenset[str] = frozenset()
+    systems: tuple[tuple[Dependent, DependentState], ...] = ()
+    expired: dict[str, int] = {}
+    leader: str = ""
+    own_expired: int = 0
+    has_local_sessions: bool = False
+    longest_session_s: float = 40.0
+    tick_s: float = 2.0
+
+    def expiry_s(self, timeout_s: float) -> float:
+        """After how many seconds without a server a session with this timeout has certainly expired."""
+        return timeout_s + 2 * self.tick_s
+
+    @property
+    def lists_all(self) -> bool:
+        """Whether a session that is not in `sessions` is on no server."""
+        return not self.unlisted and not self.one_port
+
+    @property
+    def unlisted_members(self) -> frozenset[int]:
+        """The sessions that hold a znode of a system, but are not in `sessions`."""
+        return frozenset(session for _, state in self.systems for session in state.holders) - self.sessions.keys()
+
+    @property
+    def has_hidden_members(self) -> bool:
+        """Whether a member may be connected where zkprov cannot see it. Only its expiry can show that it is lost."""
+        return not self.lists_all and bool(self.unlisted_members)

@@ -1,0 +1,346 @@
+"""The facts that a survey collects: one value for each question and server, with source, time and outcome.
+
+A missing, wrong, partial, late or oversized answer is a fact too. This module judges nothing.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from functools import cached_property
+from typing import Generic, TypeVar
+
+import msgspec
+
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, ServerAddress
+from zkprov.model.cluster.server_ids import session_byte
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.inventory.dependents import Dependent, DependentState
+from zkprov.model.survey.ledger_entries import LedgerEntries
+from zkprov.model.text.durations import utc
+
+T = TypeVar("T")
+
+NO_RIGHT = "not allowed to read it"
+"""In the detail of a fact: the ACL of a znode forbids zkprov to read it."""
+CONNECTED = "connected to "
+"""Begins an entry of `known_as` for a server that was found by its connection to the server named there."""
+
+
+class Outcome(StrEnum):
+    """The outcome of a question."""
+
+    OK = "ok"
+    NOT_ASKED = "not asked"  # zkprov knows no way to ask (no AdminServer port, no access to the disk)
+    REFUSED = "refused"  # nothing listens there, or the host is unreachable
+    TIMEOUT = "timeout"  # no complete answer by the deadline
+    CLOSED = "closed"  # the server answers, but not this question (4lw whitelist, unknown command)
+    NOT_SERVING = "not serving"  # ZooKeeper says that it has no quorum
+    DENIED = "denied"  # zkprov has no right to ask
+    ABSENT = "absent"  # there is no such znode or file
+    JUNK = "junk"  # an answer, but not from ZooKeeper
+    ANOTHERS = "another server's"  # an answer, but from another server than the one asked
+    TRUNCATED = "truncated"
+    TOO_LARGE = "too large"
+
+
+IN_WORDS = {
+    Outcome.OK: "answered",
+    Outcome.NOT_ASKED: "not asked",
+    Outcome.REFUSED: "connection refused",
+    Outcome.TIMEOUT: "no answer in time",
+    Outcome.CLOSED: "not enabled on the server",
+    Outcome.NOT_SERVING: "not serving",
+    Outcome.DENIED: "access denied",
+    Outcome.ABSENT: "does not exist",
+    Outcome.JUNK: "not an answer of ZooKeeper",
+    Outcome.ANOTHERS: "another server's answer",
+    Outcome.TRUNCATED: "incomplete answer",
+    Outcome.TOO_LARGE: "answer too large",
+}
+"""Why a fact has no value, if it has no detail."""
+
+
+class Fact(msgspec.Struct, Generic[T], frozen=True):
+    """One answer. `value` is set exactly if the outcome is OK.
+
+    `asked` (when the question began, or earlier) and `at` (when the answer was complete) are
+    seconds since the survey began.
+    """
+
+    source: str
+    outcome: Outcome = Outcome.NOT_ASKED
+    value: T | None = None
+    at: float = 0.0
+    detail: str = ""
+    asked: float = 0.0
+
+    def __post_init__(self) -> None:
+        if (self.outcome is Outcome.OK) != (self.value is not None):
+            raise ValueError(f"fact {self.source}: a value goes with outcome ok, and only with it ({self.outcome})")
+
+    def __str__(self) -> str:
+        """The source, and why there is no value, such as `connection refused at 10.0.0.1:2181`."""
+        if self.outcome is Outcome.OK:
+            return self.source
+        question, _, at = self.source.partition("@")
+        why = self.detail or IN_WORDS[self.outcome]
+        if question == "disk" and why == IN_WORDS[Outcome.NOT_ASKED]:
+            return "disk: not read"
+        if question == "srvr":
+            where = f" ({at})" if self.outcome is Outcome.NOT_SERVING else f" at {at}"
+            return why + where if at and at.rpartition(":")[0] not in why else why
+        # a disk is named by its host, which the message names already
+        return f"{question} at {at}: {why}" if ":" in at else f"{question}: {why}"
+
+
+class Mode(StrEnum):
+    """The `Mode:` line of `srvr`.
+
+    `follower` does not prove membership: joiners and removed servers report it too.
+    """
+
+    LEADER = "leader"
+    FOLLOWER = "follower"
+    OBSERVER = "observer"
+    STANDALONE = "standalone"
+
+
+class Srvr(msgspec.Struct, frozen=True):
+    """The answer to `srvr`. `release` is the version up to the first `-`, such as `3.9.5`."""
+
+    mode: Mode
+    zxid: int
+    release: str
+    connections: int
+    znodes: int
+
+    @property
+    def epoch(self) -> int:
+        return self.zxid >> 32
+
+
+class Conf(msgspec.Struct, frozen=True):
+    """The answer to `conf`: the settings as text, and the configuration at its end, if there is one."""
+
+    settings: dict[str, str]
+    members: Members | None = None
+
+    @property
+    def server_id(self) -> int | None:
+        text = self.settings.get("serverId", "")
+        return int(text) if text.isdigit() else None
+
+
+class ClientSession(msgspec.Struct, frozen=True):
+    """A client listed by `cons`. `timeout_ms` is the session's `to=`.
+
+    `session` is the session's id (0x…); empty for a connection that only sends four-letter
+    commands.
+    """
+
+    address: HostPort
+    session: str = ""
+    timeout_ms: int = 0
+
+
+class ZabState(msgspec.Struct, frozen=True):
+    """The answer of AdminServer's `zabstate`.
+
+    `phase`: ELECTION, DISCOVERY, SYNCHRONIZATION or BROADCAST
+    `voting`: whether the server considers itself a voter
+    `client_port`: where the server serves clients, if it says so
+    """
+
+    server_id: int
+    voting: bool
+    epoch: int
+    zxid: int
+    phase: str
+    client_port: int | None = None
+
+
+class LeaderView(msgspec.Struct, frozen=True):
+    """The answer of AdminServer's `leader`: the leader as this server sees it.
+
+    `leader_id` is −1 for none.
+    """
+
+    is_leading: bool
+    leader_id: int
+    leader_ip: str
+
+
+class Digests(msgspec.Struct, frozen=True):
+    """The answer of AdminServer's `hash`: zxid → digest of the data tree, latest ones only.
+
+    `twice`: zxids with two different digests, which prove nothing. When a 3.6 server joins while
+    clients write, it writes some transactions twice into its log (`highestZxid > next log`). A
+    server that replays this log computes the second digest from a tree that already has later
+    changes. Measured with a log of 3.6.4 read by 3.8.6: the trees were equal in every stat, and so
+    was every later digest.
+    """
+
+    by_zxid: dict[int, int]
+    twice: frozenset[int] = frozenset()
+
+
+LASTING = ("/zkprov/ensemble", "/cluster/id")
+"""Permanent znodes that identify a history, in the order in which they are looked for."""
+
+
+class Identity(msgspec.Struct, frozen=True):
+    """The creation of a permanent znode, which is equal on all servers with one history.
+
+    `ctime_ms`: ms since 1970 by the leader's clock.
+    """
+
+    path: str
+    czxid: int
+    ctime_ms: int
+
+    @property
+    def lasting(self) -> bool:
+        """Whether the znode is created only once.
+
+        Any other znode may be recreated, and a server that lags behind then shows the older
+        creation.
+        """
+        return self.path in LASTING
+
+    def __str__(self) -> str:
+        return f"{self.path}, created {utc(self.ctime_ms)} (czxid {self.czxid:#x})"
+
+    @property
+    def tag(self) -> str:
+        """Four hex digits to tell histories apart on a screen. Equal identities have equal tags."""
+        return f"{(self.czxid * 0x9E3779B1 ^ self.ctime_ms * 0x85EBCA77) & 0xFFFF:04x}"
+
+
+BY_ADMIN_SERVER = "monitor@"
+"""Begins the source of `srvr` if the AdminServer answered instead, because the server accepts no clients."""
+
+
+MISMATCHES = "zk_digest_mismatches_count"
+"""In `mntr`: after how many transactions the server's data did not have the leader's digest."""
+
+
+class ServerFacts(msgspec.Struct, frozen=True, dict=True):
+    """All facts about one server.
+
+    `name`: its inventory name, otherwise `host:port`
+    `known_as`: why it was asked
+    `address`: its server address in the inventory; only set if its server line does not say where
+        remote clients are served
+    `session`: its id, taken from the id of a session that it opened. For clients, nothing else
+        identifies a member of a static ensemble
+    `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
+    `start`: what would start on its host now; only read in surveys that are shown to the operator
+    """
+
+    name: str
+    client: HostPort | None
+    known_as: tuple[str, ...] = ()
+    expected_id: int | None = None
+    admin: HostPort | None = None
+    address: ServerAddress | None = None
+    srvr: Fact[Srvr] = Fact("srvr")
+    mntr: Fact[dict[str, str]] = Fact("mntr")
+    conf: Fact[Conf] = Fact("conf")
+    cons: Fact[tuple[ClientSession, ...]] = Fact("cons")
+    zabstate: Fact[ZabState] = Fact("zabstate")
+    leader: Fact[LeaderView] = Fact("leader")
+    voting_view: Fact[tuple[int, ...]] = Fact("voting_view")
+    hash: Fact[Digests] = Fact("hash")
+    config: Fact[Members] = Fact("/zookeeper/config")
+    identity: Fact[Identity] = Fact("identity")
+    ledger: Fact[LedgerEntries] = Fact("/zkprov")
+    session: Fact[int] = Fact("session")
+    disk: Fact[Disk] = Fact("disk")
+    dependents: Fact[tuple[DependentState, ...]] = Fact("dependents")
+    new_mismatches: Fact[int] = Fact("mismatches")
+    start: Fact[StartFacts] = Fact("next start")
+
+    @cached_property
+    def id(self) -> int | None:
+        """The id that the server reports: by zabstate, conf, its disk, mntr or a session.
+
+        Otherwise the id that a configuration gives to its address.
+        """
+        if self.zabstate.value:
+            return self.zabstate.value.server_id
+        if self.conf.value and self.conf.value.server_id is not None:
+            return self.conf.value.server_id
+        if self.disk.value and self.disk.value.my_id is not None:
+            return self.disk.value.my_id
+        if self.mntr.value and self.mntr.value.get("zk_server_id", "").isdigit():
+            return int(self.mntr.value["zk_server_id"])
+        if self.session.value is not None:
+            # a session has only one byte of the id, which a joiner may share with a member
+            expected = self.expected_id
+            fits = expected is not None and session_byte(expected) == session_byte(self.session.value)
+            return expected if fits else self.session.value
+        return self.expected_id
+
+    @property
+    def accepts_no_clients(self) -> bool:
+        """Whether it leads but accepts no clients: `leaderServes=no`, or `maxClientCnxns` is reached."""
+        leads = self.srvr.value is not None and self.srvr.value.mode is Mode.LEADER
+        return leads and self.srvr.source.startswith(BY_ADMIN_SERVER)
+
+    @cached_property
+    def serving(self) -> bool:
+        """Whether it serves clients now: `srvr` shows its mode, or a session could be opened."""
+        return (
+            self.srvr.value is not None
+            or self.config.value is not None
+            or self.identity.outcome in (Outcome.OK, Outcome.ABSENT)
+        )
+
+    @cached_property
+    def up(self) -> bool:
+        """Whether a ZooKeeper server runs there, serving clients or not."""
+        answered = {Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED}
+        return self.serving or self.srvr.outcome in answered or self.zabstate.value is not None
+
+
+class Reach(msgspec.Struct, frozen=True):
+    """How one host sees the others.
+
+    `names`: name → the addresses that it resolves to, in order
+    `unresolved`: name → why it does not resolve
+    `ports`: (host, port) → `open`, `refused` (nothing listens, but the network path is free), or
+        why no answer came
+    `ahead_s`: how far its clock is ahead of this machine's, in seconds
+    `problem`: why the host was not asked
+    """
+
+    host: str
+    names: dict[str, tuple[str, ...]] = {}
+    unresolved: dict[str, str] = {}
+    ports: dict[tuple[str, int], str] = {}
+    ahead_s: float = 0.0
+    problem: str = ""
+
+
+class Survey(msgspec.Struct, frozen=True):
+    """One look at all known servers at once.
+
+    `began`: seconds since 1970 by this machine's clock. `took`: seconds.
+    `dependents`: the systems whose state was read on each server, in the order of its answer.
+    """
+
+    ensemble: str
+    began: float
+    took: float
+    servers: tuple[ServerFacts, ...]
+    format: int = 1
+    dependents: tuple[Dependent, ...] = ()
+
+    def by_name(self, name: str) -> ServerFacts | None:
+        return next((s for s in self.servers if s.name == name), None)
+
+    def disk(self, name: str) -> Disk | None:
+        """The disk of the server with this name; None if it was not read."""
+        return next((s.disk.value for s in self.servers if s.name == name), None)

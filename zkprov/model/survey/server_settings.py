@@ -1,0 +1,60 @@
+"""What the settings of a running server mean for a run. Sources: ZooKeeper's administrator's guide, and 3.9.5's code."""
+
+from __future__ import annotations
+
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+
+UPGRADING = "localSessionsUpgradingEnabled"
+OBSERVER_DELAYS = ("observer.reconnectDelayMs", "observer.election.DelayMs")
+_ADMIN_ANSWERED = frozenset({Outcome.OK, Outcome.NOT_SERVING})
+
+
+def forbids_ephemeral_znodes(facts: ServerFacts) -> bool:
+    """Whether the server's sessions are local, and cannot become global. False if its files were not read."""
+    return _is_true(facts, "localSessionsEnabled") and not _is_true(facts, UPGRADING)
+
+
+def serves_no_clients_as_leader(facts: ServerFacts) -> bool:
+    return _setting(facts, "leaderServes") == "no"
+
+
+def leads_without_clients(facts: ServerFacts) -> bool:
+    """Whether the server is the leader, and for that reason has no sessions."""
+    return facts.accepts_no_clients and serves_no_clients_as_leader(facts)
+
+
+def may_lead_unseen(facts: ServerFacts) -> bool:
+    """Whether the server may be the leader although it does not serve. Only its AdminServer could tell."""
+    is_silent = facts.srvr.outcome is Outcome.NOT_SERVING and facts.zabstate.outcome not in _ADMIN_ANSWERED
+    return is_silent and serves_no_clients_as_leader(facts)
+
+
+def makes_no_digests(facts: ServerFacts) -> bool:
+    return _setting(facts, "digest.enabled") not in ("", "true")
+
+
+def observer_delay_s(facts: ServerFacts) -> float:
+    """The longest time that the server waits, as an observer, before it connects to the leader."""
+    return sum(_seconds(facts, key) for key in OBSERVER_DELAYS)
+
+
+def shortest_session_s(survey: Survey) -> float:
+    """The session timeout that a client may get although it asks for less; 0 if no server's settings are known."""
+    return max((_seconds(f, "minSessionTimeout") or 2 * _seconds(f, "tickTime") for f in survey.servers), default=0.0)
+
+
+def _setting(facts: ServerFacts, key: str) -> str:
+    """The value in lower case, by `conf` or the server's files; empty if it is not set or not known."""
+    reported = facts.conf.value.settings if facts.conf.value else {}
+    written = facts.disk.value.effective if facts.disk.value else {}
+    return reported.get(key, written.get(key, "")).strip().lower()
+
+
+def _is_true(facts: ServerFacts, key: str) -> bool:
+    return _setting(facts, key) == "true"
+
+
+def _seconds(facts: ServerFacts, key: str) -> float:
+    """A setting in milliseconds, as seconds; 0 if it is not a positive number."""
+    text = _setting(facts, key)
+    return int(text) / 1000 if text.isascii() and text.isdigit() and len(text) < 19 else 0.0

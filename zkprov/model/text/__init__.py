@@ -1,0 +1,1 @@
+"""Reads and writes values as people do: durations, sizes and shell commands."""

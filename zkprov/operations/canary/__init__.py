@@ -1,0 +1,1 @@
+"""The command `canary`: numbered writes during maintenance that other tools do."""

@@ -1,0 +1,161 @@
+"""Sends the notifications of one receiver, in a thread of its own.
+
+- The receiver gets its notifications in the order in which they arose.
+- After a failure, the next attempt follows after 2, 4, 8 … 60 s, or at once if there is a new notification.
+- A receiver that asks for a pause gets it, up to five minutes.
+- A notification that fails holds up later ones for one attempt at most.
+- An older state never follows a newer one: it is given up once the newer one has arrived, or may have arrived.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections.abc import Callable
+
+import msgspec
+
+from zkprov.system.clock import Clock
+from zkprov.system.notify.attempt import TIMEOUT_S, deliver
+from zkprov.system.notify.failure import Failure, Kind
+from zkprov.system.notify.outbox import Outbox, Waiting
+from zkprov.system.notify.receiver import Receiver
+
+FIRST_PAUSE_S = 2.0
+LONGEST_PAUSE_S = 60.0
+LONGEST_REQUESTED_PAUSE_S = 300.0
+LOCKED_PAUSE_S = 0.5
+SHORTEST_ATTEMPT_S = 0.1
+UNREADABLE = Failure("its stored address cannot be decrypted")
+
+
+class Deadline(msgspec.Struct, frozen=True):
+    """When sending ends: at `stop`, or at `until` by the monotonic clock."""
+
+    clock: Clock
+    stop: threading.Event
+    until: float = math.inf
+
+    @property
+    def left_s(self) -> float:
+        return 0.0 if self.stop.is_set() else max(0.0, self.until - self.clock.monotonic())
+
+
+class Lane:
+    """`to`: None for the notifications whose address cannot be read. `failed`: gets each failure, and the pause after it."""
+
+    def __init__(
+        self,
+        to: Receiver | None,
+        outbox: Outbox,
+        warn: Callable[[str], None],
+        failed: Callable[[Receiver | None, Failure, float], None],
+    ) -> None:
+        self._to, self._outbox, self._warn, self._failed = to, outbox, warn, failed
+        self.thread: threading.Thread | None = None
+        self.failure: Failure | None = None
+        """Why the last round failed."""
+        self.is_locked = False
+        """Whether another process was sending to this receiver, at the last round."""
+        self._failures = 0
+        self._due = -math.inf
+        self._has_news = False
+        self._untried: set[str] = set()
+        """The keys of this process's notifications that have had no attempt."""
+
+    @property
+    def is_sending(self) -> bool:
+        return self.thread is not None and self.thread.is_alive()
+
+    def due(self, *, early: bool = False) -> float:
+        """When the next round may begin, by the monotonic clock. `early`: ignore a pause that is zkprov's own."""
+        if self.is_sending:
+            return math.inf
+        asked_for_pause = self.failure is not None and self.failure.pause_s > 0
+        return -math.inf if (early or self._has_news) and not asked_for_pause else self._due
+
+    def note_new(self, one: Waiting) -> None:
+        self._untried.add(one.key)
+        self._has_news = True
+
+    def start(self, deadline: Deadline) -> None:
+        """Begin a round, in which each notification gets one attempt at most."""
+        self._has_news = False
+        thread = threading.Thread(target=self._work, args=(deadline,), daemon=True, name="zkprov-notify")
+        thread.start()
+        self.thread = thread
+
+    def _work(self, deadline: Deadline) -> None:
+        failure: Failure | None = UNREADABLE
+        if self._to is not None:
+            with self._outbox.exclusive(self._to) as alone:
+                self.is_locked = not alone
+                failure = self._send_round(self._to, deadline) if alone else None
+        now = deadline.clock.monotonic()
+        if self.is_locked:
+            self._due = now + LOCKED_PAUSE_S
+        elif failure is None:
+            self.failure, self._failures = None, 0
+            self._due = now + FIRST_PAUSE_S if self._queue() else math.inf
+        elif not deadline.stop.is_set():
+            self.failure = failure
+            self._failures += 1
+            pause_s = pause_after(self._failures, failure)
+            self._due = now + pause_s
+            self._failed(self._to, failure, pause_s)
+
+    def _send_round(self, to: Receiver, deadline: Deadline) -> Failure | None:
+        """Returns the last failure, if a notification that failed still waits."""
+        failed: dict[str, Failure] = {}
+        while deadline.left_s and (one := self._next(failed)):
+            is_first_attempt = one.key in self._untried
+            self._untried.discard(one.key)
+            timeout_s = max(SHORTEST_ATTEMPT_S, min(TIMEOUT_S, deadline.left_s))
+            failure = deliver(to, one.message, deadline.stop, timeout_s)
+            if failure is None or failure.kind is Kind.PARTIAL:
+                self._give_up_older(one, "the receiver took only a newer one")
+                self._outbox.remove(one)
+                if failure is not None:
+                    self._warn(f"{to}: the notification is not repeated\n{failure.cause}")
+                continue
+            failed[one.key] = failure
+            if failure.kind is Kind.UNANSWERED and not deadline.stop.is_set():
+                self._give_up_older(one, "a newer one may have arrived")
+            if failure.pause_s or failure.kind is Kind.UNREACHABLE:
+                break
+            # after a single 503, the order is worth one more attempt
+            if failure.kind is Kind.OTHER and is_first_attempt:
+                break
+        waiting = {one.key for one in self._queue()}
+        return next((failed[key] for key in reversed(failed) if key in waiting), None)
+
+    def _next(self, failed: dict[str, Failure]) -> Waiting | None:
+        """The notification to try next in this round. One that was added meanwhile counts too."""
+        self._has_news = False
+        left = [one for one in self._queue() if one.key not in failed]
+        # these failures may be slow, and may concern all notifications
+        troubles = sum(failure.kind is not Kind.REFUSED for failure in failed.values())
+        if troubles > 1:
+            left = [one for one in left if one.key in self._untried]
+        if not left:
+            return None
+        return left[-1] if troubles else left[0]
+
+    def _queue(self) -> list[Waiting]:
+        return [one for one in self._outbox.waiting() if one.to == self._to]
+
+    def _give_up_older(self, newer: Waiting, why: str) -> None:
+        for one in self._queue():
+            if one.key < newer.key and one.message.summary.subject == newer.message.summary.subject:
+                give_up(one, why, self._outbox, self._warn)
+
+
+def give_up(one: Waiting, why: str, outbox: Outbox, warn: Callable[[str], None]) -> None:
+    outbox.remove(one)
+    warn(f"a notification was given up: {why}\n{one.message.summary.title}")
+
+
+def pause_after(failures: int, failure: Failure) -> float:
+    """Seconds until the next attempt, after so many failures in a row."""
+    doubled_s: float = FIRST_PAUSE_S * 2 ** min(failures - 1, 10)
+    return max(min(doubled_s, LONGEST_PAUSE_S), min(failure.pause_s, LONGEST_REQUESTED_PAUSE_S))

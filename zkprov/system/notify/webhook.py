@@ -1,0 +1,163 @@
+"""Posts JSON to a webhook. Only a status of 2xx counts as delivered.
+
+No redirect is followed. After 301, 302 or 303, the receiver would get an empty GET. After 307 or 308, the document would
+go to an address that the operator did not name.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import socket
+import threading
+import time
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote_to_bytes, urljoin, urlsplit
+
+import msgspec
+import requests
+from requests.adapters import HTTPAdapter
+from requests.auth import HTTPBasicAuth
+from requests.utils import get_environ_proxies
+from urllib3.exceptions import InvalidHeader
+from urllib3.util import Retry
+
+from zkprov import __version__
+from zkprov.system.notify.authorities import MachineAdapter, named_bundle
+from zkprov.system.notify.failure import NO_ANSWER, NO_CONNECTION, Failure, Kind, network_failure, status_failure
+from zkprov.system.notify.receiver import shown_host, webhook_problem
+
+HEADERS = {"Content-Type": "application/json", "User-Agent": f"zkprov/{__version__}"}
+_HOST = re.compile(r"[\w.:\[\]-]{1,100}")
+
+
+def post(address: str, body: bytes, stop: threading.Event, timeout_s: float) -> Failure | None:
+    """Returns None if the webhook has accepted `body`. Returns after `timeout_s` or `stop` at the latest."""
+    if remedy := webhook_problem(address):
+        return Failure(f"its address is not valid: {remedy}")
+    proxy = _proxy_for(_split_credentials(address)[0])
+    failure = _post_in_time(address, body, proxy, stop, timeout_s)
+    if failure is None or not proxy:
+        return failure
+    return msgspec.structs.replace(failure, cause=f"{failure.cause} (proxy {_shown_proxy(proxy)})")
+
+
+def _proxy_for(url: str) -> str:
+    """The proxy in `http_proxy` or `https_proxy`; empty if none applies. `all_proxy` is often a SOCKS proxy for other tools."""
+    return str(get_environ_proxies(url).get(urlsplit(url).scheme, ""))
+
+
+def _shown_proxy(proxy: str) -> str:
+    """Its host and port. The scheme is optional, and the password may have any character."""
+    host = proxy.rpartition("@")[2].rpartition("://")[2].partition("/")[0]
+    return host if _HOST.fullmatch(host) else "with an invalid address"
+
+
+def _post_in_time(address: str, body: bytes, proxy: str, stop: threading.Event, timeout_s: float) -> Failure | None:
+    adapter = _AbortableAdapter()
+    results: list[Failure | None] = []
+
+    def work() -> None:
+        results.append(_post(adapter, address, body, proxy, timeout_s))
+
+    # in a thread, because the time limit of requests covers neither a name lookup nor an answer that comes byte by byte
+    thread = threading.Thread(target=work, daemon=True, name="zkprov-webhook")
+    thread.start()
+    until = time.monotonic() + timeout_s
+    while thread.is_alive() and time.monotonic() < until and not stop.is_set():
+        thread.join(0.1)
+    if results:
+        return results[0]
+    failure = NO_ANSWER if adapter.has_connected else NO_CONNECTION
+    adapter.abort()
+    return failure
+
+
+def _post(adapter: HTTPAdapter, address: str, body: bytes, proxy: str, timeout_s: float) -> Failure | None:
+    scheme, bundle = urlsplit(address).scheme, named_bundle(os.environ)
+    if scheme == "https" and bundle and not Path(bundle).exists():
+        return Failure(f"the CA certificates are missing: {bundle}", Kind.UNREACHABLE)
+    # without a session, which would take credentials from ~/.netrc, and read the whole body of a redirect
+    try:
+        url, credentials = _split_credentials(address)
+        request = requests.Request("POST", url, HEADERS, data=body, auth=credentials).prepare()
+        proxies = {scheme: proxy} if proxy else {}
+        with adapter.send(request, stream=True, timeout=timeout_s, verify=bundle or True, proxies=proxies) as answer:
+            return _judge(answer, url)
+    except Exception as wrong:  # the traceback of a thread would print the address
+        return network_failure(wrong)
+    finally:
+        adapter.close()
+
+
+def _split_credentials(address: str) -> tuple[str, HTTPBasicAuth | None]:
+    """The address without its user and password, and these as Basic authentication."""
+    parts = urlsplit(address)
+    url = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+    if not parts.username and not parts.password:
+        return url, None
+    return url, HTTPBasicAuth(unquote_to_bytes(parts.username or ""), unquote_to_bytes(parts.password or ""))
+
+
+def _judge(answer: requests.Response, url: str) -> Failure | None:
+    """Decides by the status and the headers. The body is never read, because it may have no end."""
+    if 200 <= answer.status_code < 300:
+        return None
+    failure = status_failure(answer.status_code)
+    if answer.is_redirect:
+        target = _redirect_target(url, answer.headers["Location"])
+        return Failure(f"HTTP {answer.status_code} redirects to {target}; name the final address")
+    with contextlib.suppress(KeyError, InvalidHeader, ValueError, OverflowError):
+        return Failure(failure.cause, pause_s=Retry().parse_retry_after(answer.headers["Retry-After"]))
+    return failure
+
+
+def _redirect_target(url: str, location: str) -> str:
+    """Where a redirect leads, without the path, the query and the credentials, which may be secret."""
+    try:
+        target = urljoin(url, location)
+    except ValueError:
+        return "an invalid address"
+    if webhook_problem(target) or not _HOST.fullmatch(shown_host(target)):
+        return "an invalid address"
+    old, new = urlsplit(url), urlsplit(target)
+    if (old.scheme, old.hostname, old.port) == (new.scheme, new.hostname, new.port):
+        return "another path"
+    port = f":{new.port}" if new.port else ""
+    return f"{new.scheme}://{shown_host(target)}{port}/…"
+
+
+class _AbortableAdapter(MachineAdapter):
+    """Lets another thread end a request. Otherwise each attempt at a slow receiver would leave a thread and a socket."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._connections: list[Any] = []
+        self.has_connected = False
+
+    def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
+        pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
+        connection_class = pool.ConnectionCls
+
+        def remembered(**options: Any) -> Any:
+            connection = connection_class(**options)
+            connect = connection.connect
+
+            def connect_and_note() -> None:
+                connect()
+                self.has_connected = True
+
+            connection.connect = connect_and_note
+            self._connections.append(connection)
+            return connection
+
+        pool.ConnectionCls = remembered
+        return pool
+
+    def abort(self) -> None:
+        for connection in self._connections:
+            # it has no socket before it is connected, and after it is closed
+            with contextlib.suppress(OSError, AttributeError):
+                connection.sock.shutdown(socket.SHUT_RDWR)

@@ -15,8 +15,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.unit.plans_made import plan
-from tests.unit.runs_made import Told
+from tests.support.plans import plan
+from tests.support.runs import Told
 from zkprov.engine.journal.store import Journal
 from zkprov.plan.plan import ROLLING
 from zkprov.plan.run_state import State

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.unit import zookeeper_files as zk
+from tests.support import zookeeper_files as zk
 
 MEGABYTES, ZNODES = 1000, 1_000_000
 SALVAGE_S, SALVAGE_MB, COMPARE_S, COMPARE_MB = 60.0, 300, 60.0, 1000

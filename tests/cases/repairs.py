@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from tests.unit.facts_made import FakeSurvey, host, inventory
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, host, inventory
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.model.inventory.hosts import STOPPED
 from zkprov.operations.adopt.repair_findings import Digest, Rights, may_have_stranded_writes

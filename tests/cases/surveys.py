@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
-from tests.unit.authorities import NOW, Authority
-from tests.unit.facts_made import (
+from tests.support.authorities import NOW, Authority
+from tests.support.surveys import (
     ADMIN,
     OTHERS,
     OURS,

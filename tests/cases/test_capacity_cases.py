@@ -11,7 +11,7 @@ import pytest
 from tests.cases import test_plan_cases as plans
 from tests.cases.cases import check
 from tests.cases.surveys import survey_of
-from tests.unit.facts_made import SETTINGS, FakeSurvey
+from tests.support.surveys import SETTINGS, FakeSurvey
 from zkprov.checks.changes.data_size import data_size
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.inventory.hosts import InventoryHost

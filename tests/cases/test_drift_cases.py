@@ -12,7 +12,7 @@ import pytest
 
 from tests.cases.cases import check
 from tests.cases.surveys import WORDS, survey_of
-from tests.unit.facts_made import host
+from tests.support.surveys import host
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.survey.facts import Fact, Outcome

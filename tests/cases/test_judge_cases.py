@@ -9,7 +9,7 @@ import pytest
 
 from tests.cases.cases import check
 from tests.cases.surveys import survey_of
-from tests.unit.facts_made import healthy
+from tests.support.surveys import healthy
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.lost_history import LastHealthy

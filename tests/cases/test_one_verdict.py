@@ -16,7 +16,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.alerts import firing
 from tests.cases.cases import read
 from tests.cases.test_judge_cases import FILES, health_of
-from tests.unit.facts_made import healthy
+from tests.support.surveys import healthy
 from zkprov.checks.health import Health
 from zkprov.cli import zkprov
 from zkprov.cli.inspect import status

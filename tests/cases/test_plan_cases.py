@@ -11,8 +11,8 @@ import pytest
 from tests.cases.cases import check
 from tests.cases.repairs import repaired
 from tests.cases.surveys import seconds, survey_of
-from tests.unit.facts_made import FakeSurvey, host, inventory
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, host, inventory
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.releases import running_releases

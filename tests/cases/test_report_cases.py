@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.cases.cases import check
-from tests.unit.plans_made import plan
-from tests.unit.runs_made import Told
+from tests.support.plans import plan
+from tests.support.runs import Told
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import State
 from zkprov.reports.run.build import run_report

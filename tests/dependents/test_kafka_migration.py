@@ -15,7 +15,7 @@ from tests.dependents.system import START_S, connect_string, free_ports
 from tests.pace import paced, patient
 from tests.real.driver import Zkprov, client, edited_inventory, wait_for
 from tests.real.kafka_brokers import KafkaBroker, classpath
-from tests.unit.authorities import lay
+from tests.support.authorities import lay
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=0), pytest.mark.timeout(600)]

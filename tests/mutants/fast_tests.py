@@ -14,13 +14,13 @@ FILES = (
     "tests/simulation/test_remove_steps.py",
     "tests/simulation/test_run_ends.py",
     "tests/cases/test_prove_cases.py",
-    "tests/unit/checks/test_newcomers.py",
+    "tests/unit/checks/cluster/test_newcomers.py",
     "tests/simulation/test_gates.py",
     "tests/simulation/test_gates_over_time.py",
     "tests/simulation/test_last_moment.py",
     "tests/simulation/test_time_limits.py",
     "tests/simulation/test_undo.py",
-    "tests/unit/ensemble/test_reconfig.py",
+    "tests/unit/ensemble/write/test_reconfig.py",
     "tests/unit/proof",
 )
 OWN_TESTS = {

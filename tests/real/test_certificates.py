@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.real.driver import QUICK, Touched, Zkprov, edited_inventory, live_config
-from tests.unit.authorities import PKCS1, Authority, key, key_pem, lay, rsa_key
+from tests.support.authorities import PKCS1, Authority, key, key_pem, lay, rsa_key
 
 pytestmark = pytest.mark.real
 NOW = dt.datetime.now(dt.UTC)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.test_packaging import checkout, version_of
+from tests.unit.project.test_packaging import checkout, version_of
 from zkprov import __version__
 
 TOOLS = Path(sys.executable).parent

@@ -1,6 +1,6 @@
 """Every command runs with a marked secret in every source, and none of them may appear anywhere afterwards.
 
-Each scenario leaves the lab with the members zk1 to zk3. `tests/unit/test_secret_scenarios.py` fails for a command
+Each scenario leaves the lab with the members zk1 to zk3. `tests/unit/project/test_secret_scenarios.py` fails for a command
 that has no scenario. The debug log is on, as with `-vv`.
 """
 

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from tests.simulation.explore import truth
 from tests.simulation.parts import ChosenMachines, Parts
 from tests.simulation.scene import Scene
-from tests.unit.facts_made import FakeSurvey, disk_of, healthy, inventory, members, outage
+from tests.support.plans import plan
+from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members, outage
 from tests.unit.plan.test_already_done import added, adding, known
-from tests.unit.plans_made import plan
 from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.engine.admission.staleness import already_applied, check_same_sources, check_unchanged
 from zkprov.ensemble.ledger.members import ensure_ledger

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
 from zkprov.model.errors import BusyError
 from zkprov.plan.run_state import State
 

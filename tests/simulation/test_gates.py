@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
-from tests.unit.facts_made import ZXID, healthy
+from tests.support.surveys import ZXID, healthy
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.gates import KEPT_S, GateFailed, GateWaiter, leader_fields

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
 from tests.simulation.test_gates import gates_of
-from tests.unit.facts_made import healthy, outage
+from tests.support.surveys import healthy, outage
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.verdict import GateResult, Verdict

@@ -10,8 +10,8 @@ from tests.simulation.scene import Scene
 from tests.simulation.world import build, faults
 from tests.simulation.world.machine import Data
 from tests.simulation.world.server_files import initialize_path
-from tests.unit.facts_made import NOW_MS, OTHERS, FakeSurvey, healthy, inventory, server
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
+from tests.support.surveys import NOW_MS, OTHERS, FakeSurvey, healthy, inventory, server
 from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.engine.run.gates import GateFailed

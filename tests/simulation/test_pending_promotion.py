@@ -10,9 +10,9 @@ import pytest
 from tests.simulation.parts import Parts, ScriptedServers
 from tests.simulation.scene import Scene
 from tests.simulation.world.build import ENSEMBLE
-from tests.unit.engine.resume.test_uncommitted_reconfig import AFTER, BEFORE, STUCK, waiting
-from tests.unit.facts_made import VERSION, FakeSurvey, disk_of, ensemble, members
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
+from tests.support.surveys import VERSION, FakeSurvey, disk_of, ensemble, members
+from tests.unit.engine.steps.test_uncommitted_reconfig import AFTER, BEFORE, STUCK, waiting
 from zkprov.engine.steps.uncommitted_reconfig import commit_pending
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError

@@ -8,10 +8,10 @@ import pytest
 
 from tests.simulation.edges.host import SimulatedHost
 from tests.simulation.parts import ChosenMachines, Parts, ScriptedServers
-from tests.unit.clients_made import look, state, system
-from tests.unit.facts_made import disk_of, facts, healthy
+from tests.support.clients import look, state, system
+from tests.support.plans import plan
+from tests.support.surveys import disk_of, facts, healthy
 from tests.unit.plan.test_watching import PLAN
-from tests.unit.plans_made import plan
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.engine.run.client_watch import ClientWatch
 from zkprov.engine.run.gates import GateFailed

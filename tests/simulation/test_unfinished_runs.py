@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
 from tests.simulation.world.build import ENSEMBLE
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Run
 from zkprov.engine.resume.run_origin import same_change

@@ -17,9 +17,9 @@ from click.testing import CliRunner
 from kazoo.client import KazooClient
 from kazoo.exceptions import BadVersionError
 
-from tests.unit.peers import SRVR, Stubs, config, one, says, stubs, tree
-from tests.unit.receivers import Webhook, hook_fixture, wait_for
-from tests.unit.ssh_peer import ECHO, Keys, Make, connections, keys, sshds
+from tests.support.peers import SRVR, Stubs, config, one, says, stubs, tree
+from tests.support.receivers import Webhook, hook_fixture, wait_for
+from tests.support.ssh_peer import ECHO, Keys, Make, connections, keys, sshds
 from zkprov import cli, debug_log
 from zkprov.cli.common.failure import exit_code_of, print_failure
 from zkprov.cli.common.shared_options import with_subcommands

@@ -7,7 +7,7 @@ from functools import lru_cache
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import DoesNotStart, Startup, read_startup
 from tests.simulation.world.world import World
-from tests.unit import brute_force
+from tests.support import brute_force
 from zkprov.model.cluster.members import Members
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import (
+from tests.support.surveys import (
     OTHERS,
     OURS,
     ZXID,

@@ -10,8 +10,8 @@ from kazoo.protocol import serialization as wire
 
 import zkprov
 from tests.pace import patient
-from tests.unit.facts_made import disk_of, found, healthy, host, members
-from tests.unit.peers import AMPLE_S, frame, opened, stubs
+from tests.support.peers import AMPLE_S, frame, opened, stubs
+from tests.support.surveys import disk_of, found, healthy, host, members
 from zkprov.connect import kazoo_client
 from zkprov.connect.keyring import ANONYMOUS, NO_KEYS, Credentials, Keyring
 from zkprov.ensemble.canary.member_session import MemberSession

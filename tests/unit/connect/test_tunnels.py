@@ -13,8 +13,8 @@ import paramiko
 import pytest
 
 from tests.pace import paced, patient
-from tests.unit.peers import SRVR, Stubs, deaf, says, stubs, tree, welcome
-from tests.unit.ssh_peer import Keys, Make, connections, keys, sshds
+from tests.support.peers import SRVR, Stubs, deaf, says, stubs, tree, welcome
+from tests.support.ssh_peer import Keys, Make, connections, keys, sshds
 from zkprov.connect.kazoo_handler import Handler
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.forward import not_forwarded

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.unit.facts_made import healthy
+from tests.support.surveys import healthy
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.real.client_look import reading_order
 from zkprov.model.survey.facts import Outcome

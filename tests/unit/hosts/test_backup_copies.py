@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.backups_made import NAME, Server, either, host, made, server
+from tests.support.backups import NAME, Server, either, host, made, server
 from zkprov.hosts import backup_copies, backups
 from zkprov.hosts.backup_copies import BackupCopy, drop_received, fetched_backups
 from zkprov.hosts.host import Host

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.backups_made import ABOUT, NAME, SNAPSHOT, Server, contents, either, host, made, place, server
+from tests.support.backups import ABOUT, NAME, SNAPSHOT, Server, contents, either, host, made, place, server
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost

@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from tests.unit.acted_on import Here
-from tests.unit.another_user import AnotherUser
-from tests.unit.backups_made import ABOUT, LATER, NAME, SNAPSHOT, Server, contents, either, host, made, place, server
+from tests.support.acted_on_host import Here
+from tests.support.another_user import AnotherUser
+from tests.support.backups import ABOUT, LATER, NAME, SNAPSHOT, Server, contents, either, host, made, place, server
 from zkprov.hosts import backups
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayResult, Plays

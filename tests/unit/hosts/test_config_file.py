@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.acted_on import Here, either, put, remote
+from tests.support.acted_on_host import Here, either, put, remote
 from zkprov.inventory.host_variables import host_of
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost

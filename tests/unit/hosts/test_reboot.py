@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.acted_on import Here
-from tests.unit.facts_made import inventory
-from tests.unit.fake_ensemble import FixedServers, inventory_of
+from tests.support.acted_on_host import Here
+from tests.support.fake_ensemble import FixedServers, inventory_of
+from tests.support.surveys import inventory
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.ansible import host as ansible_host
 from zkprov.hosts.ansible.host import AnsibleHost

@@ -75,7 +75,7 @@ def _rest(cfg: ZooCfg) -> tuple[dict[str, str], list[str]]:
 
 @pytest.mark.parametrize("password", ["a=b:c", "pä ss", "#!x", "日本"])
 def test_a_digest_of_any_password_is_read_back(password: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    from tests.unit.facts_made import inventory
+    from tests.support.surveys import inventory
     from zkprov.inventory.super_user import super_settings
 
     monkeypatch.setenv("ZKPROV_SUPER_PASSWORD", password)
@@ -87,7 +87,7 @@ def test_a_digest_of_any_password_is_read_back(password: str, monkeypatch: pytes
 
 
 def test_a_password_with_a_line_break_is_none(monkeypatch: pytest.MonkeyPatch) -> None:
-    from tests.unit.facts_made import inventory
+    from tests.support.surveys import inventory
     from zkprov.inventory.super_user import super_settings
 
     monkeypatch.setenv("ZKPROV_SUPER_PASSWORD", "a\nb")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.inventories import own_cache, refused, write
+from tests.support.inventories import own_cache, refused, write
 from tests.unit.inventory.test_read import listed
 from zkprov.inventory.read import read_auth, read_inventory
 from zkprov.model.errors import BadInput

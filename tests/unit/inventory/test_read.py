@@ -13,7 +13,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from tests.unit.inventories import THREE, calls, own_cache, refused, write
+from tests.support.inventories import THREE, calls, own_cache, refused, write
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import inventory_of, read_inventory

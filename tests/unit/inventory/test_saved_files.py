@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.unit.inventories import calls, own_cache, refused, write
+from tests.support.inventories import calls, own_cache, refused, write
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.file_faults import check_files, fault_of
 from zkprov.inventory.read import inventory_of, read_auth, read_inventory, read_password

@@ -10,7 +10,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from tests.unit.inventories import own_cache, refused, write
+from tests.support.inventories import own_cache, refused, write
 from zkprov.cli import zkprov
 from zkprov.cli.common.repeated_options import ONE_VALUE
 from zkprov.hosts.ansible.playbooks import Plays

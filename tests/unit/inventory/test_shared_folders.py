@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from ansible.parsing.vault import VaultLib, VaultSecret
 
-from tests.unit.inventories import calls, own_cache, refused, write
+from tests.support.inventories import calls, own_cache, refused, write
 from zkprov.inventory import ansible
 from zkprov.inventory.ansible import Listing, listing
 from zkprov.inventory.ansible_messages import failure, skipped_findings

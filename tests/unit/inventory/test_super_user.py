@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.facts_made import host, inventory
+from tests.support.surveys import host, inventory
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.inventory import super_user
 from zkprov.inventory.ansible import password

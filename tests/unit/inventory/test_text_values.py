@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from ansible.module_utils.parsing.convert_bool import BOOLEANS_FALSE, BOOLEANS_TRUE
 
-from tests.unit.inventories import own_cache, refused, write
+from tests.support.inventories import own_cache, refused, write
 from zkprov.inventory.host_variables import FIELDS, flag_of, host_of
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.text_values import truth_of

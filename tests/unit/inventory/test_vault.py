@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from ansible.parsing.vault import VaultLib, VaultSecret
 
-from tests.unit.inventories import calls, own_cache, refused, write
+from tests.support.inventories import calls, own_cache, refused, write
 from zkprov.inventory.ansible import Listing, listing
 from zkprov.inventory.cache import CacheEntry
 from zkprov.inventory.host_variables import DECRYPTED

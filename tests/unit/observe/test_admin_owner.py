@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import ADMIN, OTHERS, FakeSurvey, ensemble, healthy, members, serving
+from tests.support.surveys import ADMIN, OTHERS, FakeSurvey, ensemble, healthy, members, serving
 from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import members
+from tests.support.surveys import members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress

@@ -16,8 +16,8 @@ from kafka.protocol.consumer import ListOffsetsResponse
 from kafka.protocol.metadata import ApiVersionsResponse, MetadataResponse
 from kafka.protocol.sasl import SaslAuthenticateResponse, SaslHandshakeResponse
 
-from tests.unit.authorities import Authority, key, key_pem, lay
-from tests.unit.peers import AMPLE_S, TIMEOUT_S, deaf, says, stubs  # noqa: F401
+from tests.support.authorities import Authority, key, key_pem, lay
+from tests.support.peers import AMPLE_S, TIMEOUT_S, deaf, says, stubs  # noqa: F401
 from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode

@@ -9,7 +9,7 @@ from collections import Counter
 import pytest
 
 from tests.real.driver import wait_for
-from tests.unit.peers import SRVR, TIMEOUT_S, Stubs, stubs
+from tests.support.peers import SRVR, TIMEOUT_S, Stubs, stubs
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.observe.long_answers import LONG, needed_of_mntr

@@ -18,7 +18,7 @@ import pytest
 from kazoo.protocol import serialization as wire
 
 from tests.pace import paced
-from tests.unit.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
+from tests.support.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
 from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import RegisteredBroker

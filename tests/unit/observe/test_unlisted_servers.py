@@ -13,8 +13,8 @@ import msgspec
 import pytest
 
 from tests.pace import in_time, paced
-from tests.unit.facts_made import disk_of, healthy, members, serving
-from tests.unit.peers import SRVR, Handler, Stubs, stubs
+from tests.support.peers import SRVR, Handler, Stubs, stubs
+from tests.support.surveys import disk_of, healthy, members, serving
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Disk, Peer

@@ -5,8 +5,8 @@ import hashlib
 import msgspec
 import pytest
 
-from tests.unit.fake_ensemble import FixedServers, inventory_of
-from tests.unit.plans_made import plan
+from tests.support.fake_ensemble import FixedServers, inventory_of
+from tests.support.plans import plan
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.real.real_machines import RealMachines
 from zkprov.model.host.installed import Installed

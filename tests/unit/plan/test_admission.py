@@ -5,7 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import (
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import (
     OTHERS,
     SESSION,
     VERSION,
@@ -19,7 +20,6 @@ from tests.unit.facts_made import (
     members,
     serving,
 )
-from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import Role
 from zkprov.model.host.disk_facts import Disk

@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import (
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import (
     NOW_MS,
     OTHERS,
     OURS,
@@ -20,7 +21,6 @@ from tests.unit.facts_made import (
     inventory,
     members,
 )
-from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort, Role

@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import facts, healthy, host, inventory
-from tests.unit.plans_made import PROVENANCE
-from tests.unit.plans_made import plan as adding
+from tests.support.plans import PROVENANCE
+from tests.support.plans import plan as adding
+from tests.support.surveys import facts, healthy, host, inventory
 from zkprov.checks.dependents.kafka import brokers_know_members, controllers_know_members
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose, Verdict

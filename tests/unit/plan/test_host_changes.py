@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
-from tests.unit.facts_made import disk_of, healthy
-from tests.unit.fake_ensemble import inventory_of
+from tests.support.fake_ensemble import inventory_of
+from tests.support.surveys import disk_of, healthy
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.host_changes import with_host_changes

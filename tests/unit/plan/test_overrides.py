@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.facts_made import inventory
+from tests.support.surveys import inventory
 from zkprov.model.errors import BadInput
 from zkprov.plan.options import Options, check_options
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 import msgspec
 import pytest
 
-from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, healthy, host
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
+from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, host
 from zkprov.checks.changes.inventory_mismatch import settings_unlike_members
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.inventory.super_user import hashed

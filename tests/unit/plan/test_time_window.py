@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 from zkprov.plan.time_window import leaves_server_unfinished, may_rest_before, takes_s, too_late, until_rest

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from tests.unit.clients_made import look, state, system
+from tests.support.clients import look, state, system
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.dependents import Watch
 from zkprov.plan.plan import Options, Plan

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import HealthCheck, event, given, settings
 from hypothesis import strategies as st
 
-from tests.unit import brute_force as oracle
-from tests.unit.histories import History
+from tests.support import brute_force as oracle
+from tests.support.histories import History
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server, ServerAddress
 from zkprov.proof import exhaustive

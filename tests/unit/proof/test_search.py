@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from tests.unit import brute_force as oracle
+from tests.support import brute_force as oracle
 from tests.unit.proof.test_prove import both_lists, check_witness, members, outage, proof_servers, prove_uncached
 from zkprov.proof import exhaustive, search
 from zkprov.proof.partition import Budget, GaveUp, share_out

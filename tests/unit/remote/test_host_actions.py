@@ -16,8 +16,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.acted_on import Here, either, host, put, remote
-from tests.unit.local_hosts import FAKE_JAVA
+from tests.support.acted_on_host import Here, either, host, put, remote
+from tests.support.local_hosts import FAKE_JAVA
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost

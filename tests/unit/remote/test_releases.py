@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.acted_on import Here
+from tests.support.acted_on_host import Here
 from zkprov.hosts.ansible import host as ansible_host
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayResult, Plays

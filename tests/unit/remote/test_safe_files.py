@@ -14,9 +14,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.acted_on import host
-from tests.unit.another_user import SECRET, AnotherUser, Outside
-from tests.unit.backups_made import NAME, Server
+from tests.support.acted_on_host import host
+from tests.support.another_user import SECRET, AnotherUser, Outside
+from tests.support.backups import NAME, Server
 from tests.unit.remote.test_host_facts import Here
 from zkprov.hosts.backup_programs import backup_program
 from zkprov.hosts.local.host import LocalHost

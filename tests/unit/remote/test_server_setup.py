@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.real.driver import wait_for
-from tests.unit.another_user import UID
+from tests.support.another_user import UID
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.model.host.server_setup import ServerSetup
 from zkprov.observe.host.server_setup import Wanted, read_local_setup

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.alerts import RULES, firing
-from tests.unit.facts_made import FakeSurvey, healthy, outage, woken
+from tests.support.surveys import FakeSurvey, healthy, outage, woken
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.incidents.recognize import Shape
 from zkprov.cli import zkprov

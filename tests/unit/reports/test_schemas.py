@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.facts_made import healthy, outage
+from tests.support.surveys import healthy, outage
 from zkprov.cli.runbook.schemas import schemas
 from zkprov.reports.documents import StatusDocument, as_json, status_document
 from zkprov.reports.schemas import DOCUMENTS, schema

@@ -8,9 +8,9 @@ from collections.abc import Callable
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, healthy, outage
-from tests.unit.plans_made import plan, server
-from tests.unit.runs_made import Told, whole
+from tests.support.plans import plan, server
+from tests.support.runs import Told, whole
+from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result

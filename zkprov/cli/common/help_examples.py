@@ -1,4 +1,4 @@
-"""The examples at the end of each command's help. tests/unit/cli/test_help.py gives each to the real parser."""
+"""The examples at the end of each command's help. tests/unit/cli/common/test_help.py gives each to the real parser."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Builds the commands that zkprov suggests. An operator pastes them, so they are as dangerous as those that zkprov runs.
 
 Clients write znodes, and ZooKeeper's user names files and processes. So no value is put into a command manually:
-`tests/unit/test_suggested_commands.py` looks for that.
+`tests/unit/project/test_suggested_commands.py` looks for that.
 """
 
 from __future__ import annotations

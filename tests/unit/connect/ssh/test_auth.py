@@ -16,7 +16,7 @@ from pathlib import Path
 import paramiko
 import pytest
 
-from tests.unit.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, refusal, sshds
+from tests.support.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, refusal, sshds
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.survey.facts import Outcome
 

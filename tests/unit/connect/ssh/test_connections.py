@@ -18,7 +18,7 @@ import paramiko
 import pytest
 
 from tests.pace import in_time, paced, patient
-from tests.unit.ssh_peer import ECHO, Keys, Make, connections, keys, refusal, run_here, sshds
+from tests.support.ssh_peer import ECHO, Keys, Make, connections, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.survey.facts import Outcome
 

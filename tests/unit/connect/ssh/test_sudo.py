@@ -8,7 +8,7 @@ import paramiko
 import pytest
 
 from tests.pace import paced
-from tests.unit.ssh_peer import ECHO, Keys, Make, keys, refusal, run_here, sshds
+from tests.support.ssh_peer import ECHO, Keys, Make, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.run_program import PROMPT
 from zkprov.model.errors import BadInput

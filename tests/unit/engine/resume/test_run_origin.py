@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from tests.simulation.parts import Parts
-from tests.unit.facts_made import disk_of, healthy, inventory, members
-from tests.unit.plans_made import plan, server
+from tests.support.plans import plan, server
+from tests.support.surveys import disk_of, healthy, inventory, members
 from zkprov.engine.resume.run_origin import same_change
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import RunDocument

@@ -15,7 +15,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.local_hosts import FILES, configure, host, local, started
+from tests.support.local_hosts import FILES, configure, host, local, started
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, send, server_process

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.local_hosts import FILES, configure, host, local
+from tests.support.local_hosts import FILES, configure, host, local
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import command_line
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError

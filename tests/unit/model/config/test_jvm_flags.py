@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.unit.facts_made import disk_of, healthy
+from tests.support.surveys import disk_of, healthy
 from zkprov.model.config.jvm_flags import FROM_FILE, Flags, flags_of
 from zkprov.model.disclosure import HIDDEN
 

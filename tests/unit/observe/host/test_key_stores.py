@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import NoEncryption, pkcs12
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.unit.authorities import NOW, PKCS1, YEAR, Authority, key, key_pem, lay, rsa_key
+from tests.support.authorities import NOW, PKCS1, YEAR, Authority, key, key_pem, lay, rsa_key
 from tests.unit.observe.host.test_disk import BOUND
 from tests.unit.remote.test_host_facts import Here, host, same
 from tests.unit.remote.test_host_state import run_there

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.facts_made import host
+from tests.support.surveys import host
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, unequal, with_defaults

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, healthy, inventory
-from tests.unit.fake_ensemble import fake_ensemble
+from tests.support.fake_ensemble import fake_ensemble
+from tests.support.surveys import FakeSurvey, healthy, inventory
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Access
 from zkprov.operations.add_node.request import host_to_add

@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import facts, inventory, members
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import facts, inventory, members
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort

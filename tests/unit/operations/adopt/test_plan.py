@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from tests.cases.surveys import survey_of
-from tests.unit.facts_made import FakeSurvey, host, inventory
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, host, inventory
 from zkprov.checks.cluster.zoo_cfg_digests import digests
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from tests.pace import in_time, patient
-from tests.unit.fake_ensemble import fake_ensemble, inventory_of
+from tests.support.fake_ensemble import fake_ensemble, inventory_of
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE, at_once, copy_disks

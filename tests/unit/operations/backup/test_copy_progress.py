@@ -8,8 +8,8 @@ from queue import SimpleQueue
 import pytest
 
 from tests.pace import patient
-from tests.unit.backed_up import Here, make, room  # noqa: F401
-from tests.unit.facts_made import healthy
+from tests.support.backed_up_ensemble import Here, make, room  # noqa: F401
+from tests.support.surveys import healthy
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.progress import Meters
 from zkprov.hosts import backups

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.backed_up import Here, make, room
-from tests.unit.facts_made import disk_of, healthy, members
+from tests.support.backed_up_ensemble import Here, make, room
+from tests.support.surveys import disk_of, healthy, members
 from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError, UnreachableError

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, disk_of, ensemble, facts, found, healthy, host, inventory, members
+from tests.support.surveys import FakeSurvey, disk_of, ensemble, facts, found, healthy, host, inventory, members
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.unit.facts_made import healthy, host
+from tests.support.surveys import healthy, host
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import STOPPED

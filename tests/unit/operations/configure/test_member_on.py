@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from tests.unit.facts_made import healthy, host
+from tests.support.surveys import healthy, host
 from zkprov.checks.verdict import Purpose
 from zkprov.operations.configure.plan import configure_plan, member_on
 

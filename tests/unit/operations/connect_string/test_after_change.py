@@ -10,9 +10,9 @@ import msgspec
 import pytest
 
 from tests.pace import patient
-from tests.unit.facts_made import healthy, members
-from tests.unit.fake_ensemble import FakeMachines, FixedServers, inventory_of
-from tests.unit.plans_made import plan
+from tests.support.fake_ensemble import FakeMachines, FixedServers, inventory_of
+from tests.support.plans import plan
+from tests.support.surveys import healthy, members
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers import Questions
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import VERSION, FakeSurvey, ensemble, healthy, members, outage, serving
-from tests.unit.plans_made import plan
+from tests.support.plans import plan
+from tests.support.surveys import VERSION, FakeSurvey, ensemble, healthy, members, outage, serving
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
 from zkprov.model.errors import NotHealthyError, Unsafe

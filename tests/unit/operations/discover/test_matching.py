@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.facts_made import healthy, server
-from tests.unit.fake_ensemble import FakeMachines, FixedServers, inventory_of
+from tests.support.fake_ensemble import FakeMachines, FixedServers, inventory_of
+from tests.support.surveys import healthy, server
 from tests.unit.operations.discover.test_plan import ACCESS, setup
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.server import HostPort

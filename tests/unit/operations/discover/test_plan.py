@@ -9,7 +9,7 @@ import msgspec
 import pytest
 import yaml
 
-from tests.unit.facts_made import healthy, members, server
+from tests.support.surveys import healthy, members, server
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
 from zkprov.model.host.disk_facts import ListOnDisk

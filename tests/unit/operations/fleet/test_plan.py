@@ -16,7 +16,7 @@ import yaml
 from click import Context
 from click.testing import CliRunner
 
-from tests.unit.inventories import own_cache, write
+from tests.support.inventories import own_cache, write
 from zkprov.cli import zkprov
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.fleet import FleetEnsemble, fleet_of, read_fleet

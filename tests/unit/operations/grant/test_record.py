@@ -11,8 +11,8 @@ import msgspec
 import pytest
 from kazoo.exceptions import NoAuthError
 
-from tests.unit.facts_made import healthy
-from tests.unit.fake_ensemble import fake_ensemble
+from tests.support.fake_ensemble import fake_ensemble
+from tests.support.surveys import healthy
 from zkprov.engine.journal.search import find_runs
 from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import NotHealthyError

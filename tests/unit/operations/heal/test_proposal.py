@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import OTHERS, OURS, members
+from tests.support.surveys import OTHERS, OURS, members
 from zkprov.checks.incidents.sides import Side
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Identity

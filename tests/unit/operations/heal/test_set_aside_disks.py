@@ -11,8 +11,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import healthy, inventory, outage
-from tests.unit.fake_ensemble import fake_ensemble
+from tests.support.fake_ensemble import fake_ensemble
+from tests.support.surveys import healthy, inventory, outage
 from tests.unit.operations.heal.test_steps import planned
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result

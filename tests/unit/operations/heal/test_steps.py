@@ -9,8 +9,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.unit.facts_made import disk_of, found, inventory, members, outage
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import disk_of, found, inventory, members, outage
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of

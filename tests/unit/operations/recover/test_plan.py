@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, healthy, inventory, members, outage
+from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, inventory, members, outage
 from zkprov.checks.health import check_health
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.backup import DataExtent

@@ -9,9 +9,9 @@ from typing import Any, cast
 import msgspec
 import pytest
 
-from tests.unit.acted_on import either, host, put, remote
-from tests.unit.facts_made import disk_of, ensemble, facts, found, members
-from tests.unit.fake_ensemble import fake_ensemble, inventory_of
+from tests.support.acted_on_host import either, host, put, remote
+from tests.support.fake_ensemble import fake_ensemble, inventory_of
+from tests.support.surveys import disk_of, ensemble, facts, found, members
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, UnreachableError

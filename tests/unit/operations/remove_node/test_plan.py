@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.facts_made import FakeSurvey, ensemble, healthy, inventory, members
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, ensemble, healthy, inventory, members
 from zkprov.checks.changes.stop_or_remove import member_named, why_may_be_up
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
@@ -129,7 +129,7 @@ def test_who_may_be_up_all_the_same(what: str, counted: str | None, said: str) -
 
 
 def test_an_old_plan_without_those_that_leave_is_read() -> None:
-    from tests.unit.plans_made import plan
+    from tests.support.plans import plan
 
     document = msgspec.json.decode(msgspec.json.encode(plan()))
     del document["leavers"], document["options"]["drain_s"]

@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, disk_of, healthy, host, inventory
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, disk_of, healthy, host, inventory
 from zkprov.checks.gates.own_disk import why_not_new, why_unread
 from zkprov.checks.verdict import Purpose
 from zkprov.model.survey.facts import Outcome

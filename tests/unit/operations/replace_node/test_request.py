@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.unit.facts_made import healthy, host, inventory
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import healthy, host, inventory
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import Role
 from zkprov.operations.registry import HANDLERS

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.facts_made import FakeSurvey, ensemble, healthy, inventory, members
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, ensemble, healthy, inventory, members
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, disk_of, healthy, inventory, members
+from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members
 from zkprov.checks.changes.lost_quorum import OLDER_DATA, ways_to_quorum
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import Outcome

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import OTHERS, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage, serving
+from tests.support.surveys import OTHERS, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage, serving
 from tests.unit.operations.recover import test_plan as recover_tests
 from tests.unit.operations.recover.test_plan import BEGUN
 from zkprov.model.cluster.server import Role

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.facts_made import OTHERS, disk_of, healthy, host, members, serving
+from tests.support.surveys import OTHERS, disk_of, healthy, host, members, serving
 from tests.unit.operations.restore.test_plan import BACKUP, NAME, accepted, lost, planned, saved
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.repair.recovery import Recovery

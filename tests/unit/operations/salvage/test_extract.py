@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from tests.unit import zookeeper_files as zk
+from tests.support import zookeeper_files as zk
 from zkprov.cli import zkprov
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.dead_letter import DeadLetter, Kind, Why

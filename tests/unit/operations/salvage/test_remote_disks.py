@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 
-from tests.unit import zookeeper_files as zk
-from tests.unit.acted_on import Here
-from tests.unit.backups_made import Server, log
-from tests.unit.fake_ensemble import fake_ensemble, inventory_of
+from tests.support import zookeeper_files as zk
+from tests.support.acted_on_host import Here
+from tests.support.backups import Server, log
+from tests.support.fake_ensemble import fake_ensemble, inventory_of
 from tests.unit.operations.salvage.test_extract import COMMON, KEPT, LOST, ROOT
 from zkprov.cli.repair.salvage import salvage
 from zkprov.ensemble.ensemble import Ensemble

@@ -18,7 +18,7 @@ from tests.simulation.process import Process, SimulatedClock
 from tests.simulation.scene import Scene
 from tests.simulation.test_client import Operator
 from tests.simulation.world.world import World
-from tests.unit.facts_made import FakeSurvey, healthy, outage
+from tests.support.surveys import FakeSurvey, healthy, outage
 from tests.unit.operations.salvage.test_dead_letter_file import READ_ONLY, letter, made
 from zkprov.checks.health import Condition
 from zkprov.engine.admission.write_access import not_paused

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from tests.unit import zookeeper_files as zk
+from tests.support import zookeeper_files as zk
 from tests.unit.operations.salvage.test_extract import COMMON, E1, E2, E3, KEPT, LOST, ROOT, P, bodies, told
 from zkprov.cli import zkprov
 from zkprov.model.errors import BadInput

@@ -7,9 +7,9 @@ import socket
 import msgspec
 import pytest
 
-from tests.unit.facts_made import FakeSurvey, healthy, host, inventory, outage
-from tests.unit.fake_ensemble import FixedServers, inventory_of
-from tests.unit.plans_made import PROVENANCE
+from tests.support.fake_ensemble import FixedServers, inventory_of
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, healthy, host, inventory, outage
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.ensemble import Ensemble

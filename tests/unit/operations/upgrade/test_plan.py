@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.facts_made import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, inventory, members
-from tests.unit.plans_made import PROVENANCE
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, inventory, members
 from zkprov.checks.cluster.releases import running_releases, why_not_installable
 from zkprov.checks.gates.membership import release_allowed
 from zkprov.checks.health import check_health

@@ -6,9 +6,9 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.facts_made import FakeSurvey, healthy, inventory
+from tests.support.plans import PROVENANCE
+from tests.support.surveys import FakeSurvey, healthy, inventory
 from tests.unit.operations.upgrade.test_plan import ALL, on
-from tests.unit.plans_made import PROVENANCE
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose

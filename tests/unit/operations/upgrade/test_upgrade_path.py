@@ -7,7 +7,7 @@ import itertools
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.facts_made import healthy
+from tests.support.surveys import healthy
 from tests.unit.operations.upgrade.test_plan import ALL, on, planned
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step, upgrade_path

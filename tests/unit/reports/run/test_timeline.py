@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.plans_made import plan
-from tests.unit.runs_made import Told
-from tests.unit.test_run_report import EVENTS
+from tests.support.plans import plan
+from tests.support.runs import Told
+from tests.unit.reports.run.test_build import EVENTS
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.store import State
 from zkprov.plan.plan import Step, StepKind

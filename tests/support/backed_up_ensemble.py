@@ -1,0 +1,42 @@
+"""An ensemble whose hosts are folders of this machine, to be backed up."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from tests.support.backups import Server
+from tests.support.fake_ensemble import FakeMachines, FixedServers, inventory_of
+from tests.support.surveys import FakeSurvey, inventory
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.hosts.local.host import LocalHost
+from zkprov.operations.backup.steps import make_backup
+from zkprov.remote import backup as program
+
+NOW = 1_800_000_000.0
+
+
+class Here(Ensemble):
+    """Its hosts are folders of this machine, and each survey finds `made`. `hooked`: the hooks that ran."""
+
+    def __init__(self, folder: Path, made: FakeSurvey, count: int) -> None:
+        hosts = []
+        for host in inventory(count).hosts:
+            Server(folder / host.name)
+            places = {f"{kind}_dir": str(folder / host.name / kind) for kind in ("config", "data", "data_log")}
+            hosts.append(msgspec.structs.replace(host, **places))
+        machines = FakeMachines(LocalHost, hooks=("before-backup", "after-backup"))
+        super().__init__(inventory_of(*hosts), servers=FixedServers(made.survey), machines=machines)
+        self.made, self.hooked = made, machines.hooked
+
+
+@pytest.fixture(autouse=True)
+def room(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(program, "RESERVE", 0)
+
+
+def make(world: Here, **more: Any) -> Any:
+    return make_backup(world, world.made.health(), by="op@host", now=NOW, **{"run": "4f1c2a", **more})

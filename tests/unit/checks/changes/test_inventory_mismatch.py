@@ -1,0 +1,124 @@
+"""What an inventory says otherwise of servers that others set up than they show themselves: told, each with its variable."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from tests.support.surveys import FakeSurvey, ensemble, healthy, host
+from zkprov.checks.changes.inventory_mismatch import inventory_mismatches, settings_unlike_members
+from zkprov.checks.verdict import Purpose, Verdict
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, Outcome
+
+RUNS = "/etc/zookeeper/zoo.cfg: missing, and a ZooKeeper server runs there on /srv/zk/zoo.cfg (zk.service)"
+
+
+def with_disks(made: FakeSurvey, **changes: object) -> FakeSurvey:
+    for n in (1, 2, 3):
+        disk = next(s for s in made.servers if s.name == f"zk{n}").disk.value
+        assert disk is not None
+        made = made.having(n, disk=msgspec.structs.replace(disk, **changes))
+    return made
+
+
+def hosts(**changes: object) -> list[InventoryHost]:
+    return [msgspec.structs.replace(host(n), **changes) for n in (1, 2, 3)]
+
+
+@pytest.mark.parametrize(
+    ("changes", "told"),
+    [
+        ({}, ""),
+        ({"quorum_port": 12888}, "zkprov_quorum_port is 12888"),
+        ({"election_port": 13888, "address": "zk"}, "zkprov_address is zk, zkprov_election_port is 13888"),
+    ],
+)
+def test_a_member_at_another_place(changes: dict[str, object], told: str) -> None:
+    found = inventory_mismatches(healthy(3).health(Purpose.CHANGE).topology, hosts(**changes))
+    assert len(found) == (3 if told else 0) and all(line.endswith(told) for line in found)
+
+
+def test_a_member_in_another_group() -> None:
+    live = msgspec.structs.replace(healthy(3).live, groups=((1, (1, 2)), (2, (3,))), weights=((2, 3),))
+    grouped, plain = (made.health(Purpose.CHANGE).topology for made in (ensemble(live, 3), healthy(3)))
+    assert inventory_mismatches(grouped, hosts()) == inventory_mismatches(plain, hosts(quorum_weight=1)) == ()
+    assert inventory_mismatches(grouped, hosts(quorum_group=1, quorum_weight=3)) == (
+        "zk1 votes in group 1, but in the inventory zkprov_quorum_weight is 3",
+        "zk3 votes in group 2, but in the inventory zkprov_quorum_group is 1, zkprov_quorum_weight is 3",
+    )
+    assert inventory_mismatches(plain, hosts(quorum_group=1))[0] == (
+        "zk1 votes in a configuration without groups, but in the inventory zkprov_quorum_group is 1"
+    )
+
+
+def test_a_member_that_another_unit_runs() -> None:
+    made = with_disks(healthy(3), unit="zk-prod.service")
+    topology = made.health(Purpose.CHANGE).topology
+    assert inventory_mismatches(topology, hosts()) == tuple(
+        f"zk{n}: its server runs as zk-prod.service, but zkprov_unit is zookeeper" for n in (1, 2, 3)
+    )
+    assert not inventory_mismatches(topology, hosts(unit="zk-prod")) and not inventory_mismatches(
+        topology, hosts(start_command="x")
+    )
+    assert not inventory_mismatches(with_disks(healthy(3), unit="").health().topology, hosts())
+
+
+def test_a_joiner_with_other_settings_than_the_members() -> None:
+    usual = {
+        "tickTime": "1000",
+        "syncLimit": "10",
+        "4lw.commands.whitelist": "srvr,mntr",
+        "dataDir": "/d",
+        "reconfigEnabled": "true",
+    }
+    topology = with_disks(healthy(3), settings=usual).health().topology
+    assert not settings_unlike_members(
+        topology, "zk4", {**usual, "dataDir": "/other", "4lw.commands.whitelist": "srvr , mntr", "more": "x"}
+    )
+    told = settings_unlike_members(
+        topology, "zk4", {"tickTime": "2000", "reconfigEnabled": "TRUE", "4lw.commands.whitelist": "srvr"}
+    )
+    assert told.startswith(
+        "zk4 will have other settings than the members: 4lw.commands.whitelist srvr (members: srvr,mntr), "
+    )
+    assert "syncLimit not set (members: 10), tickTime 2000 (members: 1000); " in told and "dataDir" not in told
+    # a secret is compared by nobody: of the members it was read hidden, and the joiner's is not to be shown
+    digest = {"DigestAuthenticationProvider.superDigest": "(hidden)"}
+    secret = with_disks(healthy(3), settings={**usual, **digest}).health().topology
+    assert settings_unlike_members(secret, "zk4", {**usual, **dict.fromkeys(digest, "super:c4nary")}) == ""
+    # what the members do not have alike is no rule for it; and of disks that nobody read nothing is known
+    mixed = with_disks(healthy(3), settings=usual).having(2, disk=Disk(2, {**usual, "tickTime": "3000"}))
+    assert "tickTime" not in settings_unlike_members(mixed.health().topology, "zk4", {})
+    unread = healthy(3).having(1, disk=Outcome.DENIED).having(2, disk=Outcome.DENIED).having(3, disk=Outcome.DENIED)
+    assert settings_unlike_members(unread.health().topology, "zk4", {}) == ""
+
+
+def test_members_that_run_on_other_files_are_unknown_and_not_called_static() -> None:
+    health = with_disks(healthy(3), settings={}, acting=None, problems=(RUNS,), server_elsewhere=RUNS).health(
+        Purpose.CHANGE
+    )
+    for gate in ("same config", "dynamic"):
+        found = health.gate(gate)
+        assert found.verdict is Verdict.UNKNOWN and all(RUNS in str(e) for e in found.evidence), found
+    assert "zkprov_config_dir" in health.gate("same config").remedy
+
+
+def test_a_client_port_that_is_not_the_line_s_is_told() -> None:
+    made = healthy(3).down(1, 2, 3, disk=True)
+    for n in (1, 2, 3):
+        servers = tuple(
+            msgspec.structs.replace(s, client=HostPort(f"10.0.0.{n}", 12181)) if s.name == f"zk{n}" else s
+            for s in made.servers
+        )
+        made = msgspec.structs.replace(made, servers=servers)
+    gate = made.health().gate("members answer")
+    assert "its client port in the configuration is 2181 (zkprov_client_port)" in gate.summary
+    assert "zkprov_client_port" not in healthy(3).down(1, disk=True).health().gate("members answer").summary
+
+
+def test_a_fact_of_another_s_server_goes_with_no_value() -> None:
+    with pytest.raises(ValueError, match="a value goes with"):
+        Fact("disk", Outcome.ANOTHERS, Disk(1, {}))

@@ -1,0 +1,218 @@
+"""R2: who is a newcomer, by the ledger, the ensemble's clock and the mark on the disk; and the rule for one list."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from tests.support.surveys import NOW_MS, OTHERS, FakeSurvey, disk_of, ensemble, healthy, members, server
+from zkprov.checks.cluster.newcomers import (
+    SEASON_S,
+    Newcomer,
+    invalid_entries,
+    is_another_disk,
+    is_ledger_known,
+    ledger_of,
+    longest_join_s,
+    newcomers,
+    newcomers_in,
+    newcomers_rule,
+    newcomers_to_await,
+    why_season_too_short,
+)
+from zkprov.checks.verdict import Purpose
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import History
+from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
+
+
+def ids(made: FakeSurvey, season_s: float | None = None) -> list[int]:
+    return [n.id for n in newcomers_in(made.topology, season_s)]
+
+
+def test_what_is_not_in_the_ledger_takes_a_quorum_to_tell() -> None:
+    """A survey in which no session was answered says nothing of who is retired (R9)."""
+    made = healthy(3)
+    assert is_ledger_known(made.topology), "none of them has a ledger"
+    made = made.ledger(seasoned=(1, 2, 3))
+    assert is_ledger_known(made.topology)
+    one_silent = made.having(1, ledger=Outcome.TIMEOUT)
+    assert is_ledger_known(one_silent.topology)
+    assert not is_ledger_known(one_silent.having(3, ledger=Outcome.REFUSED).topology)
+
+
+class TestWho:
+    def test_nobody_when_first_met(self) -> None:
+        assert ids(healthy(3)) == []
+
+    def test_by_age(self) -> None:
+        made = healthy(5).ledger((1, 2, 3), young={4: 899.0, 5: 900.0})
+        assert ids(made) == [4]
+        (four,) = newcomers_in(made.topology)
+        assert (four.age_s, four.left_s) == (899.0, 1.0)
+
+    def test_one_that_the_ledger_does_not_know(self) -> None:
+        (four,) = newcomers_in(healthy(4).ledger((1, 2, 3)).topology)
+        assert (four.id, four.age_s, four.left_s) == (4, 0.0, SEASON_S)
+
+    @pytest.mark.parametrize(
+        ("first_file", "down", "retired", "new"),
+        [
+            (0x100000001, (4,), (), []),
+            (0x200000005, (4,), (), [4]),  # its data came from the leader later: the disk was empty
+            (0x200000000, (4,), (), [4]),
+            (None, (4,), (), [4]),
+            (0x100000001, (), (), [4]),  # another program added it
+            (0x100000001, (4,), (Retired(4, "zk4", None, 1),), [4]),
+        ],
+    )
+    def test_one_that_was_down_when_the_ledger_was_written(self, first_file, down, retired, new) -> None:
+        made = healthy(4).ledger((1, 2, 3), absent=Absent(down, 0x200000000), retired=retired)
+        history = History(logs=(first_file,) if first_file else (), snapshots=(0x700000000,))
+        assert ids(made.having(4, disk=disk_of(4, made.live, history=history))) == new
+
+    def test_observers_are_none(self) -> None:
+        assert ids(healthy(3, observers=(4,)).ledger((1, 2, 3))) == []
+
+    @pytest.mark.parametrize("disk_id", ["another", ""])
+    def test_a_wiped_disk(self, disk_id: str) -> None:
+        """A wipe takes the mark away as well."""
+        made = healthy(3).ledger((1, 2, 3))
+        assert ids(made.having(2, disk=disk_of(2, made.live, disk_id=disk_id))) == [2]
+
+    def test_a_disk_that_was_not_read(self) -> None:
+        assert ids(healthy(3).ledger((1, 2, 3)).having(2, disk=Outcome.NOT_ASKED)) == []
+        assert not is_another_disk(LedgerMember(0, ""), "disk-2")  # it had no mark when it was met
+
+    def test_a_restart_changes_nothing(self) -> None:
+        made = healthy(3).ledger((1, 2, 3))
+        assert ids(made.down(2, disk=True)) == ids(made.reading(2, zxid=0x800000000)) == []
+
+    def test_another_season(self) -> None:
+        made = healthy(4).ledger((1, 2, 3), young={4: 130.0})
+        assert ids(made, 120.0) == []
+        assert ids(made, 3600.0) == [4]
+        entry = LedgerMember(NOW_MS - 5000, "disk-4", 1, season_s=3.0)
+        quick = LedgerEntries(
+            "6f1d", {i: LedgerMember(1, f"disk-{i}", 1, True) for i in (1, 2, 3)} | {4: entry}, now_ms=NOW_MS
+        )
+        assert newcomers(members((1, 2, 3, 4)), quick) == ()
+
+    def test_the_default_cuts_nothing_short(self) -> None:
+        """4 was added with a season of an hour; a run that says nothing of it waits for that, one with a reason need not."""
+        entry = LedgerMember(NOW_MS - 1_000_000, "disk-4", 1, season_s=3600.0)
+        long = LedgerEntries(
+            "6f1d", {i: LedgerMember(1, f"disk-{i}", 1, True) for i in (1, 2, 3)} | {4: entry}, now_ms=NOW_MS
+        )
+        assert [n.id for n in newcomers(members((1, 2, 3, 4)), long, SEASON_S)] == [4]
+        assert newcomers(members((1, 2, 3, 4)), long, 120.0) == ()
+
+    def test_a_clock_that_went_back(self) -> None:
+        """Its entry is of the future: it is as young as can be, not as old."""
+        (four,) = newcomers_in(healthy(4).ledger((1, 2, 3), young={4: -500.0}).topology)
+        assert four.age_s == 0.0
+
+    def test_to_change_goes_by_the_ensembles_clock(self) -> None:
+        made = healthy(4).ledger((1, 2, 3), young={4: 100.0})
+        ahead = msgspec.structs.replace(made, began=made.began + 10_000)
+        assert [n.id for n in ahead.health(Purpose.CHANGE).newcomers] == [4]
+        assert [n.id for n in ahead.health(Purpose.LOOK).newcomers] == []
+
+
+class TestLedger:
+    def test_the_latest_of_the_members(self) -> None:
+        made = healthy(3).ledger((1, 2, 3))
+        later = LedgerEntries("6f1d", {}, now_ms=NOW_MS + 1)
+        assert ledger_of(made.having(2, ledger=later).survey) == later
+
+    def test_never_a_strangers(self) -> None:
+        """A stranger's ledger, of a later clock, says that all are seasoned: our voters are not."""
+        made = healthy(3).ledger((1,), young={2: 1.0, 3: 1.0})
+        foreign = Members.of(*(server(i, host=f"10.7.0.{i}") for i in (1, 2, 3)), version=0x100000000)
+        other = ensemble(foreign, 3, identity=OTHERS).ledger((1, 2, 3), now_ms=NOW_MS + 10**6)
+        moved = tuple(
+            msgspec.structs.replace(s, name=f"old{i}", client=HostPort(f"10.7.0.{i}", 2181))
+            for i, s in enumerate(other.servers, 1)
+        )
+        assert ids(made.also(*moved)) == [2, 3]
+
+
+@given(st.sets(st.integers(1, 9), min_size=1), st.sets(st.integers(1, 9)))
+def test_the_rule_for_one_list(voters: set[int], young: set[int]) -> None:
+    violated = newcomers_rule(members(voters), young)
+    assert (violated is not None) == (len(voters & young) > len(voters) / 2)
+    if violated:
+        assert violated.unseasoned == voters & young
+        assert "newcomers: " in str(violated)
+
+
+def test_a_broken_rule_names_the_voters_that_are_a_quorum() -> None:
+    violated = newcomers_rule(members((1, 2, 3), observers=(4,)), {2, 3, 4})
+    assert str(violated) == "newcomers: {2,3}; a quorum of {1,2,3} is 2"
+
+
+@pytest.mark.parametrize("ledger", [None, LedgerEntries(""), LedgerEntries("6f1d", founding=True)])
+def test_there_are_no_newcomers_without_a_ledger_or_without_data(ledger: LedgerEntries | None) -> None:
+    assert newcomers(members((1, 2, 3)), ledger) == ()
+
+
+def test_each_voter_is_judged_by_itself() -> None:
+    entries = {3: LedgerMember(NOW_MS, seasoned=True), 4: LedgerMember(NOW_MS - 500)}
+    found = newcomers(members((1, 2, 3, 4)), LedgerEntries("6f1d", entries, now_ms=NOW_MS), 60.0, old={1})
+    assert found == (Newcomer(2, 0.0, 60.0), Newcomer(4, 0.5, 59.5))
+
+
+def test_a_time_that_is_known_better_replaces_that_of_the_ledger() -> None:
+    topology = healthy(4).ledger((1, 2, 3), young={4: 100.0}).topology
+    assert newcomers_in(topology, now_ms=NOW_MS + 5000) == (Newcomer(4, 105.0, 795.0),)
+
+
+def test_of_two_ledgers_of_one_time_the_one_with_more_voters_counts() -> None:
+    made = healthy(3).ledger((1, 2, 3)).having(1, ledger=LedgerEntries("6f1d", now_ms=NOW_MS))
+    assert sorted(ledger_of(made.survey).members) == [1, 2, 3]
+
+
+def test_invalid_entries_are_those_that_any_member_shows() -> None:
+    made = (
+        healthy(3)
+        .having(1, ledger=LedgerEntries(invalid=("/b", "/a")))
+        .having(2, ledger=LedgerEntries(invalid=("/a",)))
+    )
+    assert invalid_entries(made.topology) == ["/a", "/b"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "seconds"),
+    [
+        ([], 40.0),
+        ([{}], 40.0),
+        ([{"initLimit": "0"}], 40.0),
+        ([{"initLimit": " 30 "}], 120.0),
+        ([{"initLimit": "many", "tickTime": "500"}], 10.0),
+        ([{"tickTime": "500"}, {"tickTime": "3000"}], 60.0),
+    ],
+)
+def test_a_join_may_take_twice_the_longest_init_limit(settings: list[dict[str, str]], seconds: float) -> None:
+    assert longest_join_s(settings) == seconds
+
+
+def test_a_newcomer_period_must_be_as_long_as_a_join() -> None:
+    made = healthy(3)
+    slow = made.having(2, disk=disk_of(2, made.live, settings={"initLimit": "30"})).topology
+    assert why_season_too_short(slow, 120.0) == ""
+    assert why_season_too_short(slow, 119.0)
+
+
+@pytest.mark.parametrize(("voters", "awaited"), [(3, [3, 2]), (5, [3]), (7, [])])
+def test_a_joiner_awaits_the_newcomers_whose_time_ends_first(voters: int, awaited: list[int]) -> None:
+    found = [Newcomer(1, 0.0, 5.0), Newcomer(2, 0.0, 800.0), Newcomer(3, 0.0, 100.0)]
+    after = members(range(1, voters + 1))
+    assert [newcomer.id for newcomer in newcomers_to_await(after, found, joiner=1)] == awaited
+
+
+def test_a_joiner_that_is_a_quorum_by_itself_awaits_all_and_no_more() -> None:
+    assert newcomers_to_await(members((1,)), [Newcomer(2, 0.0, 5.0)], joiner=1) == (Newcomer(2, 0.0, 5.0),)

@@ -1,0 +1,169 @@
+"""The gates about the configuration of the members, in memory and on disk."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from tests.cases.surveys import survey_of
+from tests.support.gates import (
+    CHANGE,
+    FAIL,
+    LOOK,
+    PASS,
+    UNKNOWN,
+    broken_disk,
+    of,
+    told,
+)
+from tests.support.surveys import (
+    SETTINGS,
+    VERSION,
+    disk_of,
+    ensemble,
+    healthy,
+    members,
+)
+from zkprov.checks.gates import configuration as configuration_gates
+from zkprov.checks.gates import membership as gates
+from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.members import Members
+from zkprov.model.survey.facts import Outcome
+
+
+class TestSameConfig:
+    other = members((1, 2, 3, 4), version=VERSION - 1)
+
+    def test_memory_differs(self) -> None:
+        result = of(configuration_gates.same_config, healthy(3).having(2, config=self.other))
+        assert result.verdict is FAIL
+        assert "zk2: has config 700000011 {1,2,3,4} in memory; the ensemble has config 700000012 {1,2,3}" in told(
+            result
+        )
+
+    def test_the_version_differs(self) -> None:
+        assert (
+            of(
+                configuration_gates.same_config, healthy(3).having(2, config=members((1, 2, 3), version=VERSION - 1))
+            ).verdict
+            is FAIL
+        )
+
+    def test_a_role_differs(self) -> None:
+        assert of(configuration_gates.same_config, healthy(3).having(2, config=members((1, 2), (3,)))).verdict is FAIL
+
+    def test_an_address_differs(self) -> None:
+        made = healthy(3)
+        server = msgspec.structs.replace(made.live.servers[0], addresses=members((9,)).servers[0].addresses)
+        moved = made.having(2, config=made.live.with_server(server))
+        assert of(configuration_gates.same_config, moved).verdict is FAIL
+
+    @pytest.mark.parametrize(("since", "release", "verdict"), [
+        (False, "3.4.14", PASS), (True, "3.4.14", UNKNOWN), (None, "3.4.14", UNKNOWN), (False, "3.5.10", UNKNOWN),
+    ])  # fmt: skip
+    def test_before_3_5_the_list_is_what_zoo_cfg_says_if_nobody_wrote_it_since_the_start(
+        self, since: bool | None, release: str, verdict: Verdict
+    ) -> None:
+        made = survey_of(("static 3",))
+        for i in (1, 2, 3):
+            disk = disk_of(i, made.live, settings={}, written_since=since)
+            made = made.reading(i, release=release).having(
+                i, config=Outcome.ABSENT, zabstate=Outcome.REFUSED, disk=disk
+            )
+        result = of(configuration_gates.same_config, made)
+        assert result.verdict is verdict and of(gates.voting_as_planned, made).verdict is verdict
+        assert (configuration_gates.unchangeable_list(made.topology) == made.live) is (release == "3.4.14")
+        assert ("after the server started" in told(result)) is ("manually" in result.remedy) is (since is True)
+        # another one's file says something else: no list is taken for its own then
+        other = made.having(2, disk=disk_of(2, made.live.without(3), settings={}, written_since=since))
+        assert of(configuration_gates.same_config, other).verdict is FAIL
+
+    def test_reconfig_was_switched_off_again(self) -> None:
+        """The leader says 0 then, whatever its file says."""
+        made = survey_of(("static 3",))
+        made = made.having(2, disk=disk_of(2, made.live.at_version(VERSION)))
+        result = of(configuration_gates.same_config, made)
+        assert result.verdict is FAIL and "zkprov adopt" in result.remedy
+        other = made.having(2, disk=disk_of(2, made.live.without(3)))
+        assert "write the correct server lines" in of(configuration_gates.same_config, other).remedy
+
+    def test_disk_differs(self) -> None:
+        made = healthy(3).having(2, disk=disk_of(2, self.other))
+        result = of(configuration_gates.same_config, made)
+        assert result.verdict is FAIL
+        assert "/etc/zookeeper/zoo.cfg.dynamic.700000011 has config 700000011 {1,2,3,4}" in told(result)
+
+    def test_disk_spells_it_in_another_way(self) -> None:
+        made = healthy(3)
+        short = Members(
+            tuple(
+                msgspec.structs.replace(s, client=msgspec.structs.replace(s.client, host=None))
+                for s in made.live.servers
+                if s.client
+            ),
+            VERSION,
+        )
+        assert of(configuration_gates.same_config, made.having(2, disk=disk_of(2, short))).verdict is PASS
+
+    def test_a_next_waits(self) -> None:
+        made = healthy(3)
+        waiting = made.having(2, disk=disk_of(2, made.live, self.other.at_version(VERSION + 1)))
+        assert "is not committed yet" in told(of(configuration_gates.same_config, waiting, LOOK))
+        old = made.having(2, disk=disk_of(2, made.live, self.other))
+        assert of(configuration_gates.same_config, old).verdict is PASS
+
+    def test_disk_unread(self) -> None:
+        made = healthy(3).having(2, disk=Outcome.NOT_ASKED)
+        look = of(configuration_gates.same_config, made, LOOK)
+        assert (look.verdict, look.summary) == (
+            PASS,
+            "3 members agree on config 700000012, in memory; 1 of 3 disks were not read",
+        )
+        change = of(configuration_gates.same_config, made, CHANGE)
+        assert (change.verdict, change.stops) == (UNKNOWN, True)
+
+    def test_disk_with_a_problem(self) -> None:
+        result = of(configuration_gates.same_config, broken_disk(problems=("zoo.cfg:3: what is this",)))
+        assert (result.verdict, told(result)) == (UNKNOWN, "zk2: zoo.cfg:3: what is this")
+
+    def test_no_list_on_disk(self) -> None:
+        made = healthy(3)
+        disk = msgspec.structs.replace(disk_of(2, made.live), acting=None, problems=("/etc/kafka: not a file",))
+        result = of(configuration_gates.same_config, made.having(2, disk=disk))
+        assert "no configuration on its disk: /etc/kafka: not a file" in told(result)
+
+    @pytest.mark.parametrize(("my_id", "said"), [(None, "missing"), (7, "7")])
+    def test_another_id_on_disk(self, my_id: int | None, said: str) -> None:
+        made = healthy(3)
+        disk = msgspec.structs.replace(disk_of(2, made.live), my_id=my_id)
+        assert f"its myid is {said}; its id in the configuration is 2" in told(
+            of(configuration_gates.same_config, made.having(2, disk=disk))
+        )
+
+    def test_memory_unread(self) -> None:
+        made = healthy(3).having(2, config=Outcome.DENIED)
+        assert of(configuration_gates.same_config, made, LOOK).verdict is UNKNOWN
+        assert not of(configuration_gates.same_config, made, LOOK).stops
+        assert of(configuration_gates.same_config, made, CHANGE).stops
+
+    def test_excused(self) -> None:
+        assert of(configuration_gates.same_config, healthy(3).having(2, config=self.other), excused={2}).verdict is PASS
+
+
+class TestDynamic:
+    def test_static(self) -> None:
+        result = of(configuration_gates.dynamic, ensemble(members((1, 2, 3), version=0), 3))
+        assert result.verdict is FAIL
+        assert "the configuration is static" in told(result)
+
+    def test_hierarchical(self) -> None:
+        live = msgspec.structs.replace(members((1, 2, 3)), groups=((1, (1, 2, 3)),))
+        assert of(configuration_gates.dynamic, ensemble(live, 3)).verdict is PASS
+
+    def test_not_enabled_on_one_disk(self) -> None:
+        result = of(configuration_gates.dynamic, broken_disk(settings=SETTINGS | {"reconfigEnabled": "false"}))
+        assert told(result) == "zk2: reconfigEnabled is not true in its zoo.cfg"
+        assert of(configuration_gates.dynamic, broken_disk(settings={})).verdict is FAIL
+
+    def test_not_seen_on_one_disk(self) -> None:
+        assert of(configuration_gates.dynamic, healthy(3).having(2, disk=Outcome.NOT_ASKED)).stops

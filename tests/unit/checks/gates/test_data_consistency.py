@@ -1,0 +1,193 @@
+"""Whether all servers hold the same data: synced, and one history."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+import pytest
+
+from tests.support.surveys import (
+    OTHERS,
+    ZXID,
+    FakeSurvey,
+    found,
+    healthy,
+    serving,
+    woken,
+)
+from zkprov.checks.gates import data_consistency
+from zkprov.checks.verdict import GateResult, Purpose, Verdict
+from zkprov.model.survey.facts import Identity, Outcome, ZabState
+
+PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
+LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE
+CLIENT_PORT_ONLY = ("srvr", "config", "identity", "ledger")
+SESSIONS_ONLY = ("config", "identity", "ledger")
+
+
+def of(gate: Callable[..., GateResult], made: FakeSurvey, purpose: Purpose = CHANGE, **more: Any) -> GateResult:
+    return gate(made.topology, purpose, **more)
+
+
+def told(result: GateResult) -> str:
+    return "\n".join(str(e) for e in result.evidence)
+
+
+class TestSynced:
+    @pytest.mark.parametrize(("distance", "verdict"), [(-4000, PASS), (4000, PASS), (60_000, FAIL)])
+    def test_the_allowed_distance_grows_with_the_rate_of_writes(self, distance, verdict):
+        before = healthy(3)
+        now = msgspec.structs.replace(before, began=before.began + 20)
+        for member in (1, 2, 3):
+            now = now.reading(member, zxid=ZXID + 100_000)  # 5000 writes a second
+        now = now.reading(2, zxid=ZXID + 100_000 - distance)
+        assert of(data_consistency.synced, now, earlier=before.survey).verdict is verdict
+        assert of(data_consistency.synced, now).verdict is FAIL
+
+    def test_a_follower_that_stands_still_is_behind(self) -> None:
+        made = healthy(3).reading(2, zxid=ZXID - 656)
+        assert of(data_consistency.synced, made).verdict is PASS  # within one look nothing is of one instant
+        earlier = msgspec.structs.replace(made.reading(2, zxid=ZXID - 656).survey, began=made.survey.began - 2)
+        result = of(data_consistency.synced, made, earlier=earlier)
+        assert (
+            told(result)
+            == "zk2: has been at zxid 0x700000211 for 2.0 s, although the leader was at 0x7000004a1 then: 656 behind"
+        )
+
+    @pytest.mark.parametrize(("apart_s", "verdict"), [(0.05, PASS), (0.5, UNKNOWN), (0.99, UNKNOWN), (1.0, FAIL)])
+    def test_a_follower_stands_still_when_its_leader_would_notice(self, apart_s: float, verdict: Verdict) -> None:
+        """Twice a tick, of 2 s here."""
+        made = healthy(3).reading(2, zxid=ZXID - 1)
+        earlier = msgspec.structs.replace(made.survey, began=made.survey.began - apart_s)
+        assert of(data_consistency.synced, made, earlier=earlier).verdict is verdict
+
+    def test_a_follower_that_is_late_but_moves_is_in_sync(self) -> None:
+        """On a busy machine it has not applied yet what the leader had a second ago."""
+        before, now = healthy(3).reading(2, zxid=ZXID - 9), healthy(3, zxid=ZXID + 50).reading(2, zxid=ZXID - 2)
+        earlier = msgspec.structs.replace(before.survey, began=now.survey.began - 1.5)
+        assert of(data_consistency.synced, now, earlier=earlier).verdict is PASS
+
+    def test_catching_up(self) -> None:
+        earlier = healthy(3).reading(3, zxid=ZXID - 700)
+        assert (
+            of(data_consistency.synced, healthy(3).reading(2, zxid=ZXID - 656), earlier=earlier.survey).verdict is PASS
+        )
+
+    @pytest.mark.parametrize(
+        ("zxid", "said"), [(0x700001000, "4096 transactions behind"), (0x700003000, "4096 transactions ahead")]
+    )
+    def test_far_away(self, zxid: int, said: str) -> None:
+        made = healthy(3, zxid=0x700002000).reading(2, zxid=zxid)
+        assert said in told(of(data_consistency.synced, made))
+
+    def test_another_epoch(self) -> None:
+        result = of(data_consistency.synced, healthy(3).reading(2, zxid=0x600000900))
+        assert told(result) == "zk2: is in epoch 6, but leader zk3 is in epoch 7"
+
+    def test_a_young_epoch(self) -> None:
+        """A follower shows the new epoch in its zxid only with the first transaction; zabstate shows it before."""
+        made = healthy(3, zxid=0x700000010).reading(3, zxid=0x800000000)
+        assert of(data_consistency.synced, made).verdict is UNKNOWN
+        for i in (1, 2):
+            made = made.having(i, zabstate=ZabState(i, True, 8, 0x700000010, "BROADCAST"))
+        assert of(data_consistency.synced, made).verdict is PASS
+
+    def test_no_leader_to_compare_with(self) -> None:
+        result = of(data_consistency.synced, healthy(3).down(3))
+        assert result.stops
+        assert "the leader's zxid is unknown" in told(result)
+
+    def test_two_leaders(self) -> None:
+        assert of(data_consistency.synced, woken()).verdict is UNKNOWN
+
+    def test_excused(self) -> None:
+        assert of(data_consistency.synced, healthy(3).down(2), excused={2}).verdict is PASS
+
+
+class TestSameHistory:
+    def test_another_creation(self) -> None:
+        result = of(data_consistency.same_history, healthy(3).having(2, identity=OTHERS), LOOK)
+        assert (result.verdict, result.unsafe) == (FAIL, True)
+        assert "zk1, zk3: /zkprov/ensemble, created " in told(result)
+        assert "zk2: /zkprov/ensemble" in told(result)
+
+    def test_a_joiner_of_another_history(self) -> None:
+        """Told from its own followers' word, whatever else it says."""
+        made = healthy(3)
+        joiner = serving(4, made.live, 3, identity=Identity("/cluster/id", 9, 9))
+        assert of(data_consistency.same_history, made.also(joiner)).verdict is not PASS
+
+    @pytest.mark.parametrize("shown", [Outcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    def test_it_lacks_the_znode_though_past_its_creation(self, shown: Identity | Outcome) -> None:
+        result = of(data_consistency.same_history, healthy(3).having(2, identity=shown))
+        assert (result.verdict, result.unsafe) == (FAIL, True)
+        assert told(result) == "zk2: has no /zkprov/ensemble, although it has later transactions"
+
+    @pytest.mark.parametrize("shown", [Outcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    def test_it_does_not_show_the_znode_yet(self, shown: Identity | Outcome) -> None:
+        """While the ledger's first entry is written, a follower is a moment behind: no danger, and no pass."""
+        young = Identity("/zkprov/ensemble", ZXID + 1, 7)
+        made = healthy(3).having(1, identity=young).having(3, identity=young).having(2, identity=shown)
+        result = of(data_consistency.same_history, made)
+        assert (result.verdict, result.unsafe, told(result)) == (UNKNOWN, False, "zk2: has no /zkprov/ensemble yet")
+
+    @pytest.mark.parametrize(("srvr_at", "asked", "surely"), [(0.1, 0.2, True), (0.2, 0.1, False), (0.4, 0.1, False)])
+    @pytest.mark.parametrize("shown", [Outcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    def test_past_its_creation_when_it_was_asked(
+        self, shown: Identity | Outcome, srvr_at: float, asked: float, surely: bool
+    ) -> None:
+        """An answer that was whole after `srvr`'s may have been asked for, and given, before it."""
+        answer = msgspec.structs.replace(found("identity", shown, 0.3), asked=asked)
+        made = healthy(3).having(2, identity=answer, srvr=found("srvr", healthy(3).servers[1].srvr.value, srvr_at))
+        result = of(data_consistency.same_history, made)
+        assert (result.verdict, result.unsafe) == ((FAIL, True) if surely else (UNKNOWN, False))
+
+    def test_a_znode_that_was_made_anew_proves_nothing(self) -> None:
+        """An application deleted its znode and created it again: a server that is a moment behind shows the former creation."""
+        made = healthy(3, identity=Identity("/app", ZXID, 9)).having(2, identity=Identity("/app", 0x100000001, 5))
+        behind = made.reading(2, zxid=ZXID - 1)
+        result = of(data_consistency.same_history, behind, LOOK)
+        assert (result.verdict, result.unsafe, result.stops) == (UNKNOWN, False, True)
+        assert told(result) == (
+            "zk1, zk3: /app, created 1970-01-01 00:00:00 UTC (czxid 0x7000004a1)\n"
+            "zk2: /app, created 1970-01-01 00:00:00 UTC (czxid 0x100000001)"
+        )
+        assert str(behind.health().condition) == "unknown"
+
+    def test_the_former_creation_on_a_server_past_the_later_one_does(self) -> None:
+        made = healthy(3, identity=Identity("/app", ZXID, 9)).having(2, identity=Identity("/app", 0x100000001, 5))
+        assert of(data_consistency.same_history, made, LOOK).unsafe
+
+    def test_two_creations_at_one_zxid_do(self) -> None:
+        made = healthy(3, identity=Identity("/app", 0x100000001, 9)).having(
+            2, identity=Identity("/app", 0x100000001, 5)
+        )
+        assert of(data_consistency.same_history, made.having(2, srvr=Outcome.CLOSED), LOOK).unsafe
+
+    @pytest.mark.parametrize("path", ["/zkprov/ensemble", "/cluster/id"])
+    def test_one_that_nobody_deletes_does(self, path: str) -> None:
+        made = healthy(3, identity=Identity(path, 0x700000400, 9)).having(2, identity=Identity(path, 0x100000001, 5))
+        assert of(data_consistency.same_history, made.reading(2, zxid=0x100000005), LOOK).unsafe
+
+    def test_znodes_that_may_be_deleted_prove_nothing(self) -> None:
+        made = healthy(3).having(2, identity=Identity("/aaa", 0x700000001, 5))
+        for i in (1, 3):
+            made = made.having(i, identity=Identity("/bbb", 0x100000001, 5))
+        assert of(data_consistency.same_history, made).verdict is UNKNOWN
+
+    def test_an_empty_tree(self) -> None:
+        made = healthy(3)
+        for i in (1, 2, 3):
+            made = made.having(i, identity=Outcome.ABSENT)
+        result = of(data_consistency.same_history, made)
+        assert (result.verdict, result.summary) == (PASS, "no server has a permanent znode yet")
+
+    def test_unread(self) -> None:
+        made = healthy(3).having(2, identity=Outcome.DENIED)
+        assert of(data_consistency.same_history, made, LOOK).verdict is UNKNOWN
+        assert of(data_consistency.same_history, made, CHANGE).stops
+
+    def test_excused(self) -> None:
+        assert of(data_consistency.same_history, healthy(3).having(2, identity=OTHERS), excused={2}).verdict is PASS

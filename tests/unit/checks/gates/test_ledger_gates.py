@@ -1,0 +1,117 @@
+"""The gates about what zkprov keeps in the ensemble."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+
+from tests.support.gates import (
+    PASS,
+    of,
+    told,
+)
+from tests.support.surveys import (
+    healthy,
+)
+from zkprov.checks.gates import membership as gates
+from zkprov.checks.verdict import Verdict
+from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
+from zkprov.observe.znodes import EnsembleDocument, decode
+
+
+class TestLedgerRights:
+    """It never stops anything: the next change is the cure."""
+
+    def test_closed_or_none(self) -> None:
+        for made in (healthy(3), healthy(3).ledger((1, 2, 3))):
+            gate = gates.ledger_rights(made.topology, True)
+            assert gate.verdict is PASS and not gate.warnings
+
+    def test_open(self) -> None:
+        made = healthy(3).ledger((1, 2, 3), open=("/zkprov", "/zkprov/lock"))
+        gate = gates.ledger_rights(made.topology, True)
+        assert not gate.stops and "any client can write /zkprov, /zkprov/lock" in str(gate.warnings[0])
+        alone = gates.ledger_rights(made.topology, False)
+        assert not alone.warnings and "no credentials here" in alone.summary, "nobody can mend that"
+
+    def test_unknown_is_not_fine(self) -> None:
+        unread = healthy(3).ledger((1, 2, 3), open=None)
+        silent = healthy(3)
+        for i in (1, 2, 3):
+            silent = silent.having(i, ledger=Outcome.DENIED)
+        for made in (unread, silent):
+            assert gates.ledger_rights(made.topology).verdict is Verdict.UNKNOWN
+
+
+class TestLedger:
+    def test_none(self) -> None:
+        assert of(gates.ledger_read, healthy(3)).summary == "no ledger yet, so no voter is a newcomer"
+
+    def test_read(self) -> None:
+        assert of(gates.ledger_read, healthy(3).ledger((1, 2, 3))).summary == "read"
+
+    @pytest.mark.parametrize("how", [Outcome.TIMEOUT, Outcome.JUNK, Outcome.DENIED, Outcome.NOT_ASKED])
+    def test_unread(self, how: Outcome) -> None:
+        """What cannot be read is not taken for an ensemble without newcomers."""
+        made = healthy(3)
+        for i in (1, 2, 3):
+            made = made.having(i, ledger=how)
+        assert of(gates.ledger_read, made).stops
+        assert of(gates.ledger_read, made.having(1, ledger=LedgerEntries(uuid="6f1d"))).verdict is PASS
+
+    def test_without_its_first_entry(self) -> None:
+        made = healthy(3)
+        for i in (1, 2, 3):
+            made = made.having(
+                i,
+                ledger=Fact(
+                    "/zkprov", Outcome.OK, LedgerEntries(now_ms=5), detail="/zkprov/ensemble: not a ledger entry"
+                ),
+            )
+        assert (
+            "/zkprov/ensemble: not a ledger entry" not in of(gates.ledger_read, made).summary
+            or of(gates.ledger_read, made).stops
+        )
+        assert of(gates.ledger_read, made).stops
+
+    def test_another_client_owns_it(self) -> None:
+        detail = "/zkprov/ensemble: not allowed to read it"
+        made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
+        assert "zkprov unpause" in of(gates.ledger_read, made).remedy
+
+    def test_invalid_entry_stops_changes_and_names_the_way_out(self) -> None:
+        entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/retired/6",))
+        made = healthy(3).having(
+            1, ledger=Fact("/zkprov", Outcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
+        )
+        gate = of(gates.ledger_read, made)
+        assert gate.stops and gate.remedy.startswith("zkprov retired clear 6  ")
+
+    def test_check_warns_of_an_invalid_entry(self) -> None:
+        entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/members/6",), open=())
+        made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, entries))
+        (warning,) = gates.ledger_rights(made.health().topology).warnings
+        assert "deleteall /zkprov/members/6" in str(warning)
+
+    @pytest.mark.parametrize(("invalid", "verb"), [((), "create"), (("/zkprov/ensemble",), "set")])
+    def test_without_its_first_entry_the_advice_writes_a_valid_one(self, invalid, verb) -> None:
+        entries = LedgerEntries(members={1: LedgerMember(0)}, invalid=invalid)
+        made = healthy(3)
+        for member in (1, 2, 3):
+            made = made.having(member, ledger=Fact("/zkprov", Outcome.OK, entries))
+        gate = of(gates.ledger_read, made)
+        command, path, data = shlex.split(gate.remedy.partition("zkCli.sh: ")[2])
+        assert gate.stops
+        assert (command, path) == (verb, "/zkprov/ensemble")
+        assert decode(data.encode(), EnsembleDocument, path).uuid
+
+    def test_an_entry_that_cannot_be_read(self) -> None:
+        made = healthy(3).having(
+            1,
+            ledger=Fact(
+                "/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail="/zkprov/retired/6: not a ledger entry"
+            ),
+        )
+        assert told(of(gates.ledger_read, made)) == "zk1: /zkprov/retired/6: not a ledger entry"

@@ -1,0 +1,181 @@
+"""Trees of servers are compared by their stats. A write in flight is no difference, and what was not compared is said."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from tests.support.surveys import healthy
+from zkprov.checks.incidents.tree_comparison import Suspect, equal_trees
+from zkprov.checks.verdict import Verdict
+from zkprov.ensemble.surveys import compare_trees
+from zkprov.ensemble.surveys.compare_trees import AT_ONCE, Comparison
+from zkprov.model.survey.znode_stats import Compared, Difference, Reading, Scope, Unread, Znode
+from zkprov.reports.documents import status_document
+from zkprov.reports.monitoring import nagios
+
+A, B = Znode(1, 1, 0, 3, 0), Znode(1, 2, 1, 3, 0)
+Versions = dict[str, int]
+"""A tree: path → the version of its znode."""
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _no_pauses() -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(compare_trees, "AGAIN_S", 0)
+        yield
+
+
+class Servers:
+    """Servers with these trees. `before_reading` is called with the number of each batch of stats."""
+
+    def __init__(self, *trees: Versions) -> None:
+        self.trees = {f"zk{number}": {"/": 0, **tree} for number, tree in enumerate(trees, 1)}
+        self.failed: dict[str, str] = {}
+        self.denied: set[str] = set()
+        self.batches: list[int] = []
+        self.listed: list[tuple[str, str]] = []
+        self.before_reading: Callable[[int], object] = lambda _: None
+
+    def stats(self, paths: Sequence[str]) -> dict[str, list[Reading]]:
+        self.batches.append(len(paths))
+        self.before_reading(len(self.batches))
+        return {name: [self._stat(name, path) for path in paths] for name in self.trees if name not in self.failed}
+
+    def children(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None:
+        self.listed += [(server, path) for path in paths]
+        return [iter(self._names(server, path)) for path in paths]
+
+    def _stat(self, server: str, path: str) -> Reading:
+        if path in self.denied:
+            return Unread.DENIED
+        version = self.trees[server].get(path)
+        return None if version is None else Znode(1, 1 + version, version, 0, len(self._names(server, path)))
+
+    def _names(self, server: str, path: str) -> list[str]:
+        parts = (below.rpartition("/") for below in self.trees[server] if below != "/")
+        return [name for parent, _, name in parts if (parent or "/") == path]
+
+    def compare(self, root: str = "/", most: int | None = None) -> Compared:
+        return Comparison(self, tuple(self.trees), Scope(root, most), lambda _: None).run()
+
+
+def wide(children: int) -> Versions:
+    return {"/wide": 0, **{f"/wide/{number}": 0 for number in range(children)}}
+
+
+def with_parents(tree: Versions) -> Versions:
+    return {"/a": 0, **tree} if any(path.startswith("/a/") for path in tree) else tree
+
+
+trees = st.dictionaries(st.sampled_from(["/a", "/a/x", "/a/y", "/b", "/c"]), st.integers(0, 1)).map(with_parents)
+
+
+@given(trees, trees, trees)
+def test_equal_trees_never_differ_and_others_always_do(one: Versions, two: Versions, three: Versions) -> None:
+    servers = Servers(one, two, three)
+    compared = servers.compare()
+    assert (not compared.differences) == (one == two == three)
+    assert sorted(name for group in compared.alike for name in group) == ["zk1", "zk2", "zk3"]
+    assert all(servers.trees[name] == servers.trees[group[0]] for group in compared.alike for name in group)
+    assert len(compared.alike) == len({frozenset(tree.items()) for tree in (one, two, three)})
+
+
+def test_names_a_znode_that_only_another_server_has() -> None:
+    compared = Servers({"/a": 0}, {"/a": 0, "/a/x": 0}).compare()
+    assert [difference.path for difference in compared.differences] == ["/a", "/a/x"]
+    assert equal_trees(compared).summary == "zk1, zk2 differ at 2 of 3 znodes"
+
+
+def test_reads_a_wide_parent_in_batches_and_lists_it_once() -> None:
+    servers = Servers(wide(600), wide(600))
+    compared = servers.compare()
+    assert (compared.znodes, equal_trees(compared).verdict) == (602, Verdict.PASS)
+    assert max(servers.batches) == AT_ONCE
+    assert servers.listed == [("zk1", "/"), ("zk1", "/wide")]
+
+
+@pytest.mark.slow
+def test_a_very_deep_tree_needs_no_recursion() -> None:
+    deep = {"/a" * depth: 0 for depth in range(1, 1100)}
+    assert Servers(deep, deep).compare().znodes == 1100
+
+
+def test_a_write_in_flight_is_no_difference() -> None:
+    servers = Servers({"/a": 1}, {"/a": 0})
+    servers.before_reading = lambda number: number == 4 and servers.trees["zk2"].update({"/a": 1})
+    assert equal_trees(servers.compare()).verdict is Verdict.PASS
+
+
+def test_a_znode_that_never_stands_still_is_named() -> None:
+    servers = Servers({"/a": 0}, {"/a": 0})
+    servers.before_reading = lambda number: servers.trees["zk2"].update({"/a": number})
+    gate = equal_trees(servers.compare())
+    assert (gate.verdict, gate.stops) == (Verdict.UNKNOWN, False)
+    assert gate.summary.endswith("changed too often to be compared: /a")
+
+
+def test_children_that_come_and_go_are_no_difference() -> None:
+    suspect = Suspect("/locks", {"zk1": Znode(1, 1, 0, 0, 0, pzxid=1), "zk2": Znode(1, 1, 0, 0, 1, pzxid=2)})
+    for pzxid in range(3, 30, 2):
+        suspect = suspect.after({"zk1": Znode(1, 1, 0, 0, 0, pzxid), "zk2": Znode(1, 1, 0, 0, 1, pzxid + 1)})
+        assert not suspect.differs
+
+
+def test_a_limit_cuts_all_trees_at_the_same_place() -> None:
+    backwards = dict(reversed(wide(30).items()))
+    compared = Servers(wide(30), backwards).compare(most=10)
+    assert (compared.znodes, compared.differences) == (10, ())
+    assert equal_trees(compared).summary.startswith("only a part was compared: no difference in 10 znodes")
+    assert not Servers(wide(30), backwards).compare(most=32).problems
+
+
+def test_a_subtree_is_compared_alone() -> None:
+    compared = Servers({"/a": 0, "/a/x": 0, "/b": 0}, {"/a": 0, "/a/x": 0, "/b": 1}).compare("/a")
+    assert equal_trees(compared).summary == "no difference in 2 znodes of /a on zk1, zk2"
+
+
+def test_znodes_that_may_not_be_read_are_named() -> None:
+    servers = Servers({"/a": 0, "/b": 0}, {"/a": 0, "/b": 0})
+    servers.denied = {"/b"}
+    assert servers.compare().problems == ("zkprov may not read: /b",)
+
+
+def test_a_server_that_fails_makes_the_result_unknown() -> None:
+    servers = Servers(wide(5), wide(5), wide(5))
+    servers.before_reading = lambda number: number == 2 and servers.failed.update(zk1="no answer")
+    compared = servers.compare()
+    assert (compared.servers, compared.znodes, compared.failed) == (("zk2", "zk3"), 7, ("zk1",))
+    assert equal_trees(compared).stops
+
+
+@pytest.mark.parametrize("failed", [("zk2", "zk3"), ("zk1", "zk2", "zk3")])
+def test_fewer_than_two_servers_compare_nothing(failed: tuple[str, ...]) -> None:
+    servers = Servers(wide(5), wide(5), wide(5))
+    servers.before_reading = lambda number: number == 3 and servers.failed.update(dict.fromkeys(failed, "no answer"))
+    compared = servers.compare()
+    document = status_document(healthy(3).health(trees=compared), compared)
+    assert (document.ensemble.verdict, compared.znodes, compared.alike) == ("unknown", 0, ())
+    text, code = nagios(document)
+    assert code == 3 and "nothing was compared" in text.splitlines()[0] and "no difference" not in text
+
+
+def test_a_missing_subtree_compares_nothing() -> None:
+    gate = equal_trees(Servers({}, {}).compare("/typo"))
+    assert gate.stops and gate.summary == "nothing was compared: no member has a readable znode /typo"
+
+
+def test_a_difference_is_an_incident_where_no_digest_tells_it() -> None:
+    found = Difference("/app", {"zk1": A, "zk2": None, "zk3": A})
+    compared = Compared(("zk1", "zk2", "zk3"), 12, (found,), (("zk1", "zk3"), ("zk2",)))
+    health = healthy(3).health(trees=compared)
+    (incident,) = health.incidents
+    assert (str(incident.shape), [s.ids for s in incident.sides]) == ("merged", [frozenset({1, 3}), frozenset({2})])
+    assert "2 versions of the data (zk1, zk3 | zk2) at 1 of 12 znodes" in incident.sentence
+    assert "/app: zk1, zk3: czxid 0x1" in str(incident.evidence[0]) and "zk2: none" in str(incident.evidence[0])
+    assert status_document(health, compared).trees == compared
+    equal = Compared(("zk1", "zk2", "zk3"), 12, (), (("zk1", "zk2", "zk3"),))
+    assert healthy(3).health(trees=equal).incidents == ()

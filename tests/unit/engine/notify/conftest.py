@@ -1,1 +1,0 @@
-from tests.unit.receivers import hook_fixture  # noqa: F401

@@ -1,0 +1,147 @@
+"""The events of a run besides its steps: when clients could not write, and how it ended."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import msgspec
+import pytest
+
+from tests.simulation.parts import Parts
+from tests.support.plans import plan
+from tests.support.runs import Told
+from zkprov.checks.verdict import Verdict
+from zkprov.engine.executor import Executor
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import NotRecorded
+from zkprov.engine.steps.closing_events import emit_run_ended, emit_write_pauses
+from zkprov.ensemble.canary import pauses as canary_module
+from zkprov.ensemble.canary.numbers import Account
+from zkprov.ensemble.canary.pauses import MOST, Canary, Pause
+from zkprov.plan.run_state import State
+from zkprov.reports.run.build import run_report
+from zkprov.reports.run.html import page
+from zkprov.reports.run.text import extra_rows
+
+# The canary ---------------------------------------------------------------------------------------------------------
+
+
+class Time:
+    """A clock that is put on by hand, for the canary alone."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.now = 1000.0
+        monkeypatch.setattr(canary_module.time, "monotonic", lambda: self.now)
+
+
+def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None) -> tuple[Canary, Time]:
+    """A canary whose writes took so long, begun a second apart; None: it failed, after a second."""
+    time, left = Time(monkeypatch), list(took_s)
+    canary = Canary(lambda: None, [])  # type: ignore[arg-type, return-value]
+
+    def write(_: object) -> None:
+        took = left.pop(0)
+        time.now += 1.0 if took is None else took
+        if not left:
+            canary._stop.set()
+        if took is None:
+            raise RuntimeError("lost")
+
+    def wait(_: float) -> bool:
+        time.now += 1.0
+        return False
+
+    monkeypatch.setattr(canary, "_write", write)
+    monkeypatch.setattr(canary._stop, "wait", wait)
+    canary._write_on(None)  # type: ignore[arg-type]
+    return canary, time
+
+
+def test_moments_of_pauses_and_the_longest_in_any_case(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, _ = sang(monkeypatch, 0.01, 0.4, 0.03)
+    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(0.4)),)
+    assert canary.take_pauses() == ()
+    calm, _ = sang(monkeypatch, 0.01, 0.02)
+    assert calm.take_pauses() == (Pause(1001.01, pytest.approx(0.02)),)
+
+
+def test_writes_that_fail_are_one_pause_until_one_succeeds(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, _ = sang(monkeypatch, 0.01, None, None, 0.5)
+    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(4.5)),)
+
+
+def test_one_that_lasts_is_told_as_far_as_it_got(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, time = sang(monkeypatch, 0.01, None)
+    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(2.0)),)
+    time.now += 5
+    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(7.0)),)
+
+
+def test_of_many_the_longest_are_told(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, _ = sang(monkeypatch, *(0.1 + n / 1000 for n in range(100)))
+    found = canary.take_pauses()
+    assert len(found) == MOST and min(p.lasted_s for p in found) == pytest.approx(0.18)
+    assert list(found) == sorted(found)
+
+
+# The ends -----------------------------------------------------------------------------------------------------------
+
+
+class PausedCanary:
+    def __init__(self, pauses: tuple[Pause, ...]) -> None:
+        self._pauses = pauses
+
+    def take_pauses(self) -> tuple[Pause, ...]:
+        return self._pauses
+
+
+def run_with(reader: Callable[[Event], None], *pauses: Pause) -> Executor:
+    parts = Parts()
+    parts.runner.readers.append(reader)
+    run = parts.run(plan())
+    run.canary = PausedCanary(pauses)
+    return run
+
+
+def full_disk(_: Event) -> None:
+    raise NotRecorded("the disk is full")
+
+
+def test_a_pause_has_the_time_of_day_at_which_it_began() -> None:
+    """The simulated monotonic clock began at second 1,000,000,000."""
+    told: list[Event] = []
+    emit_write_pauses(run_with(told.append, Pause(499.0, 0.4832)))
+    assert [e.evidence for e in told] == [{"began": "2001-09-09T01:54:59.000Z", "lasted_s": 0.483}]
+
+
+def test_the_end_tells_what_stands_and_what_is_next() -> None:
+    told: list[Event] = []
+    result = Result("4f1c00", State.STOPPED, 7, "Stopped.", ("zk4: x",), "a", "b", ("zkprov resume",), 0.5)
+    assert emit_run_ended(run_with(told.append), result) is result
+    (end,) = told
+    assert (end.kind, end.step) == ("run.ended", 0)
+    assert end.evidence == {
+        "state": "stopped", "exit_code": 7, "headline": "Stopped.", "evidence": ["zk4: x"], "undone": "a", "stands": "b",
+        "next": ["zkprov resume"], "warnings": [], "unchecked": [], "longest_pause_s": 0.5,
+    }  # fmt: skip
+
+
+def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
+    told: list[Event] = []
+    writes = Account(Verdict.PASS, acknowledged=900, delayed=12)
+    emit_run_ended(run_with(told.append), Result("4f1c00", State.DONE, 0, "done", writes=writes))
+    assert [event.kind for event in told] == ["writes", "run.ended"]
+    stored = msgspec.json.decode(msgspec.json.encode(told[0]), type=Event)
+    made = Told().begin()
+    made.say(stored.kind, **stored.evidence).ended()
+    report = run_report(made.record(), made.events, "journal.db")
+    assert report.attempts[0].writes == writes
+    assert ("writes", "zkprov's own: 12 delayed, 0 lost, 0 duplicated") in list(extra_rows(report))
+    assert "<dt>Writes by zkprov itself</dt><dd>12 delayed, 0 lost, 0 duplicated</dd>" in page(report)
+
+
+def test_an_end_that_cannot_be_recorded_is_an_end_all_the_same() -> None:
+    result = Result("4f1c00", State.DONE, 0, "done")
+    assert emit_run_ended(run_with(full_disk), result) is result
+    emit_write_pauses(run_with(full_disk, Pause(1.0, 1.0)))

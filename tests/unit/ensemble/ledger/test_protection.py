@@ -1,0 +1,149 @@
+"""Who can write the ledger: created closed, closed where it was open, and a record of that which no other client can forge."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, Id
+
+from tests.support.guarded_tree import SUPER, Client, Ensemble
+from tests.unit.ensemble.ledger.test_store import document
+from zkprov.ensemble.ledger.store import LOCK, RUN, Ledger
+from zkprov.model.errors import NotAllowed
+from zkprov.model.security.acls import ALL, READ, WRITE, Identity
+
+ROOT_USER = Identity("digest", "super:H1")
+OPS = Identity("digest", "ops:H2")
+KAFKA = Identity("sasl", "kafka")
+MALLORY = Identity("digest", "mallory:H3")
+
+
+def ledger(client: Client) -> Ledger:
+    return Ledger(client, bool(client.known_as))  # type: ignore[arg-type]
+
+
+def ours(client: Client) -> frozenset[Identity]:
+    return frozenset(client.known_as) - {SUPER}
+
+
+@pytest.fixture
+def ensemble() -> Ensemble:
+    return Ensemble()
+
+
+@pytest.fixture
+def operator(ensemble: Ensemble) -> Client:
+    return ensemble.client(SUPER, ROOT_USER)
+
+
+def begin(client: Client) -> Ledger:
+    """As a run does: the path of the lock, the ACLs, the run."""
+    made = ledger(client)
+    made._create_lock()
+    made.close_to_others(ours(client))
+    made.read_run()
+    made.claim(document())
+    return made
+
+
+def opened(ensemble: Ensemble, stranger: Client) -> None:
+    """The ledger as older releases left it, with a run that a client without credentials wrote."""
+    for path in ("/zkprov", LOCK, "/zkprov/members", "/zkprov/members/1", "/zkprov/retired"):
+        stranger.create_async(path, b"", OPEN_ACL_UNSAFE).get()
+    ledger(stranger).claim(document())
+
+
+@pytest.mark.parametrize("who", [(SUPER, ROOT_USER), (KAFKA,)], ids=["super user", "sasl"])
+def test_whatever_creates_the_ledger_first_closes_it(ensemble: Ensemble, who: tuple[Identity, ...]) -> None:
+    for first in (
+        lambda x: x._create_lock(),
+        lambda x: x.now_ms(),
+        lambda x: x.pause("so"),
+        lambda x: x.claim(document()),
+    ):
+        fresh = Ensemble()
+        first(ledger(fresh.client(*who)))
+        assert "/zkprov" in fresh.nodes and not fresh.writable(fresh.client())
+
+
+def test_an_open_ledger_is_closed_and_its_old_run_is_not_trusted(ensemble: Ensemble, operator: Client) -> None:
+    stranger = ensemble.client()
+    opened(ensemble, stranger)
+    mine = ledger(operator)
+    assert not mine.is_protected(ours(operator))
+    assert set(mine.close_to_others(ours(operator))) >= {"/zkprov", LOCK, RUN, "/zkprov/members", "/zkprov/members/1"}
+    assert not ensemble.writable(stranger)
+    assert not mine.is_protected(ours(operator)), "it was written while any client could"
+    assert mine.close_to_others(ours(operator)) == ()
+    mine.read_run()
+    mine.claim(document())
+    assert mine.is_protected(ours(operator))
+
+
+def test_the_first_command_of_an_ensemble_may_close_a_ledger_that_does_not_exist(
+    ensemble: Ensemble, operator: Client
+) -> None:
+    """`zkprov pause`, for example."""
+    mine = ledger(operator)
+    assert mine.close_to_others(ours(operator)) == ()
+    mine.pause("maintenance")
+    assert not ensemble.writable(ensemble.client())
+
+
+def test_without_credentials_nothing_is_protected(ensemble: Ensemble) -> None:
+    nobody = ensemble.client()
+    assert begin(nobody).close_to_others(frozenset()) == ()
+    assert not ledger(nobody).is_protected(frozenset())
+
+
+def test_a_client_that_hides_that_it_was_there_is_not_trusted(ensemble: Ensemble, operator: Client) -> None:
+    """It sets the very ACLs that zkprov sets, and writes the record of it as well."""
+    stranger = ensemble.client(MALLORY)
+    opened(ensemble, stranger)
+    right = [*READ_ACL_UNSAFE, ACL(ALL, Id(*_pair(ROOT_USER)))]
+    stranger.create_async("/zkprov/closed", b"", OPEN_ACL_UNSAFE).get()
+    stranger.create_async("/zkprov/closed/since", b"", right).get()
+    stranger.set_async(RUN, ensemble.nodes[RUN].data).get()
+    for path in [p for p in ensemble.nodes if p.startswith("/zkprov") and p != "/zkprov/closed/since"]:
+        stranger.set_acls_async(path, right).get()
+    assert not ensemble.writable(ensemble.client())
+    assert not ledger(operator).is_protected(ours(operator))
+    begin(operator)
+    assert ledger(operator).is_protected(ours(operator))
+
+
+def test_a_ledger_that_shuts_zkprov_out_is_taken_back_by_the_super_user(ensemble: Ensemble, operator: Client) -> None:
+    stranger = ensemble.client(MALLORY)
+    only = [ACL(ALL, Id(*_pair(MALLORY)))]
+    stranger.create_async("/zkprov", b"", only).get()
+    with pytest.raises(NotAllowed, match=r"unknown who can write /zkprov") as refused:
+        begin(ensemble.client(KAFKA))
+    assert "super user" in refused.value.remedy
+    begin(operator)
+    assert not ensemble.writable(stranger) and ledger(operator).is_protected(ours(operator))
+
+
+def test_who_has_a_right_to_the_list_keeps_the_ledger(ensemble: Ensemble, operator: Client) -> None:
+    """And one identity, that cannot see the hashes of the others, takes nothing from them."""
+    config = ensemble.nodes["/zookeeper/config"]
+    config.acl += [ACL(READ | WRITE, Id(*_pair(who))) for who in (OPS, KAFKA)]
+    opened(ensemble, ensemble.client())
+    assert ledger(ensemble.client(KAFKA)).close_to_others(frozenset({KAFKA})) == ()
+    begin(operator)
+    for who in (OPS, KAFKA):
+        client = ensemble.client(who)
+        assert ensemble.writable(client) >= {"/zkprov", RUN, LOCK}
+        begin(client)
+    assert ledger(ensemble.client(OPS)).is_protected(frozenset({OPS}))
+
+
+def test_what_kazoo_creates_by_itself_is_not_open_either(operator: Client) -> None:
+    ledger(operator)._create_lock()
+    assert (
+        operator.default_acl and operator.default_acl != OPEN_ACL_UNSAFE and CREATOR_ALL_ACL[0] in operator.default_acl
+    )
+
+
+def _pair(who: Identity) -> tuple[Any, ...]:
+    return who.scheme, who.id

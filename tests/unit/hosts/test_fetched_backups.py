@@ -1,0 +1,70 @@
+"""Backups that are fetched from their host: what was saved or nothing, and nothing else."""
+
+from __future__ import annotations
+
+import json
+import stat
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.backups import NAME, Server, contents, either, host, made, place, server
+from zkprov.hosts import backups
+from zkprov.hosts.host import Host
+from zkprov.hosts.local.host import LocalHost
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.inventory.hosts import InventoryHost
+
+__all__ = ["either", "host", "server"]
+
+
+def test_size_of_the_data_is_known_before_the_copy(either: Host, host: InventoryHost) -> None:
+    expected = backups.data_size(either)
+    made(LocalHost(host), data=True)
+    data = [p for p in place(host).rglob("*") if p.name.startswith(("snapshot.", "log."))]
+    assert 0 < expected == sum(p.stat().st_size for p in data)
+
+
+def test_fetched(either: Host, host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(backups, "PIECE", 50)
+    made(either, data=False)
+    into = tmp_path / "here"
+    into.mkdir(mode=0o700)
+    size = backups.fetch(either, NAME, into)
+    assert contents(into) == contents(place(host))
+    assert all(stat.S_IMODE(p.stat().st_mode) == 0o600 for p in into.rglob("*") if p.is_file())
+    assert all((into / p).read_bytes() == (place(host) / p).read_bytes() for p in contents(into))
+    assert size == sum(p.stat().st_size for p in into.rglob("*") if p.is_file() and p.name != "manifest.json")
+
+
+def test_fetched_is_what_was_saved_or_nothing(either: Host, host: InventoryHost, tmp_path: Path) -> None:
+    made(either, data=False)
+    (place(host) / "data/myid").write_text("2\n")
+    (tmp_path / "here").mkdir()
+    with pytest.raises(NotHealthyError, match=r"data/myid of .* has changed since the backup"):
+        backups.fetch(either, NAME, tmp_path / "here")
+
+
+def test_a_host_that_names_files_elsewhere(tmp_path: Path) -> None:
+    """A manifest is what a host says it is."""
+
+    class Hostile:
+        name = "zk1"
+
+        def backup(self, act: str, **given: Any) -> str:
+            import base64
+
+            text = json.dumps({"files": [{"path": "../../out", "size": 1, "sha256": "00"}], "format": 1}).encode()
+            return base64.b64encode(text[given["offset"] :]).decode()
+
+    with pytest.raises(NotHealthyError, match="invalid path in the backup"):
+        backups.fetch(Hostile(), NAME, tmp_path)  # type: ignore[arg-type]
+    assert not list(tmp_path.iterdir())
+
+
+def test_the_program_reads_nothing_else(host: InventoryHost, server: Server) -> None:
+    made(LocalHost(host), data=False)
+    for path in ("../../../zk1/config/jaas.conf", "/etc/passwd", "config/../manifest.json", "unsealed.json"):
+        with pytest.raises(NotHealthyError, match="invalid path in the backup"):
+            LocalHost(host).backup("read", name=NAME, path=path, offset=0, most=10)

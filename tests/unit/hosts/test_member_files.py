@@ -1,0 +1,344 @@
+"""A member's files: laid in place of those before, put back, edited, and nobody else's written over."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.acted_on_host import either, host, put, remote
+from zkprov.hosts.ansible.host import AnsibleHost
+from zkprov.hosts.host import Host
+from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote import private_files
+
+__all__ = ["either", "host", "remote"]
+
+OWN = b"# ours, f\xfcr alle\r\ntickTime=2000\r\nreconfigEnabled=false\r\nserver.1=127.0.0.1:2888:3888"
+WANTED = {"reconfigEnabled": "true", "standaloneEnabled": "false"}
+
+
+def test_a_list_is_found_by_its_canonical_path(either: Host, host: InventoryHost) -> None:
+    put(host.config_dir, {"zoo.cfg.dynamic.1": "server.1=before\n", "zoo.cfg": "dynamicConfigFile=x\n"})
+    config = Path(host.config_dir)
+    real = config.rename(config.with_name("unpacked"))
+    config.symlink_to(real)
+    either.fence("r1", 2)
+    either.write_list(f"{real}/zoo.cfg.dynamic.1", "server.1=after\n", "r1", 2)
+    assert (config / "zoo.cfg.dynamic.1").read_text() == "server.1=after\n"
+
+
+def test_a_list_is_laid_in_place_of_the_one_before(either: Host, host: InventoryHost) -> None:
+    dynamic = Path(host.config_dir) / "zoo.cfg.dynamic.100000000"
+    put(host.config_dir, {dynamic.name: "server.1=before\n", "zoo.cfg": "dynamicConfigFile=x\n"})
+    dynamic.chmod(0o640)
+    either.fence("r1", 2)
+    for _ in range(2):
+        either.write_list(str(dynamic), "server.1=after\n", "r1", 2)
+        assert dynamic.read_text() == "server.1=after\n"
+    assert dynamic.stat().st_mode & 0o777 == 0o640
+    assert {p.name for p in Path(host.config_dir).iterdir()} == {dynamic.name, "zoo.cfg"}, "nothing unfinished is left"
+    with pytest.raises(InterruptedRun, match="taken over"):
+        either.write_list(str(dynamic), "server.1=late\n", "r1", 1)
+    with pytest.raises(BusyError, match="run r1 is unfinished"):
+        either.write_list(str(dynamic), "server.1=other\n", "r2")
+    outside = Path(host.config_dir).with_name("outside")
+    outside.write_text("kept")
+    with pytest.raises(NotHealthyError, match="not in the folder of zoo"):
+        either.write_list(str(outside), "server.1=late\n", "r1", 2)
+    assert outside.read_text() == "kept"
+    for elsewhere in (f"{host.config_dir}/../x", "zoo.cfg.dynamic.100000000", f"{host.config_dir}/.."):
+        with pytest.raises(BadInput, match="no file in"):
+            either.write_list(elsewhere, "server.1=late\n", "r1", 2)
+    with pytest.raises(NotHealthyError, match="No such file"):
+        either.write_list(f"{host.config_dir}/zoo.cfg.dynamic.2", "server.1=late\n", "r1", 2)
+    (Path(host.config_dir) / "zoo.cfg.dynamic.3").symlink_to(dynamic)
+    with pytest.raises(NotHealthyError, match="is not a file"):
+        either.write_list(f"{host.config_dir}/zoo.cfg.dynamic.3", "server.1=late\n", "r1", 2)
+    assert dynamic.read_text() == "server.1=after\n"
+
+
+def test_a_member_s_files_are_replaced_and_put_back(either: Host, host: InventoryHost) -> None:
+    folder = Path(host.config_dir)
+    before = {"zoo.cfg": "tickTime=2000\ndynamicConfigFile=/old.1\nclientPort=1\n", "jvm_flags": "-Xmx1g\n"}
+    put(host.config_dir, before)
+    (folder / "jvm_flags").chmod(0o640)
+    either.fence("r1", 2)
+    assert either.put_back("r1", 2) is False, "nothing was laid"
+    new = {"zoo.cfg": "tickTime=3000\ndynamicConfigFile=/old.1\n", "jvm_flags": "-Xmx2g\n", "logback.xml": "<x/>"}
+    for _ in range(2):  # again, as after a crash: what was there first is what is kept
+        either.replace_files(new, "r1", 2)
+        assert {p.name: p.read_text() for p in folder.iterdir()} == new
+    assert (folder / "jvm_flags").stat().st_mode & 0o777 == 0o640
+    assert (folder / "logback.xml").stat().st_mode & 0o777 == 0o600
+    # meanwhile the server took another list, and wrote so
+    put(host.config_dir, {"zoo.cfg": "dynamicConfigFile=/new.2\ntickTime=3000\n"})
+    assert either.put_back("r1", 2) is True
+    back = {p.name: p.read_text() for p in folder.iterdir()}
+    assert back == {**before, "zoo.cfg": before["zoo.cfg"].replace("/old.1", "/new.2")}
+    assert either.put_back("r1", 2) is False
+    assert (folder / "jvm_flags").stat().st_mode & 0o777 == 0o640
+
+
+@pytest.fixture
+def own_disk(host: InventoryHost) -> Iterator[Callable[[], None]]:
+    """The folder of its files is a disk of its own, which is read-only once this is called."""
+    folder = Path(host.config_dir)
+
+    def read_only() -> None:
+        subprocess.run(["mount", "-o", "remount,ro", folder], check=True)
+
+    folder.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], check=True)
+    try:
+        yield read_only
+    finally:
+        subprocess.run(["umount", folder], check=True)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="to mount takes root")
+def test_what_is_as_it_was_needs_no_disk_that_can_be_written(
+    own_disk: Callable[[], None], either: Host, host: InventoryHost
+) -> None:
+    """To lay them failed halfway, and its server is to be started on what lies there."""
+    before = {"zoo.cfg": "tickTime=2000\ndynamicConfigFile=/old.1\n", "jvm_flags": "-Xmx1g\n"}
+    put(host.config_dir, before)
+    either.fence("r1")
+    either.replace_files({**before, "zoo.cfg": "tickTime=3000\n"}, "r1")
+    put(host.config_dir, before)
+    own_disk()
+    assert either.put_back("r1") is True
+    assert {p.name: p.read_text() for p in Path(host.config_dir).iterdir()} == before
+    with pytest.raises(NotHealthyError, match=r"cannot be written.*"):
+        either.check_files({"zoo.cfg": "tickTime=3000\n"}, "r1")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="to give files away takes root")
+def test_a_file_that_is_replaced_stays_its_owner_s(either: Host, host: InventoryHost) -> None:
+    """zkprov may be root, and the server somebody who must read it."""
+    nobody, folder = 65534, Path(host.config_dir)
+    put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
+    for path in (folder, folder / "zoo.cfg"):
+        os.chown(path, nobody, nobody)
+    (folder / "zoo.cfg").chmod(0o600)
+    either.fence("r1")
+    either.replace_files({"zoo.cfg": "tickTime=3000\n", "jvm_flags": "-Xmx1g\n"}, "r1")
+    assert {p.stat().st_uid for p in folder.iterdir()} == {nobody}
+    assert either.has_replaced_files("r1") and either.put_back("r1")
+    assert [(p.name, p.stat().st_uid, p.stat().st_mode & 0o777) for p in folder.iterdir()] == [
+        ("zoo.cfg", nobody, 0o600)
+    ]
+
+
+def test_what_was_replaced_is_dropped_once_it_is_not_needed(either: Host, host: InventoryHost) -> None:
+    """It may hold passwords."""
+    put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
+    either.fence("r1")
+    assert not either.has_replaced_files("r1")
+    either.drop_replaced_files("r1")
+    either.replace_files({"zoo.cfg": "tickTime=3000\n"}, "r1")
+    assert either.has_replaced_files("r1") and not either.has_replaced_files("r2")
+    either.drop_replaced_files("r1")
+    assert not either.has_replaced_files("r1") and not either.put_back("r1")
+    assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=3000\n"
+    control = Path(host.config_dir).parents[1] / "control" / "zk1"
+    kept = [*control.glob("before-*"), *Path(f"{host.config_dir}.zkprov").glob("before-*")]
+    assert kept == []
+
+
+def test_files_are_checked_before_a_server_is_stopped_for_them(either: Host, host: InventoryHost) -> None:
+    put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
+    either.fence("r1", 1)
+    either.check_files({"zoo.cfg": "x", "jvm_flags": "x"}, "r1", 1)
+    (Path(host.config_dir) / "jvm_flags").mkdir()
+    with pytest.raises(NotHealthyError, match="is not a file"):
+        either.check_files({"zoo.cfg": "x", "jvm_flags": "x"}, "r1", 1)
+    with pytest.raises(InterruptedRun, match="taken over"):
+        either.check_files({"zoo.cfg": "x"}, "r1", 0)
+    assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=2000\n"
+
+
+def test_what_is_not_to_be_replaced_is_not(either: Host, host: InventoryHost) -> None:
+    put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
+    link = Path(host.config_dir) / "jvm_flags"
+    link.symlink_to(Path(host.config_dir) / "zoo.cfg")
+    either.fence("r1", 2)
+    for name in ("myid", "initialize", "zoo.cfg.dynamic", "zoo.cfg.dynamic.100000000", "../zoo.cfg", "a/b", ""):
+        with pytest.raises(BadInput):
+            either.replace_files({name: "x"}, "r1", 2)
+    with pytest.raises(NotHealthyError, match="is a link"):
+        either.replace_files({"jvm_flags": "x"}, "r1", 2)
+    with pytest.raises(InterruptedRun, match="taken over"):
+        either.replace_files({"zoo.cfg": "late\n"}, "r1", 1)
+    with pytest.raises(InterruptedRun, match="taken over"):
+        either.put_back("r1", 1)
+    with pytest.raises(BusyError, match="run r1 is unfinished"):
+        either.replace_files({"zoo.cfg": "other\n"}, "r2")
+    assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=2000\n"
+
+
+@pytest.fixture
+def own_zoo_cfg(host: InventoryHost) -> Path:
+    """A zoo.cfg that the operator wrote, with a list in it."""
+    place = Path(host.config_dir) / "zoo.cfg"
+    place.parent.mkdir(parents=True)
+    place.write_bytes(OWN)
+    place.chmod(0o640)
+    return place
+
+
+def test_lines_of_a_zoo_cfg_are_changed_and_put_back(either: Host, own_zoo_cfg: Path) -> None:
+    """Byte for byte but for these lines, however often it is done; the rights stay."""
+    either.fence("r1")
+    assert either.edit_zoo_cfg(WANTED, "r1") is True
+    now = OWN.replace(b"reconfigEnabled=false", b"reconfigEnabled=true") + b"\r\nstandaloneEnabled=false\r\n"
+    assert own_zoo_cfg.read_bytes() == now and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
+    assert either.edit_zoo_cfg(WANTED, "r1") is False
+    # what is kept is what was there before the run's first edit
+    assert either.edit_zoo_cfg({"db.autocreate": "false"}, "r1") is True
+    assert either.has_replaced_files("r1")
+    assert either.put_back("r1", running=True) is True
+    assert own_zoo_cfg.read_bytes() == OWN and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
+    assert not either.has_replaced_files("r1") and either.put_back("r1", running=True) is False
+
+
+def test_a_zoo_cfg_whose_list_has_a_version_since_is_not_put_back(either: Host, own_zoo_cfg: Path) -> None:
+    either.fence("r1")
+    either.edit_zoo_cfg(WANTED, "r1")
+    # as ZooKeeper writes it, once the list has a version
+    own_zoo_cfg.write_bytes(
+        now := b"tickTime=2000\nreconfigEnabled=true\ndynamicConfigFile=/x/zoo.cfg.dynamic.200000000\n"
+    )
+    assert either.put_back("r1", running=True) is True
+    assert own_zoo_cfg.read_bytes() == now
+
+
+@pytest.mark.parametrize("kind", ["a link", "a folder", "nothing", "no properties"])
+def test_a_zoo_cfg_that_is_not_to_be_edited_is_not(either: Host, own_zoo_cfg: Path, kind: str) -> None:
+    either.fence("r1")
+    own_zoo_cfg.unlink()
+    aside = own_zoo_cfg.with_name("own.cfg")
+    aside.write_bytes(OWN)
+    if kind == "a link":
+        own_zoo_cfg.symlink_to(aside)
+    elif kind == "a folder":
+        own_zoo_cfg.mkdir()
+    elif kind == "no properties":
+        own_zoo_cfg.write_bytes(b"x=\\u12\n")
+    with pytest.raises(BadInput if kind == "no properties" else NotHealthyError) as refused:
+        either.edit_zoo_cfg(WANTED, "r1")
+    assert "zoo.cfg" in str(refused.value)
+    assert aside.read_bytes() == OWN and not either.has_replaced_files("r1")
+
+
+def test_only_who_has_the_host_edits(either: Host, own_zoo_cfg: Path) -> None:
+    either.fence("r1", 1)
+    with pytest.raises(BusyError):
+        either.edit_zoo_cfg(WANTED, "r2")
+    with pytest.raises(InterruptedRun):
+        either.edit_zoo_cfg(WANTED, "r1", 0)
+    assert own_zoo_cfg.read_bytes() == OWN
+
+
+def test_who_else_writes_at_this_moment_is_not_written_over(
+    remote: AnsibleHost, own_zoo_cfg: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    remote.fence("r1")
+    acts = remote._run_act
+
+    def slowly(kind: str, **arguments: Any) -> Any:
+        if kind == "edit_zoo_cfg":
+            own_zoo_cfg.write_bytes(b"tickTime=1\n")
+        return acts(kind, **arguments)
+
+    monkeypatch.setattr(remote, "_run_act", slowly)
+    with pytest.raises(NotHealthyError, match="changed by another program at the same time"):
+        remote.edit_zoo_cfg(WANTED, "r1")
+    assert own_zoo_cfg.read_bytes() == b"tickTime=1\n"
+
+
+SECRET = {"DigestAuthenticationProvider.superDigest": "super:c4nary"}
+
+
+def test_a_zoo_cfg_that_gets_a_secret_is_closed_and_opened_again(
+    either: Host, host: InventoryHost, own_zoo_cfg: Path
+) -> None:
+    """Also where it was interrupted, and where ZooKeeper has written the file since with the rights of its own umask."""
+    Path(host.data_dir).mkdir()
+    own_zoo_cfg.chmod(0o644)
+    either.fence("r1")
+    either.edit_zoo_cfg(WANTED, "r1")
+    assert own_zoo_cfg.stat().st_mode & 0o777 == 0o644, "it got no secret"
+    for _ in range(2):
+        either.edit_zoo_cfg({**WANTED, **SECRET}, "r1")
+        assert b"c4nary" in own_zoo_cfg.read_bytes() and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
+        own_zoo_cfg.chmod(0o644)
+    assert either.put_back("r1", running=True) is True
+    assert own_zoo_cfg.read_bytes() == OWN and own_zoo_cfg.stat().st_mode & 0o777 == 0o644
+
+
+def test_a_file_that_keeps_its_secret_stays_closed(either: Host, host: InventoryHost, own_zoo_cfg: Path) -> None:
+    Path(host.data_dir).mkdir()
+    own_zoo_cfg.chmod(0o644)
+    either.fence("r1")
+    either.edit_zoo_cfg({**WANTED, **SECRET}, "r1")
+    own_zoo_cfg.write_bytes(own_zoo_cfg.read_bytes() + b"dynamicConfigFile=/x/zoo.cfg.dynamic.200000000\n")
+    assert either.put_back("r1", running=True) is True
+    assert b"c4nary" in own_zoo_cfg.read_bytes() and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
+
+
+def test_other_files_with_secrets_are_closed(either: Host, host: InventoryHost) -> None:
+    put(host.config_dir, {"jaas.conf": "", "jvm_flags": ""})
+    Path(host.data_dir).mkdir()
+    for name in ("jaas.conf", "jvm_flags"):
+        (Path(host.config_dir) / name).chmod(0o644)
+    either.fence("r1")
+    either.replace_files({"jaas.conf": 'Server { x.Login required user_a="c4nary"; };', "jvm_flags": "-Xmx1g\n"}, "r1")
+    rights = {p.name: p.stat().st_mode & 0o777 for p in Path(host.config_dir).iterdir()}
+    assert rights == {"jaas.conf": 0o640, "jvm_flags": 0o644}
+
+
+class TestClosed:
+    """Who the server is decides how a file is closed. `found`: of the file."""
+
+    @staticmethod
+    def found(uid: int, gid: int, mode: int) -> os.stat_result:
+        return os.stat_result((mode, 0, 0, 1, uid, gid, 0, 0, 0, 0))
+
+    def test_its_owner_is_the_server(self) -> None:
+        assert private_files.closed(self.found(5001, 5002, 0o644), 5001, 5001) == (5002, 0o640)
+
+    def test_the_server_reads_it_by_its_group(self) -> None:
+        assert private_files.closed(self.found(0, 5001, 0o644), 5001, 5001) == (5001, 0o640)
+
+    def test_the_server_was_one_of_the_others(self) -> None:
+        assert private_files.closed(self.found(0, 0, 0o664), 5001, 5001) == (5001, 0o640)
+
+    @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
+    def test_the_folder_that_the_server_writes_in_is_closed(self, tmp_path: Path) -> None:
+        folder, file = tmp_path / "conf", tmp_path / "conf" / "zoo.cfg"
+        put(str(folder), {"zoo.cfg": "tickTime=2000\n"})
+        folder.chmod(0o755)
+        file.chmod(0o644)
+        os.chown(folder, 5001, 5001)
+        kept = str(tmp_path / "kept")
+        assert private_files.close(kept, [str(file)], ["password"], [str(folder)])
+        assert (folder.stat().st_mode & 0o777, file.stat().st_mode & 0o777) == (0o750, 0o640)
+        assert (file.stat().st_uid, file.stat().st_gid) == (0, 5001), "root's file, which the server reads by its group"
+        private_files.reopen(private_files.noted(kept))
+        assert (folder.stat().st_mode & 0o777, file.stat().st_mode & 0o777) == (0o755, 0o644)
+        assert file.stat().st_gid == 0
+
+    def test_no_link_is_followed(self, tmp_path: Path) -> None:
+        put(str(tmp_path), {"other": "x"})
+        (tmp_path / "other").chmod(0o644)
+        (tmp_path / "zoo.cfg").symlink_to(tmp_path / "other")
+        (tmp_path / "hard").hardlink_to(tmp_path / "other")
+        for name in ("zoo.cfg", "hard"):
+            private_files.close(str(tmp_path / "kept"), [str(tmp_path / name)], [], [str(tmp_path)])
+        assert (tmp_path / "other").stat().st_mode & 0o777 == 0o644

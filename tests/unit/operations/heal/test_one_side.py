@@ -1,0 +1,34 @@
+"""What is "nothing to heal", and what only looks like it."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from tests.support.surveys import healthy
+from zkprov.checks.health import Health, check_health
+from zkprov.checks.incidents.recognize import Incident, IncidentFindings, Shape, incidents_gate
+from zkprov.checks.verdict import Evidence, Purpose
+from zkprov.model.errors import NotHealthyError
+from zkprov.operations.heal.request import one_side
+
+
+def showing(found: IncidentFindings) -> Health:
+    health = check_health(healthy(3).survey)
+    gates = tuple(incidents_gate(found, Purpose.LOOK) if g.gate == "no incident" else g for g in health.gates)
+    return msgspec.structs.replace(health, gates=gates, incidents=found.incidents)
+
+
+def test_a_healthy_ensemble_is_one_side() -> None:
+    assert one_side(check_health(healthy(3).survey))
+
+
+def test_a_leader_that_cannot_commit_is_not_nothing() -> None:
+    stuck = Incident(Shape.CANNOT_COMMIT, "leader 3 commits nothing", next=("look at its disk", "stop it"))
+    with pytest.raises(NotHealthyError, match="commits nothing; there is no other side to fence") as told:
+        one_side(showing(IncidentFindings((stuck,))))
+    assert told.value.remedy == "look at its disk\nstop it"
+
+
+def test_what_is_suspected_is_looked_at_again() -> None:
+    assert not one_side(showing(IncidentFindings(suspected=(Evidence("zk1", "may have lost its history"),))))

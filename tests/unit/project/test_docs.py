@@ -1,0 +1,216 @@
+"""The documentation as it is built: strictly, whole, and of no other host."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from html.parser import HTMLParser
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from manual import variables
+from tests.support.surveys import healthy
+from zkprov.cli import man_page, zkprov
+from zkprov.inventory.host_variables import VARIABLES
+from zkprov.model.release.release import TABLE, Release
+from zkprov.plan.plan import FORMAT as PLAN_FORMAT
+from zkprov.reports.documents import status_document
+from zkprov.reports.monitoring import metrics
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+class Page(HTMLParser):
+    """`loaded`: what a browser fetches for it; `text`: what a person reads."""
+
+    def __init__(self, html: str) -> None:
+        super().__init__()
+        self.loaded: list[str] = []
+        self.text = ""
+        self.feed(html)
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        given = {name: value or "" for name, value in attrs}
+        if tag == "link" and not {"next", "prev", "canonical"} & {*given.get("rel", "").split()}:
+            self.loaded.append(given.get("href", ""))
+        self.loaded += [given[name] for name in ("src", "srcset", "data", "poster") if name in given and tag != "a"]
+
+    def handle_data(self, data: str) -> None:
+        self.text += data
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Path:
+    command = [sys.executable, "-m", "mkdocs", "build", "--strict", "-q", "--site-dir", str(tmp_path / "site")]
+    environment = {**os.environ, "NO_MKDOCS_2_WARNING": "1"}
+    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return tmp_path / "site"
+
+
+def test_the_documentation_is_whole(site: Path) -> None:
+    """One test, since building takes seconds."""
+    no_page_needs_another_host(site)
+    every_command_and_option_has_its_place(site)
+    every_variable_has_its_place(site)
+    every_problem_of_a_release_has_its_place(site)
+
+
+def test_the_page_about_adopting_names_the_oldest_releases_for_changes() -> None:
+    oldest = {
+        re.search(r"need (\S+)", Release.parse(f"{line}.0").least_advice)[1]
+        for line in ("3.5", "3.6", "3.7", "3.8", "3.9")
+    }
+    sentence = (ROOT / "docs" / "adopting.md").read_text().partition("older than")[2].partition("also name")[0]
+    assert all(one in sentence for one in oldest)
+
+
+def test_the_readme_names_the_oldest_releases_for_changes() -> None:
+    sentence = (ROOT / "README.md").read_text().partition("changes of members need")[2].partition("release line")[0]
+    assert re.findall(r"\d+\.\d+\.\d+", sentence) == [str(line.membership) for line in TABLE.lines if line.membership]
+
+
+def test_every_format_of_plans_has_its_first_commit() -> None:
+    table = (ROOT / "docs/reference.md").read_text().partition("## Stored formats")[2]
+    formats = re.findall(r"^\| [^|]*\bplans\b[^|]* \| (\d+) \| `[0-9a-f]{8}` \|$", table, re.MULTILINE)
+    assert [int(number) for number in formats] == list(range(1, PLAN_FORMAT + 1))
+
+
+def page(site: Path, name: str) -> Page:
+    return Page((site / name / "index.html").read_text())
+
+
+def squeezed(text: str) -> str:
+    return re.sub(r"\s+", " ", text)
+
+
+def no_page_needs_another_host(site: Path) -> None:
+    pages = list(site.rglob("*.html"))
+    assert len(pages) > 50
+    for path in pages:
+        abroad = [address for address in Page(path.read_text()).loaded if re.match(r"(\w+:)?//", address)]
+        assert not abroad, (path, abroad)
+    for path in site.rglob("*.css"):
+        assert not re.search(r"(@import|url\()\s*[\"']?(https?:)?//", path.read_text()), path
+    assert (site / "search/search_index.json").is_file()
+
+
+def every_command_and_option_has_its_place(site: Path) -> None:
+    for command in man_page.commands():
+        told = page(site, "/".join(("commands", *command.path[:1])))
+        assert squeezed(command.usage) in squeezed(told.text), command.name
+        for option, text in command.options:
+            assert squeezed(option) in squeezed(told.text), (command.name, option)
+            assert squeezed(text.replace("`", "")) in squeezed(told.text), (command.name, option)
+
+
+def every_variable_has_its_place(site: Path) -> None:
+    told = page(site, "variables").text
+    assert not [name for name in VARIABLES if name not in told]
+    rows = {v.name: v for _, of in variables.variables() for v in of}
+    assert rows["zkprov_client_port"].default == "`2181`" and rows["zkprov_tunnel"].default == "`false`"
+    assert rows["zkprov_key_store"].default == "none" and rows["zkprov_role"].default == "`participant`"
+    assert all(row.kind and row.meaning for row in rows.values())
+
+
+def every_problem_of_a_release_has_its_place(site: Path) -> None:
+    told = squeezed(page(site, "releases").text)
+    assert not [problem for problem in TABLE.problems if problem.what not in told]
+
+
+def test_no_variable_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(variables.host_variables, "VARIABLES", VARIABLES | {"zkprov_new"})
+    with pytest.raises(KeyError, match="zkprov_new"):
+        list(variables.variables())
+
+
+def test_no_page_names_a_variable_that_there_is_not() -> None:
+    more = {"zkprov_start", "zkprov_phase", "zkprov_backup_name", "zkprov_host"}  # of plays, and of names cut short
+    playbooks = (ROOT / "playbooks/roles/zkprov/defaults/main.yml").read_text()
+    figures = metrics(status_document(healthy(3).health()), 0.0).decode()
+    more |= set(re.findall(r"^# TYPE (\w+)", figures, re.MULTILINE))
+    known = VARIABLES | more | set(re.findall(r"^(zkprov_\w+):", playbooks, re.MULTILINE))
+    for path in [*(ROOT / "docs").glob("*.md"), ROOT / "README.md"]:
+        named = set(re.findall(r"\bzkprov_[a-z0-9_]*[a-z0-9]\b", path.read_text()))
+        assert named <= known, (path.name, named - known)
+
+
+@pytest.mark.parametrize("number", range(1, 16))
+def test_every_rule_has_its_reason_and_source(number: int) -> None:
+    section = re.search(
+        rf"^## R{number}: [^\n]+\n(.*?)(?=^## |\Z)", (ROOT / "docs/rules.md").read_text(), re.DOTALL | re.MULTILINE
+    )
+    assert section
+    text = squeezed(section[1])
+    assert re.search(r"\*Why\.\* .{60}", text), "the reason"
+    assert re.search(r"\*Source\.\* .*(measured|read|documentation|ZOOKEEPER-\d+|brute force)", text), "the source"
+
+
+def test_commands_that_pages_show_exist() -> None:
+    """Of each `zkprov …` in a block or in backticks the words are commands, and the options theirs."""
+    known = {
+        command.path: {o for option, _ in command.options for o in OPTION.findall(option)}
+        for command in man_page.commands()
+    }
+    seen = 0
+    for path in [*(ROOT / "docs").glob("*.md"), ROOT / "README.md"]:
+        for line in re.findall(r"(?:^|[`$(| ])zkprov ((?:[a-z-]+|-i|-E)\b[^`#\n]*)", code(path.read_text())):
+            words = re.split(r"\s{2,}|[;|&)]", line)[0].split()
+            while words[:1] in (["-i"], ["-E"]):
+                words = words[2:]
+            words = [word.rstrip(":,.") for word in words]
+            name = max((tuple(words[:n]) for n in range(3) if tuple(words[:n]) in known), key=len)
+            if words and not words[0].startswith("-"):
+                assert name, f"{path.name}: zkprov {line}"
+            # `plan $CHANGE`: of all that may stand there
+            own = known[()].union(*(options for of, options in known.items() if of[: len(name)] == name))
+            used = {word for word in words if OPTION.fullmatch(word)}
+            assert used <= own, f"{path.name}: zkprov {line}: {used - own}"
+            seen += 1
+    assert seen > 150
+
+
+OPTION = re.compile(r"--[a-z][\w-]*")
+
+
+def test_exit_codes_are_told_alike() -> None:
+    told = dict(re.findall(r"^\| (\d+) \| ([^|]*) \|", (ROOT / "docs/reference.md").read_text(), re.MULTILINE))
+    overview = CliRunner().invoke(zkprov, ["--help"]).output.partition("Exit codes:")[2]
+    for number, text in man_page.EXIT_CODES.items():
+        if number < 10:
+            assert text[:20].lower() == told[str(number)][:20].lower(), number
+            assert f"{number} " in overview
+
+
+def test_every_variable_of_the_environment_is_told() -> None:
+    files = [path for path in (ROOT / "zkprov").rglob("*.py") if "remote" not in path.parts]
+    read = {name for path in files for name in re.findall(r"\b(?:ZKPROV|XDG)_[A-Z_]+", path.read_text())}
+    ours = {"ZKPROV_VALUES", "ZKPROV_LOG_PIPE", "ZKPROV_PLAY", "ZKPROV_HOST", "ZKPROV_PHASE", "ZKPROV_RUN"}
+    assert read - ours == set(man_page.ENVIRONMENT)
+
+
+def code(text: str) -> str:
+    """Blocks and what stands in backticks, a line each, without comments."""
+    blocks = re.findall(r"^```[^\n]*\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+    rest = re.sub(r"^```.*?^```", "", text, flags=re.DOTALL | re.MULTILINE)
+    return re.sub(r"\s#\s.*", "", "\n".join([*map(without_output, blocks), *re.findall(r"`[^`\n]+`", rest)]))
+
+
+def without_output(block: str) -> str:
+    """Of a block with `$ ` commands, only those, their continuations, and the suggestions after `next`."""
+    if not re.search(r"^\$ ", block, re.MULTILINE):
+        return block
+    command = r"^\$ (?:.*\\\n)*.*"
+    suggestion = r"^ *next\b.*(?:\n {6,}\S.*)*"
+    return "\n".join(re.findall(f"{command}|{suggestion}", block, re.MULTILINE))
+
+
+def test_output_is_not_taken_for_a_command() -> None:
+    kept = ["$ zkprov status \\", "  --all", "next     bring zk2 back", "         zkprov restart"]
+    block = "\n".join([*kept[:2], "no ledger: zkprov never changed it", *kept[2:], "zkprov has ended"])
+    assert without_output(block).splitlines() == kept
+    assert without_output("zkprov status\n") == "zkprov status\n"

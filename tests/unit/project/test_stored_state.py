@@ -1,0 +1,74 @@
+"""What the first released version, commit 77e3139, has stored still opens. `tests/stored/77e3139` was written by that version in a lab."""
+
+from __future__ import annotations
+
+import gzip
+import json
+from pathlib import Path
+
+import msgspec
+import pytest
+from click.testing import CliRunner
+
+from zkprov.cli import zkprov
+from zkprov.engine.admission.staleness import same_own_files
+from zkprov.engine.journal.plan_file import load_plan
+from zkprov.ensemble.ledger.store import RunDocument
+from zkprov.hosts.own_files import own_files_digest
+from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
+from zkprov.remote.backup_folder import manifest
+
+STORED = Path(__file__).parents[2] / "stored/77e3139"
+
+
+def said(*arguments: str) -> str:
+    done = CliRunner().invoke(zkprov, arguments)
+    assert done.exit_code == 0, done.output
+    return done.output
+
+
+@pytest.fixture
+def journal(tmp_path: Path) -> str:
+    return unpacked("journal.db", tmp_path)
+
+
+def unpacked(name: str, folder: Path) -> str:
+    file = folder / name
+    file.write_bytes(gzip.decompress((STORED / f"{name}.gz").read_bytes()))
+    return str(file)
+
+
+def test_the_journal_with_a_killed_run(journal: str) -> None:
+    (run,) = json.loads(said("--journal", journal, "history", "--output", "json"))
+    assert (run["kind"], run["state"], run["who"]) == ("restart", "running", "ann@desk")
+    report = said("--journal", journal, "report", run["id"])
+    assert "restart zk1" in report and "running" in report
+
+
+def test_the_record_of_a_runbook(journal: str) -> None:
+    (run,) = json.loads(said("--journal", journal, "runbook", "status", "--output", "json"))
+    assert (run["runbook"], run["state"], len(run["steps"])) == ("weekly-restart", "stopped", 3)
+
+
+def test_the_dead_letters(tmp_path: Path) -> None:
+    shown = said("salvage", "show", unpacked("dead-letters", tmp_path))
+    assert "/orders/7" in shown and "created only there" in shown
+
+
+def test_a_plan_file_and_the_run_in_the_ledger() -> None:
+    run = json.loads((STORED / "znode-run.json").read_bytes())
+    kept = msgspec.json.decode((STORED / "znode-run.json").read_bytes(), type=RunDocument)
+    assert (kept.run, kept.head, kept.plan.kind) == (run["run"], run["head"], "restart")
+    for plan in (load_plan(STORED / "plan.json"), kept.plan):
+        assert same_own_files(plan.templates_digest, own_files_digest(None, None))
+
+
+def test_the_members_in_the_ledger() -> None:
+    member = decode((STORED / "znode-member.json").read_bytes(), MemberDocument, "/zkprov/members/1")
+    assert member.seasoned and member.disk
+    assert decode((STORED / "znode-ensemble.json").read_bytes(), EnsembleDocument, "/zkprov/ensemble").uuid
+
+
+def test_the_manifest_of_a_backup() -> None:
+    found = manifest(str(STORED), "backup-manifest.json")
+    assert found and found["files"]

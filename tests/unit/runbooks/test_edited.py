@@ -1,0 +1,67 @@
+"""A runbook that is edited between two windows: what stops its run, and what does not."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from tests.unit.runbooks.test_resumed import HOUR, Stand, opens
+from tests.unit.runbooks.test_runs import WINDOW, steps
+from zkprov.model.errors import StaleError
+from zkprov.runbooks.record import State
+from zkprov.runbooks.select_run import _digest_of_bytes, digest_of
+
+
+@pytest.fixture
+def stand(tmp_path):
+    made = Stand(tmp_path)
+    made.clock.at = opens(0)
+    yield made
+    made.records.journal.close()
+
+
+class TestChanged:
+    """Between two windows."""
+
+    TEXT = steps("{name: a, wait: {for: 50m}}", "{name: b, wait: {for: 20m}}", top=WINDOW)
+
+    def rests(self, stand):
+        first = stand.go(self.TEXT, scheduled=True)
+        assert first is not None and first.state is State.RESTING
+        stand.clock.at = opens(1)
+
+    @pytest.mark.parametrize(
+        "change",
+        [
+            lambda text: text + "\n# a comment\n",
+            lambda text: text.replace("for: 20m", 'for:   "20m"'),
+            lambda text: text.replace("{name: b, wait: {for: 20m}}", "{wait: {for: 20m}, name: b}"),
+            lambda text: text.replace("length: 1h", "length: 2h"),
+            lambda text: "notify: {command: ['true']}\n" + text,
+        ],
+        ids=["comment", "quotes", "order", "window", "notify"],
+    )
+    def test_what_is_no_other_step_does_not_stop_it(self, stand, change):
+        self.rests(stand)
+        ended = stand.go(change(self.TEXT), scheduled=True)
+        assert ended is not None and ended.state is State.DONE
+
+    def test_a_record_of_an_older_release_continues(self, stand):
+        self.rests(stand)
+        book = stand.book(self.TEXT)
+        old = msgspec.structs.replace(stand.records.all()[0], digest=_digest_of_bytes(book))
+        assert old.digest != digest_of(book)
+        stand.records.keep(old)
+        assert stand.go(self.TEXT, scheduled=True).state is State.DONE
+
+    def test_other_steps_stop_it_with_what_to_do_already_by_day(self, stand):
+        self.rests(stand)
+        other = self.TEXT.replace("20m", "21m")
+        for at in (opens(1), opens(1) - HOUR):
+            stand.clock.at = at
+            with pytest.raises(StaleError, match=r"has changed since this run began .*at step 2 of 2: b") as caught:
+                stand.go(other, scheduled=True)
+            assert "runbook run r.yml -i hosts -E kafka --anew --scheduled" in caught.value.remedy
+        assert stand.go(other, scheduled=True, anew=True) is None, "given up by day, and begun in the next window"
+        stand.clock.at = opens(1)
+        assert stand.go(other, scheduled=True).steps[0].outcome == "done"

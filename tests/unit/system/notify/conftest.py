@@ -1,0 +1,1 @@
+from tests.support.receivers import hook_fixture  # noqa: F401

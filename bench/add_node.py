@@ -24,9 +24,11 @@ from typing import NamedTuple
 
 from kazoo.client import KazooClient
 
-SAMPLES, INTERVAL_S = 3, 0.5
+SAMPLES = 3
+INTERVAL_S = 0.5
 SAMPLING_S = (SAMPLES - 1) * INTERVAL_S
-GAPS, MEMORY_MB = 2, 120
+GAPS = 2
+MEMORY_MB = 120
 
 
 class Load:
@@ -40,7 +42,8 @@ class Load:
         self._client.start()
         self._client.ensure_path("/bench")
         self._stop = threading.Event()
-        self.longest, self.written = 0.0, 0
+        self.longest = 0.0
+        self.written = 0
         self._thread = threading.Thread(target=self._write)
 
     def _write(self) -> None:
@@ -49,7 +52,8 @@ class Load:
             with contextlib.suppress(Exception):
                 self._client.set("/bench", b"x")
                 now = time.monotonic()
-                self.longest, last = max(self.longest, now - last), now
+                self.longest = max(self.longest, now - last)
+                last = now
                 self.written += 1
             self._stop.wait(0.01)
 
@@ -202,11 +206,14 @@ def main() -> int:
                     with Load(made.connect) as load:
                         found = way(made)
                     figures[name].append(Figures(*found, load.longest, epoch(made) - before))
-    script_s, ours = [f.run for f in figures["script"]], figures["zkprov"]
+    script_s = [f.run for f in figures["script"]]
+    ours = figures["zkprov"]
     beyond = [f.run - SAMPLING_S for f in ours]
     without = [f.run - SAMPLING_S - f.last_look for f in ours]
-    ratio, gaps = over(beyond, script_s), over([f.gap for f in ours], [f.gap for f in figures["script"]])
-    memory, elections = max(f.memory for f in ours), sum(f.elections for f in ours)
+    ratio = over(beyond, script_s)
+    gaps = over([f.gap for f in ours], [f.gap for f in figures["script"]])
+    memory = max(f.memory for f in ours)
+    elections = sum(f.elections for f in ours)
     print(f"bare script, s:                    {spread(script_s)}")
     print(f"zkprov's run less the pauses, s:   {spread(beyond)}   ratio of medians {ratio:.2f}")
     print(f"zkprov's run less the samples, s:  {spread(without)}   ratio of medians {over(without, script_s):.2f}")
@@ -224,7 +231,9 @@ def over(ones: list[float], others: list[float]) -> float:
 
 
 def spread(values: list[float], digits: int = 2) -> str:
-    low, mid, high = min(values), statistics.median(values), max(values)
+    low = min(values)
+    mid = statistics.median(values)
+    high = max(values)
     return f"{low:.{digits}f} / {mid:.{digits}f} / {high:.{digits}f}"
 
 

@@ -25,7 +25,8 @@ from zkprov.lab.busy.record import SHORTEST_PAUSE_S
 from zkprov.lab.lab import Lab
 
 SIZES = (100_000, 1_000_000)
-ADD_RATIO, ADD_RATIO_FROM_ZNODES = 1.25, 1_000_000
+ADD_RATIO = 1.25
+ADD_RATIO_FROM_ZNODES = 1_000_000
 MEMORY_MB = 100
 _MEASURE = """
 import resource, subprocess, sys
@@ -114,7 +115,8 @@ def restarted(lab: Lab, rounds: int) -> dict[str, list[Figures]]:
 
 def compare(change: str, found: dict[str, list[Figures]], time_goal: float | None) -> bool:
     """Print least / median / greatest of each figure. Returns whether a goal is missed."""
-    script, ours = found["script"], found["zkprov"]
+    script = found["script"]
+    ours = found["zkprov"]
 
     def print_ratio(label: str, field: str, goal: float | None) -> float:
         bare, own = ([getattr(figures, field) for figures in rows] for rows in (script, ours))

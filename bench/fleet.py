@@ -18,7 +18,8 @@ import tempfile
 import time
 from pathlib import Path
 
-LIMIT_S, LIMIT_MB = 5.0, 300.0
+LIMIT_S = 5.0
+LIMIT_MB = 300.0
 FIRST = 20_000
 """Port of the first stub. Quorum and election ports, on which no stub listens, are above those of the stubs."""
 
@@ -37,7 +38,8 @@ class Stub:
             for i, p in enumerate(ports, 1)
         ]
         members = "\n".join([*lines, "version=100000000"])
-        self.config, self.number = members.encode(), number
+        self.config = members.encode()
+        self.number = number
         srvr = (
             f"Zookeeper version: 3.9.5-1, built on x\nConnections: 1\nZxid: 0x100000002\nMode: {mode}\nNode count: 7\n"
         )

@@ -21,7 +21,9 @@ from tests.hosts.archive import archive
 from tests.hosts.machines import Machines
 from tests.hosts.operator import Operator
 
-FIRST_S, OPEN_S, LONGER_S = 1.3, 0.4, 2.5
+FIRST_S = 1.3
+OPEN_S = 0.4
+LONGER_S = 2.5
 QUICK = ("--yes", "--settle", "0", "--samples", "2", "--sample-interval", "0.2")
 
 
@@ -78,7 +80,8 @@ def main() -> int:
             made.of(5)("bootstrap", *QUICK, timeout_s=600).expect(0)
             command = [sys.executable, "-m", "bench.hosts", "--look", str(made.inventory)]
             took, seen = json.loads(subprocess.run(command, capture_output=True, text=True, check=True).stdout)
-            first, kept = took[0], statistics.median(took[1:])
+            first = took[0]
+            kept = statistics.median(took[1:])
             print(
                 f"survey of five hosts, first contact, s:     {first:.2f}   (goal {FIRST_S:g}; disk and AdminServer of {seen})"
             )

@@ -16,7 +16,8 @@ import time
 
 from bench.add_node import Load, epoch, spread
 
-GAP_S, ASK_S = 0.35, 0.3
+GAP_S = 0.35
+ASK_S = 0.3
 AT_ONCE = {"max_tries": -1, "delay": 0.01, "backoff": 1, "max_jitter": 0}
 """By default, kazoo waits 0.1 s before it tries the next server, then twice as long each time. That
 would be most of the write gap, and is not caused by zkprov.
@@ -79,7 +80,8 @@ def main() -> int:
         os.environ["XDG_STATE_HOME"] = state
         found = [removed(n) for n in range(rounds)]
         looks, whole = asked()
-    gap, again = statistics.median(f[0] for f in found), statistics.median(looks[1:])
+    gap = statistics.median(f[0] for f in found)
+    again = statistics.median(looks[1:])
     print(f"leader removed: longest write gap, s:  {spread([f[0] for f in found])}   (goal {GAP_S:g})")
     print(f"leader removed: whole command, s:      {spread([f[1] for f in found])}   (sampling 2 s)")
     print(f"leader removed: epochs more:           {', '.join(str(f[2]) for f in found)}   (one each: a hand-over)")

@@ -23,13 +23,15 @@ def members(ids: set[int], version: int) -> Members:
 
 def chain(rng: random.Random, voters: int, changes: int) -> list[Members]:
     """Configurations that each differ from the last one by one server, with about the same number of voters."""
-    ids, fresh = set(range(1, voters + 1)), voters + 1
+    ids = set(range(1, voters + 1))
+    fresh = voters + 1
     lists = [members(ids, 1)]
     while len(lists) < changes + 1:
         if len(ids) >= voters:
             ids = ids - {rng.choice(sorted(ids))}
         else:
-            ids, fresh = ids | {fresh}, fresh + 1
+            ids = ids | {fresh}
+            fresh = fresh + 1
         lists.append(members(ids, len(lists) + 1))
     return lists
 
@@ -46,7 +48,8 @@ def history(voters: int, changes: int, adopt: bool) -> Case:
         for n in range(1, len(lists)):
             for i in lists[n].ids - lists[n - 1].ids:
                 acting.setdefault(i, (n - 1, n - 1))
-            old, new = lists[n - 1].voters, lists[n].voters
+            old = lists[n - 1].voters
+            new = lists[n].voters
             everyone = sorted(old | new)
             reached: set[int] = set()
             while 2 * len(reached & old) <= len(old) or 2 * len(reached & new) <= len(new):
@@ -137,7 +140,8 @@ def main() -> int:
     late = 0
     print(f"{'case':<50} {'median':>9} {'worst':>9} {'limit':>8}  {'steps':>7}  verdicts")
     for name, (case, rounds, limit) in CASES.items():
-        times, proofs = [], list[Proof]()
+        times = []
+        proofs = list[Proof]()
         for seed in range(rounds):
             servers = case(random.Random(seed))
             began = time.process_time()  # CPU time, so that other processes do not count

@@ -22,8 +22,10 @@ from zkprov.plan.plan import ROLLING
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind
 
-EVENTS, ROUNDS = 10_000, 5
-LIMIT_S, LIMIT_BYTES = 2.0, 2_000_000
+EVENTS = 10_000
+ROUNDS = 5
+LIMIT_S = 2.0
+LIMIT_BYTES = 2_000_000
 PER_STEP = 50
 
 
@@ -49,9 +51,11 @@ def told(count: int) -> Told:
 def main() -> int:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else EVENTS
     made = told(count)
-    took, by_clock = [], []
+    took = []
+    by_clock = []
     with tempfile.TemporaryDirectory() as folder:
-        page, path = Path(folder) / "page.html", Path(folder) / "journal.db"
+        page = Path(folder) / "page.html"
+        path = Path(folder) / "journal.db"
         journal = Journal(path)
         journal.begin(made.plan, "hosts.yml", "you@here", made.time)
         journal._db.execute("BEGIN")
@@ -64,7 +68,8 @@ def main() -> int:
         # the first start of the drawing library records which fonts there are
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         for _ in range(ROUNDS):
-            began, before = time.perf_counter(), resource.getrusage(resource.RUSAGE_CHILDREN)
+            began = time.perf_counter()
+            before = resource.getrusage(resource.RUSAGE_CHILDREN)
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
             after = resource.getrusage(resource.RUSAGE_CHILDREN)
             took.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)

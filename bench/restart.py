@@ -22,7 +22,9 @@ from pathlib import Path
 from bench.add_node import INTERVAL_S, SAMPLES, SAMPLING_S, Load, epoch, spread, word
 from bench.leaving import AT_ONCE
 
-ANY, FOLLOWERS, TIME = 0.5, 0.35, 1.3
+ANY = 0.5
+FOLLOWERS = 0.35
+TIME = 1.3
 
 
 @contextmanager
@@ -47,7 +49,8 @@ def script(made, only=None) -> tuple[float, float]:
     """
     from zkprov.hosts.local.host import LocalHost
 
-    began, leader = time.monotonic(), leader_of(made)
+    began = time.monotonic()
+    leader = leader_of(made)
     for host in [only] if only else [*(h for h in made.founders if h != leader), leader]:
         local = LocalHost(host)
         local.stop(10)
@@ -102,7 +105,8 @@ def main() -> int:
             ways = [("script", script), ("zkprov", zkprov)]
             for name, way in ways if number % 2 == 0 else reversed(ways):
                 with lab(f"restart{number}{name}", release) as made:
-                    leader, before = leader_of(made), epoch(made)
+                    leader = leader_of(made)
+                    before = epoch(made)
                     rest = ",".join(str(h.client) for h in made.founders if h != leader)
                     with Load(made.connect, AT_ONCE) as anywhere, Load(rest, AT_ONCE) as following:
                         took, whole = way(made)

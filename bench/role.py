@@ -40,11 +40,13 @@ from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
 from tests.hosts.operator import PASSWORD, QUICK, Operator
 
-ADD, RESTART = 1.0, 0.8
+ADD = 1.0
+RESTART = 0.8
 ADMIN = 8080
 HANDOVER_S = 4.0
 """After this time, a handover has ended."""
-MEMBERS, ALL = 4, 5
+MEMBERS = 4
+ALL = 5
 """With three members, the role gets stuck if it restarts the leader first: the other two elect one by their list of three, and are no
 quorum of the new list of four. So neither the former leader nor the new server follows (measured).
 """
@@ -66,7 +68,9 @@ class Bench:
     """Five machines, and both ways to change them."""
 
     def __init__(self, machines: Machines, folder: Path, settle: str) -> None:
-        self.machines, self.folder, self.settle = machines, folder, settle
+        self.machines = machines
+        self.folder = folder
+        self.settle = settle
         self.release = archive()
         self.operator = Operator(machines, self.release, folder)
         self.runs = 0
@@ -136,9 +140,11 @@ class Bench:
 
 def beyond(events: list[dict[str, Any]]) -> float:
     """The seconds in which zkprov repeats healthy surveys, after the first of them, or waits until the ensemble is stable."""
-    seconds, first = 0.0, 0.0
+    seconds = 0.0
+    first = 0.0
     for event in events:
-        now, found = datetime.fromisoformat(event["time"]).timestamp(), event["evidence"]
+        now = datetime.fromisoformat(event["time"]).timestamp()
+        found = event["evidence"]
         if event["kind"] == "step.done" and found["step"].startswith("settle"):
             seconds += found["took_s"]
         elif event["kind"] == "sample":
@@ -204,7 +210,8 @@ def bare_handover(bench: Bench) -> float:
         (n, m) for n, m in enumerate(bench.machines, 1) if b"Mode: leader" in word(2181, b"srvr", m.address)
     )
     followers = [m for m in bench.machines if m is not leader]
-    connect, line = ",".join(f"{m.address}:2181" for m in followers), f"server.{number}={leader.address}:2888:3888"
+    connect = ",".join(f"{m.address}:2181" for m in followers)
+    line = f"server.{number}={leader.address}:2888:3888"
     client = KazooClient(connect, auth_data=[("digest", f"super:{PASSWORD}")])
     with Load(connect, AT_ONCE) as load:
         bench.zkprov("restart", "--only", ",".join(m.name for m in followers), count=ALL)

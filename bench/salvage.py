@@ -20,8 +20,12 @@ from typing import NamedTuple
 
 from tests.support import zookeeper_files as zk
 
-MEGABYTES, ZNODES = 1000, 1_000_000
-SALVAGE_S, SALVAGE_MB, COMPARE_S, COMPARE_MB = 60.0, 300, 60.0, 1000
+MEGABYTES = 1000
+ZNODES = 1_000_000
+SALVAGE_S = 60.0
+SALVAGE_MB = 300
+COMPARE_S = 60.0
+COMPARE_MB = 1000
 E1 = 1 << 32
 ROOT = [zk.node(""), zk.node("/zookeeper"), zk.node("/app")]
 
@@ -32,7 +36,8 @@ def losing(folder: Path, megabytes: int) -> Path:
     Half of the transactions create a znode, the others write one again, and
     none is on the kept side.
     """
-    rng, count = random.Random(1), megabytes * 1000
+    rng = random.Random(1)
+    count = megabytes * 1000
     disk = zk.disk(folder, [], nodes=ROOT)
     filler = rng.randbytes(1 << 20)
     file = None
@@ -98,9 +103,11 @@ def measured(*arguments: str, codes: tuple[int, ...] = (0,)) -> Found:
         "try: main()\n"
         "finally: print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss, file=sys.stderr)"
     )
-    began, before = time.perf_counter(), resource.getrusage(resource.RUSAGE_CHILDREN)
+    began = time.perf_counter()
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
     done = subprocess.run([sys.executable, "-c", code, *arguments], capture_output=True, text=True, check=False)
-    clock, after = time.perf_counter() - began, resource.getrusage(resource.RUSAGE_CHILDREN)
+    clock = time.perf_counter() - began
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
     took = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     assert done.returncode in codes, done.stderr
     return Found(took, clock, int(done.stderr.split()[-1]) / 1024, done.stdout.splitlines()[0])

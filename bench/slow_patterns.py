@@ -21,7 +21,8 @@ ROOT = Path(__file__).resolve().parents[1]
 ANCHORED = ("match", "fullmatch")
 SCANNING = ("findall", "finditer", "sub", "subn", "split")
 METHODS = (*ANCHORED, "search", *SCANNING)
-SHORT, LONG = 2_000, 16_000
+SHORT = 2_000
+LONG = 16_000
 """Lengths of the texts. From one to the other, linear time grows 8 times, and quadratic time 64 times."""
 SUSPECT_S = 0.0004
 GIVE_UP_S = 0.5
@@ -54,7 +55,8 @@ def uses_in(path: Path) -> Iterator[Use | str]:
     calls = [n for n in ast.walk(tree) if isinstance(n, ast.Call) and isinstance(n.func, ast.Attribute)]
     for call in calls:
         assert isinstance(call.func, ast.Attribute)
-        place, method = f"{relative}:{call.lineno}", call.func.attr
+        place = f"{relative}:{call.lineno}"
+        method = call.func.attr
         if ast.unparse(call.func.value) == "re" and method in (*METHODS, "compile"):
             flags = [a for a in (*call.args[1:], *(k.value for k in call.keywords)) if ast.unparse(a).startswith("re.")]
             try:

@@ -24,7 +24,8 @@ def script(made, new: str) -> tuple[float, float]:
     """
     from zkprov.hosts.local.host import LocalHost
 
-    began, leader = time.monotonic(), leader_of(made)
+    began = time.monotonic()
+    leader = leader_of(made)
     for host in [*(h for h in made.founders if h != leader), leader]:
         local = LocalHost(host)
         local.stop(10)
@@ -64,7 +65,8 @@ def main() -> int:
             ways = [("script", script), ("zkprov", zkprov)]
             for name, way in ways if number % 2 == 0 else reversed(ways):
                 with lab(f"upgrade{number}{name}", old, also=[new]) as made:
-                    leader, before = leader_of(made), epoch(made)
+                    leader = leader_of(made)
+                    before = epoch(made)
                     rest = ",".join(str(h.client) for h in made.founders if h != leader)
                     with Load(made.connect, AT_ONCE) as anywhere, Load(rest, AT_ONCE) as following:
                         took, whole = way(made, new)

@@ -60,7 +60,8 @@ def measured(rounds: int, folder: Path) -> tuple[list[float], list[float], int]:
     from zkprov.lab.lab import Lab
 
     lab = Lab.create("watch", 3)
-    seen, told = [], folder / "told"
+    seen = []
+    told = folder / "told"
     try:
         lab.up()
         watch = Watched(lab.inventory_path, told)

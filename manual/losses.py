@@ -164,7 +164,8 @@ class Consumer:
     """
 
     def __init__(self, client: Any, folder: str, database: Path) -> None:
-        self._client, self._folder = client, folder
+        self._client = client
+        self._folder = folder
         self._database = database
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -186,7 +187,8 @@ class Consumer:
         db.execute("CREATE TABLE applied (record INTEGER PRIMARY KEY)")
         db.execute("CREATE TABLE total AS SELECT 0 AS plain, 0 AS idempotent")
         while True:
-            ending, names = self._stop.is_set(), None
+            ending = self._stop.is_set()
+            names = None
             with suppress(KazooException):
                 names = sorted(self._client.get_children(self._folder))
                 self._take(db, [f"{self._folder}/{name}" for name in names[:BATCH]])
@@ -290,7 +292,9 @@ def measure(lab: Lab, folder: Path, *, seed: int, rate: float, outage_s: float) 
         consumer = Consumer(clients[4], "/patient", folder / "consumer.db")
         services = (single, retrying, short)
         faults = pool.submit(disturb, lab, random.Random(seed), outage_s)  # noqa: S311 — not for secrets
-        began, count, cut = time.monotonic(), 0, 0
+        began = time.monotonic()
+        count = 0
+        cut = 0
         while not faults.done():
             for service in services:
                 service.offer(count)

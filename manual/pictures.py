@@ -28,8 +28,12 @@ FOLDER = ROOT / "docs" / "pictures"
 LAB = "zkprov lab up --name kafka_zk --znodes 20000 --load 100"
 COMMAND = "zkprov add-node zk4 --settle 5s"
 
-COLUMNS, ROWS = 80, 200
-CELL_WIDTH, CELL_HEIGHT, MARGIN, TITLE_HEIGHT = 8.4, 19, 18, 32
+COLUMNS = 80
+ROWS = 200
+CELL_WIDTH = 8.4
+CELL_HEIGHT = 19
+MARGIN = 18
+TITLE_HEIGHT = 32
 FONTS = "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace"
 COLOURS = {
     "default": "#d7dce2",

@@ -116,7 +116,8 @@ def _table(messages: Iterable[str]) -> str:
 
 def _of(file: Path) -> Iterator[Told]:
     for call, scope in _calls(_tree(file)):
-        name, place = _name(call), f"{file.relative_to(CODE.parent)}:{call.lineno}"
+        name = _name(call)
+        place = f"{file.relative_to(CODE.parent)}:{call.lineno}"
         if name in _KINDS:
             rule_at, words_at = _KINDS[name]
             rule = _argument(call, rule_at, "rule")

@@ -80,7 +80,8 @@ def commands(screen: str) -> list[str]:
 
 def renew(screen: str, outputs: Sequence[str]) -> tuple[str, list[str]]:
     """The text of a block with new outputs of its commands, and the lines of the page that are no longer printed."""
-    text, gone = "", []
+    text = ""
+    gone = []
     for part, output in zip(re.split(r"^(?=\$ )", screen, flags=re.MULTILINE)[1:], outputs, strict=True):
         command, *before = part.splitlines()
         lines, missing = _choose(before, output.strip("\n").splitlines())

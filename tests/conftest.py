@@ -16,7 +16,8 @@ from tests.drawing import SEED, Matrix, left_out, left_out_with_file
 from tests.pace import VARIABLE, patient, set_pace
 
 CI = bool(os.environ.get("CI"))
-LIMIT_S, LONGEST_S = 120.0, 450.0
+LIMIT_S = 120.0
+LONGEST_S = 450.0
 """Of one test, on two idle cores: by default, and at most in a sample. `tests/suites.py` calls a suite hung after more than that."""
 MARKERS = (
     "matrix(keep, of, among): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
@@ -162,7 +163,8 @@ class _Told:
             self._report(report)
 
     def _report(self, report: pytest.TestReport | pytest.CollectReport) -> None:
-        outcome, why = str(report.outcome), ""
+        outcome = str(report.outcome)
+        why = ""
         if report.skipped and hasattr(report, "wasxfail"):
             outcome = "passed"
         elif report.skipped:

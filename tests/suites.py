@@ -119,14 +119,17 @@ def run(suite: Suite, base: Path, *, seed: int, whole: bool, hang_s: float, end:
 
 def wait(pytest: subprocess.Popen[bytes], tally: Path, hang_s: float, end: float) -> str:
     """Waits for the end of a suite. Returns why it must be stopped instead, or nothing."""
-    size, changed = 0, time.monotonic()
+    size = 0
+    changed = time.monotonic()
     while True:
         with contextlib.suppress(subprocess.TimeoutExpired):
             pytest.wait(min(1.0, hang_s / 10))
             return ""
-        now, written = time.monotonic(), tally.stat().st_size
+        now = time.monotonic()
+        written = tally.stat().st_size
         if written != size:
-            size, changed = written, now
+            size = written
+            changed = now
         if now - changed > hang_s:
             return f"stopped, no test has begun or ended for {hang_s / 60:.3g} minutes"
         if now > end:
@@ -152,7 +155,8 @@ def read_tally(path: Path) -> Tally:
     rank = ("passed", "skipped", "failed")
     for line in path.read_text().splitlines():
         record = json.loads(line)
-        test, outcome = record["test"], record["outcome"]
+        test = record["test"]
+        outcome = record["outcome"]
         if outcome == "started":
             running[test] = None
         elif outcome == "ended":

@@ -130,7 +130,9 @@ class Exchange:
     __slots__ = ("_began", "_figures", "_place", "_question", "_report_at", "_shown", "_state")
 
     def __init__(self, place: object, question: str, shown: Shown = Shown.ALWAYS) -> None:
-        self._place, self._question, self._shown = place, question, shown
+        self._place = place
+        self._question = question
+        self._shown = shown
         self._state = self._figures = ""
         self._began = self._report_at = 0.0
         if not _verbosity:
@@ -151,7 +153,8 @@ class Exchange:
 
     def answer(self, state: str, figures: str = "") -> None:
         """Sets the summary. A change of `figures`, such as a zxid, does not count as another answer."""
-        self._state, self._figures = state, figures
+        self._state = state
+        self._figures = figures
 
     def end(self, error: BaseException | None = None) -> None:
         """Logs the answer, or `error` if no answer was set."""
@@ -304,7 +307,8 @@ class _Handler(logging.Handler):
 
     def __init__(self, writer: LogWriter | None, *, with_time: bool) -> None:
         super().__init__()
-        self.writer, self._with_time = writer, with_time
+        self.writer = writer
+        self._with_time = with_time
 
     def emit(self, record: logging.LogRecord) -> None:
         line = _with_time(record.getMessage()) if self._with_time else record.getMessage()

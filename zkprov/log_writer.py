@@ -34,8 +34,10 @@ class LogWriter:
         make_room: MakeRoom = contextlib.nullcontext,
         encoding: str = "utf-8",
     ) -> None:
-        self._descriptor, self._encoding = descriptor, encoding
-        self._about_dropped, self._make_room = about_dropped, make_room
+        self._descriptor = descriptor
+        self._encoding = encoding
+        self._about_dropped = about_dropped
+        self._make_room = make_room
         # of Python's queues, only this one is safe in a signal handler
         self._waiting: SimpleQueue[str | threading.Event] = SimpleQueue()
         self._dropped = self._reported = 0

@@ -22,7 +22,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
         arguments = dict(self._task.args)
-        archive, keyring = str(arguments.get("archive") or ""), str(arguments.get("keyring") or "")
+        archive = str(arguments.get("archive") or "")
+        keyring = str(arguments.get("keyring") or "")
         local = bool(archive) and "://" not in archive
         free = int(arguments.pop("free_mb", 0) or 0) * 1_000_000
         asked = {**arguments, "size": _size(archive) if local else 0}

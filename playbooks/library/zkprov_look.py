@@ -94,7 +94,8 @@ def missing(p: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str
     wrong = []
     if not seen["systemd"]:
         wrong.append(("no systemd", "set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"))
-    java, get = seen["java"], f"install Java {p['least_java']} or later, or name it with zkprov_java"
+    java = seen["java"]
+    get = f"install Java {p['least_java']} or later, or name it with zkprov_java"
     if not java["path"] and not p["java_comes"]:
         wrong.append((f"no executable {p['java']}", get))
     elif java["path"] and java["major"] < p["least_java"]:

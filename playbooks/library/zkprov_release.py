@@ -165,7 +165,8 @@ def sweep(install_dir: str) -> None:
 
 def point(p: "dict[str, Any]", check: bool) -> bool:
     """Whether `current` was changed, or would be."""
-    current, want = f"{p['install_dir']}/current", os.path.basename(place_of(p))
+    current = f"{p['install_dir']}/current"
+    want = os.path.basename(place_of(p))
     if os.path.islink(current) and os.readlink(current) == want:
         return False
     if os.path.exists(current) and not at_rest(f"{p['config_dir']}/zoo.cfg", p["unit"]):

@@ -16,7 +16,8 @@ def main() -> None:
         supports_check_mode=True,
         no_log=True,  # the unit may have a secret, which must not reach the host's syslog
     )
-    path, text = f"/etc/systemd/system/{module.params['name']}.service", module.params["text"]
+    path = f"/etc/systemd/system/{module.params['name']}.service"
+    text = module.params["text"]
     try:
         try:
             before = text_in(path)

@@ -29,7 +29,8 @@ class Case(msgspec.Struct, frozen=True):
 
 def read(text: str) -> list[Case]:
     """Raises ValueError, naming the line, for a block without `----`."""
-    cases, block = [], list[tuple[int, str]]()
+    cases = []
+    block = list[tuple[int, str]]()
     for number, line in enumerate([*text.splitlines(), ""], 1):
         if line.strip():
             block.append((number, line.rstrip()))

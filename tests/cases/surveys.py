@@ -84,7 +84,8 @@ def _rogue(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 
 def _stranger(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     """`stranger 4 leads` or `stranger 4 follows`: another ensemble's server, with nothing of ours."""
-    server_id, leads = int(rest[0]), rest[1] == "leads"
+    server_id = int(rest[0])
+    leads = rest[1] == "leads"
     other = members((server_id, 77), version=5)
     return made.also(serving(server_id, other, server_id if leads else 77, identity=OTHERS))
 
@@ -120,7 +121,8 @@ def _disk(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     """`disk 4 data`, `own`, `initialize`, `list`, `denied`, `problem`, `next`, `another`, `stale`, `unread`, `gone`,
     `lost` (data), `misnumbered`, `invalid` (a line with which ZooKeeper does not start).
     """
-    server_id, what = int(rest[0]), rest[1]
+    server_id = int(rest[0])
+    what = rest[1]
     if what in ("denied", "unread", "gone"):
         outcome = {"denied": Outcome.DENIED, "gone": Outcome.ABSENT}.get(what, Outcome.NOT_ASKED)
         return made.having(server_id, disk=outcome)
@@ -165,7 +167,8 @@ def _reverted(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     many of them, with `list=none` none.
     """
     given = dict(w.split("=") for w in rest if "=" in w)
-    server_id, count = int(rest[0]), given.get("list", "")
+    server_id = int(rest[0])
+    count = given.get("list", "")
     servers = made.live.servers[: 0 if count == "none" else int(count or len(made.live.servers))]
     disk = disk_of(server_id, Members.of(*servers), settings={**SETTINGS, "reconfigEnabled": given.get("flag", "true")})
     return made.having(server_id, disk=disk)

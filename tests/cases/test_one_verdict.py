@@ -62,13 +62,15 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
     *survey, purpose = CASES[case]
     health = health_of((*survey, purpose.replace("change", "look")))
     monkeypatch.setattr(status, "_watcher", lambda _: FixedWatcher(health))
-    file, run = tmp_path / "zk.prom", CliRunner().invoke
+    file = tmp_path / "zk.prom"
+    run = CliRunner().invoke
     text = run(zkprov, ["status"])
     as_json = run(zkprov, ["check", "--output", "json"])
     plugin = run(zkprov, ["check", "--output", "nagios", "--metrics-file", str(file)])
 
     head = json.loads(as_json.stdout)["ensemble"]
-    verdict, quorum = head["verdict"], head["quorum"]
+    verdict = head["verdict"]
+    quorum = head["quorum"]
     no_writes = quorum in ("lost", "unreachable")
     status_code, check_code, word = OUTCOMES[verdict, no_writes]
     assert head["severity"] == word.lower()
@@ -88,7 +90,8 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
     assert ("ZooKeeperQuorumUnknown" in alerts) == (quorum == "unknown")
     assert ("critical" in alerts.values()) == (word == "CRITICAL")
 
-    document, changes = status_document(health), Changes()
+    document = status_document(health)
+    changes = Changes()
     sent = changes.seen(document, 0.0) or changes.seen(document, SHAKY_S)
     assert (sent is None) == (word == "OK")
     assert sent is None or (sent.verdict, sent.quorum, sent.severity) == (verdict, quorum, word.lower())

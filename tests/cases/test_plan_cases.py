@@ -332,7 +332,8 @@ def healed(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
     known = tuple(h for h in listed.hosts if h.name.removeprefix("zk") not in unknown)
     listed = msgspec.structs.replace(listed, hosts=known)
     options = Options(settle_s=0.0, season_s=seconds(given.get("season", "15m")), reason=given.get("reason", ""))
-    health, by = made.health(), "data" if "data" in words else "leaders"
+    health = made.health()
+    by = "data" if "data" in words else "leaders"
     sides = by_data(health.topology) if by == "data" else sides_of(health.topology)
     unread = frozenset(s.name for s in sides if s.identity is None and not s.leader)
     remembered = frozenset({identity_text(sides[0].identity)}) if "known" in words else frozenset()

@@ -43,7 +43,9 @@ def write_server(root: Path, line: str) -> None:
     folder = root / name
     folder.mkdir()
     settings = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5", "dataDir": "/var/lib/zookeeper"}
-    lists, files, gone = list[str](), dict[str, str](), list[str]()
+    lists = list[str]()
+    files = dict[str, str]()
+    gone = list[str]()
     listed: list[str] = []
     while words:
         word = words.pop(0)

@@ -27,7 +27,9 @@ class Scene:
         self.told = Told(of=plan(options=Options(overrides=overrides, reason="" if overrides else "capacity")))
 
     def say(self, word: str, rest: str) -> None:
-        told, first, after = self.told, rest.partition(" ")[0], rest.partition(" ")[2]
+        told = self.told
+        first = rest.partition(" ")[0]
+        after = rest.partition(" ")[2]
         words: dict[str, Callable[[], object]] = {
             "begin": lambda: told.begin(rest),
             "resume": lambda: told.resume(int(first), after),

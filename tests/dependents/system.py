@@ -26,7 +26,8 @@ class System(ABC):
     preset: str
 
     def __init__(self, folder: Path, ports: Iterator[int], session_s: int) -> None:
-        self.folder, self.session_s = folder, session_s
+        self.folder = folder
+        self.session_s = session_s
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.prepare(ports)
 

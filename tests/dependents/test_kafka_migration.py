@@ -29,8 +29,10 @@ class Migration:
     """Two brokers in ZooKeeper mode that know all members, and a KRaft controller that knows only zk1 and zk2."""
 
     def __init__(self, lab: Lab, zkprov: Zkprov) -> None:
-        self.lab, self._zkprov = lab, zkprov
-        ports, jars = free_ports(lab), classpath()
+        self.lab = lab
+        self._zkprov = zkprov
+        ports = free_ports(lab)
+        jars = classpath()
         port = next(ports)
         self.voter = f"3000@127.0.0.1:{port}"
         common = {
@@ -123,7 +125,8 @@ def test_a_controller_with_a_login_that_waits_for_the_brokers(migration: Migrati
 
 
 def test_each_stage_of_the_migration_is_judged_correctly(migration: Migration) -> None:
-    named, unnamed = migration.asking(controllers=True), migration.asking(controllers=False)
+    named = migration.asking(controllers=True)
+    unnamed = migration.asking(controllers=False)
     migration.start()
     wait_for(lambda: "Completed migration" in migration.controller.log, 2 * START_S, "the migration")
     migration.wait_until_healthy()

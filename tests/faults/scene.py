@@ -88,7 +88,9 @@ class Scene:
     """`zkprov` is this machine; `elsewhere` another one, with the same inventory and no journal of the run."""
 
     def __init__(self, lab: Lab, folder: Path, rng: random.Random) -> None:
-        self.lab, self.folder, self.rng = lab, folder, rng
+        self.lab = lab
+        self.folder = folder
+        self.rng = rng
         self.zkprov = Zkprov(lab, folder / "here")
         self.elsewhere = Zkprov(lab, folder / "elsewhere")
         self.new = lab.host(NEW)

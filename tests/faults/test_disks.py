@@ -71,7 +71,8 @@ def test_a_damaged_journal_and_damaged_plans(scene: Scene) -> None:
     journal = scene.zkprov.journal
     plan = scene.folder / "plan.json"
     scene.zkprov("plan", "add", "zk4", *QUICK[1:], "--out", str(plan)).expect(0)
-    good, made = plan.read_text(), json.loads(plan.read_text())
+    good = plan.read_text()
+    made = json.loads(plan.read_text())
     edited = {**made, "plan": {**made["plan"], "leader": 1}}
     newer = {**made, "format": 99}
     for text, word in ((good[:-200], "incomplete"), (json.dumps(edited), "edited"), (json.dumps(newer), "format 99")):

@@ -26,7 +26,9 @@ def test_a_run_that_was_taken_over_changes_nothing_more(scene: Scene, instant: I
     running.process.send_signal(signal.SIGSTOP)
     scene.elsewhere("resume").expect(0)
     members = [*scene.lab.founders, scene.new]
-    servers, config, run = scene.servers(), live_config(*members), scene.ledger("run")
+    servers = scene.servers()
+    config = live_config(*members)
+    run = scene.ledger("run")
     newcomer = _created(scene, "members/4")
     running.process.send_signal(signal.SIGCONT)
     done = running.wait(60)

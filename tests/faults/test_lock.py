@@ -23,7 +23,8 @@ def test_taken_and_given_back_in_bounded_time(make_lab: MakeLab, monkeypatch: py
     monkeypatch.setattr(lock, "PATIENCE_S", 1.0)
     lab = make_lab(1)
     (server,) = lab.processes()
-    stop, path = threading.Event(), "/lock"
+    stop = threading.Event()
+    path = "/lock"
     with client(*lab.founders) as session:
         held = lock.take(session, path, "me", 0.5, stop)
         with client(*lab.founders) as other, pytest.raises(BusyError, match="held by me"):

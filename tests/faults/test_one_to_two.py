@@ -58,7 +58,9 @@ def lost(lab: Lab, zkprov: Zkprov, *command: str) -> None:
 @pytest.mark.matrix(keep=1, of="the longest faults")
 @pytest.mark.parametrize("how", ["resumed", "started meanwhile", "by hand"])
 def test_the_second_is_lost_as_it_is_promoted(one: Lab, tmp_path: Path, how: str) -> None:
-    zkprov, first, second = Zkprov(one, tmp_path / "runs"), one.host(1), one.host(2)
+    zkprov = Zkprov(one, tmp_path / "runs")
+    first = one.host(1)
+    second = one.host(2)
     with client(first, lab=one) as session:
         session.create("/precious", b"data")
     lost(one, zkprov, "add-node", "zk2", *QUICK)
@@ -84,7 +86,8 @@ def test_the_second_is_lost_as_it_is_promoted(one: Lab, tmp_path: Path, how: str
 
 def by_hand(lab: Lab) -> None:
     """docs/incidents.md, "One server became two": the first's list for the second, and its server started."""
-    first, second = list_file(lab.host(1)), list_file(lab.host(2))
+    first = list_file(lab.host(1))
+    second = list_file(lab.host(2))
     proposed = first.with_name("zoo.cfg.dynamic.next")
     waiting = (proposed if proposed.exists() else first).read_text()
     assert "server.2=" in waiting and "server.2=" not in second.read_text()
@@ -96,10 +99,12 @@ def by_hand(lab: Lab) -> None:
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
 def test_a_host_that_is_not_the_runs_any_more_is_left_alone(one: Lab, tmp_path: Path) -> None:
-    zkprov, second = Zkprov(one, tmp_path / "runs"), one.host(2)
+    zkprov = Zkprov(one, tmp_path / "runs")
+    second = one.host(2)
     lost(one, zkprov, "add-node", "zk2", *QUICK)
     fence = Path(f"{second.config_dir}.zkprov", "run")
-    run, before = fence.read_text(), list_file(second).read_text()
+    run = fence.read_text()
+    before = list_file(second).read_text()
     fence.unlink()
     zkprov("resume").expect(4, f"zk2 has no fence of run {run.split()[0]}", "One server became two")
     fence.write_text(f"{run.split()[0]} 9")

@@ -210,7 +210,8 @@ def test_nobody_serves_since_zkprov_was_killed_with_one_stopped(scene: Rolling, 
 def test_its_data_is_gone_when_the_run_is_taken_up(scene: Rolling, taken_up: str) -> None:
     """R5: neither the run nor its undoing starts an empty voter."""
     first, _ = _killed_with_one_stopped(scene)
-    host, aside = scene.lab.host(first), scene.folder / "aside"
+    host = scene.lab.host(first)
+    aside = scene.folder / "aside"
     data = [Path(d) / "version-2" for d in (host.data_dir, host.data_log_dir)]
     aside.mkdir()
     for number, folder in enumerate(data):

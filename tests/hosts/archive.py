@@ -59,10 +59,12 @@ def _write(path: Path, top: str, files: dict[str, bytes | Path]) -> None:
     ):
         for folder in (top, f"{top}/bin", f"{top}/conf", f"{top}/lib"):
             entry = tarfile.TarInfo(folder)
-            entry.type, entry.mode = tarfile.DIRTYPE, 0o755
+            entry.type = tarfile.DIRTYPE
+            entry.mode = 0o755
             tar.addfile(entry)
         for name, content in sorted(files.items()):
             data = content if isinstance(content, bytes) else content.read_bytes()
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(data), 0o644
+            entry.size = len(data)
+            entry.mode = 0o644
             tar.addfile(entry, io.BytesIO(data))

@@ -88,9 +88,14 @@ class Layout:
     """Where one server lies. `kind`: of its unit, `simple` or `forking`. `shift` is added to its ports."""
 
     def __init__(self, kind: str, *, name: str = "zk", unit: str = "zk-prod", shift: int = 0) -> None:
-        self.kind, self.unit = kind, unit
-        self.home, self.data, self.logs = f"/srv/{name}", f"/data/{name}", f"/var/log/{unit}"
-        self.client, self.quorum, self.election = 12181 + shift, 12888 + shift, 13888 + shift
+        self.kind = kind
+        self.unit = unit
+        self.home = f"/srv/{name}"
+        self.data = f"/data/{name}"
+        self.logs = f"/var/log/{unit}"
+        self.client = 12181 + shift
+        self.quorum = 12888 + shift
+        self.election = 13888 + shift
 
     def found(self, machines: Sequence[Machine], archive: Path, *, dynamic: bool = True, words: str = "srvr") -> None:
         """An ensemble on these machines, which is up when this returns only as far as systemd knows."""
@@ -111,7 +116,8 @@ class Layout:
 
     def software(self, machine: Machine, archive: Path) -> None:
         """The archive, the user, the folders and the unit; nothing is started."""
-        home, data = self.home, self.data
+        home = self.home
+        data = self.data
         words = {"home": home, "data": data, "logs": self.logs, "digest": DIGEST, "main": MAIN}
         machine.shell(f"""
             id -u zkuser >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin zkuser

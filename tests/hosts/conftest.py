@@ -88,7 +88,8 @@ def three_members(
     machines_to_cut: Machines, zookeeper_archive: tuple[Path, str], tmp_path_factory: pytest.TempPathFactory
 ) -> str:
     """The name of those disks when three of the four are members."""
-    folder, name = tmp_path_factory.mktemp("three"), "three members"
+    folder = tmp_path_factory.mktemp("three")
+    name = "three members"
     _boot(machines_to_cut, "bare")
     with pytest.MonkeyPatch.context() as patch, ending_connections(patch):
         Operator(machines_to_cut, zookeeper_archive, folder, BRIEF).of(3)("bootstrap", *QUICK, timeout_s=300).expect(0)

@@ -68,7 +68,10 @@ class Scene:
     def __init__(
         self, machines: Machines, archive: tuple[Path, str], folder: Path, rng: Random, *, count: int, members: int
     ) -> None:
-        self.machines, self.folder, self.rng, self.count = machines, folder, rng, count
+        self.machines = machines
+        self.folder = folder
+        self.rng = rng
+        self.count = count
         self.operator = Operator(machines, archive, folder, BRIEF)
         self.zkprov = self.operator.of(count)
         self.elsewhere = Zkprov(cast(Lab, None), folder / "elsewhere", self.operator.inventory, (PASSWORD, DIGEST))
@@ -110,7 +113,8 @@ class Scene:
             where, play = phase.split()
             if where == "before":
                 hook = folder / f"before-{play}"
-                armed, self._held = self.folder / f"armed-{host}", self.folder / "held"
+                armed = self.folder / f"armed-{host}"
+                self._held = self.folder / "held"
                 hook.write_text(
                     f"#!/bin/sh\n{_HELD.format(armed=self.folder / 'armed-$ZKPROV_HOST', held=self._held)}\n"
                 )

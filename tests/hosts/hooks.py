@@ -14,7 +14,8 @@ class Waiting:
 
     def __init__(self, folder: Path, name: str) -> None:
         # beside the folder: a plan is bound to all that lies within
-        self._ask_callers, self._may_end = folder.with_name("called"), folder.with_name("may-end")
+        self._ask_callers = folder.with_name("called")
+        self._may_end = folder.with_name("may-end")
         folder.mkdir(exist_ok=True)
         waits = f"while [ ! -e '{self._may_end}' ]; do sleep 0.05; done"
         (folder / name).write_text(f"#!/bin/sh\necho >>'{self._ask_callers}'\n{waits}\n")

@@ -123,9 +123,11 @@ class Layout(NamedTuple):
 
     def add_flag(self, machine: Machine, flag: str) -> None:
         """Gives the server one more JVM flag, at the place that its documentation names."""
-        name, file = ("SERVER_JVMFLAGS", f"{self.config_dir}/java.env")
+        name = "SERVER_JVMFLAGS"
+        file = f"{self.config_dir}/java.env"
         if not self.home:
-            name, file = "JAVA_OPTS", "/etc/default/zookeeper"
+            name = "JAVA_OPTS"
+            file = "/etc/default/zookeeper"
         machine.shell(f"""echo '{name}="${name} {flag}"' >>{file}""")
 
     def install(self, machine: Machine) -> None:

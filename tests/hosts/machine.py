@@ -20,7 +20,8 @@ Start = Callable[[Callable[[], subprocess.Popen[bytes]]], subprocess.Popen[bytes
 
 USERS = ("root", "ops", "nosudo")
 # What systemd as number 1 takes for an order to shut down.
-_POWER_OFF, _REBOOT = signal.SIGRTMIN + 4, signal.SIGRTMIN + 5
+_POWER_OFF = signal.SIGRTMIN + 4
+_REBOOT = signal.SIGRTMIN + 5
 # nspawn ends with 133 when the machine asked for a reboot, for a service manager to start it again: here this does.
 # A fresh control group each time, since one that had machines in it takes no process any more. What started a machine
 # is gone when the test run is, however it ended; then the machine goes too.
@@ -123,7 +124,8 @@ class Machine:
         self._filter()
 
     def heal(self) -> None:
-        self._deaf, self._mute = set(), set()
+        self._deaf = set()
+        self._mute = set()
         self._filter()
 
     @contextmanager
@@ -132,7 +134,8 @@ class Machine:
 
         What is written to it is lost at the end; a reboot ends it too. A process that has files there open keeps the old ones.
         """
-        filled, at = f"/run/full-disk-{secrets.token_hex(4)}", shlex.quote(path)
+        filled = f"/run/full-disk-{secrets.token_hex(4)}"
+        at = shlex.quote(path)
         # A mount cannot be moved in a machine, where all mounts are shared; but it can be bound, and its first place left.
         self.shell(f"""
             mkdir -p {at} {filled}
@@ -321,7 +324,8 @@ class Machine:
     def _filter(self) -> None:
         # One transaction: a table of that name is there for the second line to delete.
         rules = "table inet zkprov_partition\ndelete table inet zkprov_partition\n"
-        arriving, leaving = _drop("saddr", self._deaf), _drop("daddr", self._mute)
+        arriving = _drop("saddr", self._deaf)
+        leaving = _drop("daddr", self._mute)
         if arriving or leaving:
             rules += f"""table inet zkprov_partition {{
                 chain arriving {{ type filter hook input priority raw; iifname "lo" accept; {arriving} }}

@@ -27,7 +27,8 @@ class Machines:
     """
 
     def __init__(self, folder: Path, count: int, *, prefix: str = "zk", packages: Sequence[str] = ()) -> None:
-        self.folder, self._packages = folder, packages
+        self.folder = folder
+        self._packages = packages
         self.key = folder / "key"
         self.known_hosts = folder / "known_hosts"
         self.gateway = ""

@@ -27,7 +27,8 @@ class Operator:
     """`zkprov` with an inventory of these machines; `hosts(n)` are the first n of them."""
 
     def __init__(self, machines: Machines, archive: tuple[Path, str], folder: Path, jvm_flags: str = "") -> None:
-        self.machines, self.folder = machines, folder
+        self.machines = machines
+        self.folder = folder
         self.variables: dict[str, Any] = {
             "zkprov_release": "3.9.5",
             "zkprov_archive": str(archive[0]),

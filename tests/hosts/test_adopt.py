@@ -32,7 +32,8 @@ def test_a_static_ensemble_of_somebody_else_s_making(
     kind: str,
 ) -> None:
     she = dana(4)
-    layout, members = Layout(kind), she.machines[:3]
+    layout = Layout(kind)
+    members = she.machines[:3]
     zkprov = she.inventory()
     layout.found(members, zookeeper_archive[0], dynamic=False)
     wait_for(lambda: sorted(map(mode, she.hosts[:3])) == ["follower", "follower", "leader"], 60, "three serve")

@@ -26,7 +26,8 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 @pytest.mark.parametrize("layout", [DEBIAN, TARBALL, LINKED, ROLE, CONFLUENT, KAFKA, BITNAMI], ids=str)
 def test_it_grows_and_is_upgraded_and_returns(make_machines: MakeMachines, tmp_path: Path, layout: Layout) -> None:
     old = Years(make_machines, tmp_path, layout, 4)
-    zkprov, members = old.zkprov, old.hosts[:3]
+    zkprov = old.zkprov
+    members = old.hosts[:3]
     with Ensemble(read_inventory(str(old.made.inventory)), timeout_s=20) as ensemble:
         # their names do not resolve here, and none may be asked a second time as an unknown host
         assert {facts.known_as for facts in ensemble.survey().servers} == {("inventory",)}
@@ -93,8 +94,10 @@ def test_it_is_killed_at_any_moment(
     make_machines: MakeMachines, tmp_path: Path, rng: random.Random, layout: Layout, then: str
 ) -> None:
     old = Years(make_machines, tmp_path, layout)
-    events, kinds = tmp_path / "e.jsonl", ["act", "step.begun", "step.done"]
-    moment, delay_s = rng.randint(1, 24), rng.uniform(0, 2)
+    events = tmp_path / "e.jsonl"
+    kinds = ["act", "step.begun", "step.done"]
+    moment = rng.randint(1, 24)
+    delay_s = rng.uniform(0, 2)
     with Load(old.hosts, per_s=50) as load:
         running = old.zkprov.start(*ADOPT, "--events", str(events))
         try:

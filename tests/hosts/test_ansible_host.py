@@ -152,7 +152,8 @@ def test_a_stopped_unit_raises_no_alarm(
     shared_machines: Machines, connections: Connections, tmp_path: Path, at_the_end: str
 ) -> None:
     """Neither by Java's exit code after SIGTERM, nor by SIGKILL, in a unit that does not list them as success."""
-    machine, unit = shared_machines["zk1"], "of-the-operator"
+    machine = shared_machines["zk1"]
+    unit = "of-the-operator"
     host = over_ssh(inventory_host(shared_machines, tmp_path, zkprov_unit=unit), connections, tmp_path)
     alarm = "[Service]\nType=oneshot\nExecStart=/bin/touch /run/alarm\n"
     for name, text in ((unit, ALARMED_UNIT.format(at_the_end=at_the_end)), ("alarm", alarm)):

@@ -50,7 +50,8 @@ def test_a_machine_falls_silent_between_its_removal_and_its_end(operator: Callab
     zkprov = made.of(3)
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
     gone = next(n for n in (1, 2, 3) if mode(made.host(n)) == "follower")
-    machine, hook = made.machines[f"zk{gone}"], Waiting(made.folder / "playbooks", "before-retire")
+    machine = made.machines[f"zk{gone}"]
+    hook = Waiting(made.folder / "playbooks", "before-retire")
     anyway = ("--override", "R4", "--reason", "two are enough here")
     running = zkprov.start("remove-node", f"zk{gone}", *QUICK, *anyway, *hook.options)
     with hook.held(running):
@@ -71,7 +72,8 @@ def test_the_machine_of_a_joiner_dies_for_good(operator: Callable[[int], Operato
     """The run can be given up all the same, and what may be left there is named."""
     made = operator(4)
     made.of(3)("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
-    zkprov, hook = made.of(4), Waiting(made.folder / "playbooks", "before-promote")
+    zkprov = made.of(4)
+    hook = Waiting(made.folder / "playbooks", "before-promote")
     running = zkprov.start("add-node", "zk4", *QUICK, "--step-timeout", "10", *hook.options)
     with hook.held(running):
         made.machines["zk4"].power_cut()

@@ -135,7 +135,8 @@ def test_what_a_heal_had_fenced_that_was_given_up_is_named(operator: Callable[[i
     try:
         incident.static_3_5()
         keep = incident.sides["old"][0].name
-        command, events = ("heal", "--keep", keep, "--yes", *QUICK), tmp_path / "events.jsonl"
+        command = ("heal", "--keep", keep, "--yes", *QUICK)
+        events = tmp_path / "events.jsonl"
         running = incident.zkprov.start(*command, "--events", str(events))
         try:
             wait_for(partial(_begun, events, 3), 120, "the second one is fenced")

@@ -68,7 +68,8 @@ def boot_id(machine: Machine) -> str:
 
 
 def test_what_is_mounted_in_an_unfinished_base_survives_its_removal(tmp_path: Path) -> None:
-    here, unfinished = tmp_path / "here", tmp_path / "an unfinished one"
+    here = tmp_path / "here"
+    unfinished = tmp_path / "an unfinished one"
     here.mkdir()
     (here / "file").touch()
     (unfinished / "root" / "proc").mkdir(parents=True)
@@ -157,7 +158,8 @@ def test_reboot_and_power(make_machines: MakeMachines) -> None:
             "[Service]\nExecStart=/bin/sleep infinity\nExecStop=/bin/touch /var/told\n[Install]\nWantedBy=multi-user.target\n"
         )
         machine.shell("systemctl enable --now told; echo kept >/var/kept; echo lost >/run/lost")
-    before, told = boot_id(struck), struck.root / "var/told"
+    before = boot_id(struck)
+    told = struck.root / "var/told"
 
     struck.reboot()
     assert struck.shell("ls /run/lost || true") == "" and (struck.root / "var/kept").read_text() == "kept\n"
@@ -275,7 +277,8 @@ def test_a_full_disk(shared_machines: Machines) -> None:
 
 
 def test_a_clock_that_is_off(shared_machines: Machines) -> None:
-    machine, true = shared_machines[1], shared_machines[2]
+    machine = shared_machines[1]
+    true = shared_machines[2]
 
     def off(of: Machine, command: str = "date +%s") -> int:
         return round(float(ssh(shared_machines, of, command)) - time.time())

@@ -43,7 +43,9 @@ class Dana:
     """With the inventory of the docs: put in are only the machines' addresses, how they are reached, and the archive."""
 
     def __init__(self, made: Operator) -> None:
-        self.made, self.machines, self.folder = made, list(made.machines), made.folder
+        self.made = made
+        self.machines = list(made.machines)
+        self.folder = made.folder
         block = next(b for b in re.findall(r"```yaml\n(.*?)```", DOCS.read_text(), re.DOTALL) if "zkuser" in b)
         self.document = yaml.safe_load(block)
         self.zkprov = self.inventory()
@@ -97,12 +99,14 @@ def test_an_ensemble_of_somebody_else_s_making_grows_where_it_lies(
 ) -> None:
     she = dana(4)
     by_hand = joins != "a bare host"
-    layout, joiner = Layout(kind), she.machines[3]
+    layout = Layout(kind)
+    joiner = she.machines[3]
     she.found(layout, zookeeper_archive[0])
     if by_hand:
         # another kind of unit than the members have: whatever she writes there
         Layout("forking" if kind == "simple" else "simple").software(joiner, zookeeper_archive[0])
-    members, zkprov = she.hosts[:3], she.inventory()
+    members = she.hosts[:3]
+    zkprov = she.inventory()
     before = {m.name: files_of(m, "/srv", "/data", "/etc") for m in she.machines}
     had = settings(she.machines[0])
 

@@ -21,7 +21,8 @@ def test_a_joiner_that_is_not_ready_is_refused_and_nothing_is_touched(operator: 
     named = {"host_vars": {m.name: {"zkprov_address": m.name} for m in made.machines}, "zkprov_tunnel": True}
     zkprov = made.of(1, **named)
     zkprov("bootstrap", *QUICK, timeout_s=200).expect(0)
-    first, second = made.machines["zk1"], made.machines["zk2"]
+    first = made.machines["zk1"]
+    second = made.machines["zk2"]
     config = first.shell(LIST)
     assert "server.1=zk1:2888:3888" in config
     zkprov = made.of(2, **named)

@@ -51,7 +51,8 @@ class Down:
     """Asks every server again and again for a word; remembers who said none at once. One that hands over says that it does not serve."""
 
     def __init__(self, hosts: list[InventoryHost]) -> None:
-        self._hosts, self._stop = hosts, threading.Event()
+        self._hosts = hosts
+        self._stop = threading.Event()
         self._thread = threading.Thread(target=self._look)
         self.together: set[tuple[str, ...]] = set()
 
@@ -80,10 +81,13 @@ def test_machines_are_patched_and_rebooted(
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
     for machine in made.machines:
         machine.shell(COUNTED)
-    hosts, before = made.hosts(), boots(made.machines)
-    leader, was = next(h for h in hosts if mode(h) == "leader"), epoch(hosts[0])
+    hosts = made.hosts()
+    before = boots(made.machines)
+    leader = next(h for h in hosts if mode(h) == "leader")
+    was = epoch(hosts[0])
     playbooks = patching(made.folder / "playbooks")
-    events, down = made.folder / "roll.jsonl", Down(hosts)
+    events = made.folder / "roll.jsonl"
+    down = Down(hosts)
     command = ("restart", *ROLL, *playbooks)
     with Load(hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=hosts)) as sampler, down.watched():
         wait_for(lambda: len(load.acknowledged) > 20)
@@ -125,7 +129,8 @@ def test_a_host_that_does_not_come_back(operator: Callable[[int], Operator]) -> 
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
     for machine in made.machines:
         machine.shell(COUNTED)
-    hosts, before = made.hosts(), boots(made.machines)
+    hosts = made.hosts()
+    before = boots(made.machines)
     first = made.machines[next(h.name for h in hosts if mode(h) == "follower")]
     playbooks = patching(made.folder / "playbooks", f"{{ test $(hostname) != {first.name} || systemctl disable ssh; }}")
     command = ("restart", *ROLL, *playbooks, "--reboot-timeout")

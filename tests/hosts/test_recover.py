@@ -49,7 +49,8 @@ def test_stopped_units_are_started_without_a_quorum(operator: Callable[[int], Op
     made = operator(2)
     zkprov = made.of(2)
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2}")
-    host, machine = made.host(2), made.machines["zk2"]
+    host = made.host(2)
+    machine = made.machines["zk2"]
     torn = f"{host.data_log_dir}/version-2/log.fff00000000"
     machine.shell(f"systemctl stop {host.unit} && printf ZKLG > {torn} && chmod 666 {torn}")
     wait_for(lambda: not mode(made.host(1)), 60, "the quorum is lost")

@@ -24,7 +24,8 @@ def test_machines_are_restarted_with_other_files(operator: Callable[[int], Opera
     made = operator(3)
     made.of(3)("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
     hosts = made.hosts()
-    leader, was = next(h for h in hosts if mode(h) == "leader"), epoch(hosts[0])
+    leader = next(h for h in hosts if mode(h) == "leader")
+    was = epoch(hosts[0])
     settings = {"maxClientCnxns": "77"}
     zkprov = made.of(3, zkprov_heap="96m", zkprov_settings=settings)
     zkprov("plan", "restart", "--config", "--detailed-exitcode").expect(

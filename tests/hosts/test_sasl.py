@@ -15,7 +15,9 @@ from zkprov.connect.kazoo_client import close, connect
 from zkprov.connect.keyring import Credentials, Keyring
 
 pytestmark = pytest.mark.real
-QUORUM, OURS, KAFKA = "c4nary-of-the-quorum", "c4nary-of-zkprov", "c4nary-of-kafka"
+QUORUM = "c4nary-of-the-quorum"
+OURS = "c4nary-of-zkprov"
+KAFKA = "c4nary-of-kafka"
 JAAS = "/etc/zookeeper/jaas.conf"
 
 

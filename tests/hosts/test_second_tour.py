@@ -19,7 +19,8 @@ from tests.quick_start import PAGE, Place, Typed, commands_for
 pytestmark = pytest.mark.real
 ROOT = Path(__file__).parents[2]
 # In the example there is none that could be fetched, and no network to fetch it by.
-ARCHIVE, SUM = re.compile(r"https://mirror\.example/\S+"), re.compile(r'"0{128}"')
+ARCHIVE = re.compile(r"https://mirror\.example/\S+")
+SUM = re.compile(r'"0{128}"')
 ADDRESS = "10.0.0.1{}"
 
 
@@ -34,7 +35,8 @@ class Reader:
     """Somebody with a home, an editor and a checkout, who follows the tour on `machines` and answers yes."""
 
     def __init__(self, machines: Machines, archive: tuple[Path, str], folder: Path) -> None:
-        self.folder, self.home = folder / "checkout", folder / "home"
+        self.folder = folder / "checkout"
+        self.home = folder / "home"
         self.folder.mkdir()
         self.home.mkdir()
         (self.folder / "inventory").symlink_to(ROOT / "inventory")
@@ -108,7 +110,8 @@ def reader(make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="the tour", among="stories on hosts")
 def test_the_tour_on_own_machines(reader: Callable[[], Reader]) -> None:
-    tour, follows = commands_for(Place.HOSTS, PAGE.read_text()), reader()
+    tour = commands_for(Place.HOSTS, PAGE.read_text())
+    follows = reader()
     done = follows.follow(tour)
     for typed, (code, said) in zip(tour, done, strict=False):
         assert code == 0, f"$ {typed.command}\n{said}"

@@ -118,7 +118,8 @@ def test_who_looks(shared_machines: Machines, connections: Connections) -> None:
 
 def test_a_unit_and_its_process(shared_machines: Machines, connections: Connections) -> None:
     """A stand-in for ZooKeeper's JVM, told as it is told: the real one is in the tests of playbooks."""
-    machine, of = shared_machines[1], host(shared_machines, shared_machines[1])
+    machine = shared_machines[1]
+    of = host(shared_machines, shared_machines[1])
     look = look_remote(connections, of)
     assert look.unit is not None
     assert (look.unit.load, look.active, look.servers) == ("not-found", False, ())
@@ -188,7 +189,8 @@ def test_a_user_without_a_shell(shared_machines: Machines, connections: Connecti
 
 
 def test_a_host_with_another_hosts_key(shared_machines: Machines, connections: Connections, tmp_path: Path) -> None:
-    one, two = shared_machines[0], shared_machines[1]
+    one = shared_machines[0]
+    two = shared_machines[1]
     lines = shared_machines.known_hosts.read_text().replace(one.address, "x").replace(two.address, one.address)
     known = tmp_path / "known_hosts"
     known.write_text(lines)

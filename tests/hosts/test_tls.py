@@ -16,7 +16,8 @@ from tests.hosts.operator import QUICK, Operator
 from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = pytest.mark.real
-STORE, TRUST = "/etc/zookeeper-tls/server.pem", "/etc/zookeeper-tls/ca.pem"
+STORE = "/etc/zookeeper-tls/server.pem"
+TRUST = "/etc/zookeeper-tls/ca.pem"
 # Asked from inside a machine; what is printed says whether it was answered.
 SRVR = """python3 -c 'import socket; s = socket.create_connection(("{at}", 2181), 3); s.sendall(b"srvr"); print(s.recv(4096))' 2>&1"""
 SECURE = """python3 -c '
@@ -66,9 +67,11 @@ def test_with_tls_nobody_else_gets_in_and_nobody_elses_is_started(
 ) -> None:
     """Three, and a fourth; in a sample one, and a second."""
     founders = 3 if request.config.getoption("--whole") else 1
-    joiner, foreigner = f"zk{founders + 1}", f"zk{founders + 2}"
+    joiner = f"zk{founders + 1}"
+    foreigner = f"zk{founders + 2}"
     made = operator(founders + 2)
-    ours, theirs = trustme.CA(), trustme.CA()
+    ours = trustme.CA()
+    theirs = trustme.CA()
     keys = [lay(m, theirs if m.name == foreigner else ours, ours) for m in made.machines]
     me = ours.issue_cert("zkprov", common_name="zkprov", organization_name="zkprov", organization_unit_name="ops")
     files = {"ca": ours.cert_pem.bytes(), "cert": me.cert_chain_pems[0].bytes(), "key": pkcs8(me.private_key_pem)}
@@ -98,7 +101,8 @@ def test_with_tls_nobody_else_gets_in_and_nobody_elses_is_started(
     zkprov("add-node", joiner, *QUICK, *by, timeout_s=200).expect(0, "has the members {1,2")
     zkprov("check").expect(0, "SAFE", "certificates")
 
-    stranger, member = made.machines[foreigner], made.machines["zk1"]
+    stranger = made.machines[foreigner]
+    member = made.machines["zk1"]
     assert "refused" in stranger.shell(f"{SRVR.format(at=member.address)} || true"), "in the clear from nowhere else"
     from_itself = member.shell(f"{SRVR.format(at='127.0.0.1')} || true")
     assert ("Mode:" in from_itself) == (posture is TlsMode.TLS)

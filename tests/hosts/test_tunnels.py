@@ -61,7 +61,8 @@ def test_an_ensemble_that_serves_nobody_from_elsewhere_is_founded_grown_and_seen
     assert [s["unseen"] for s in status["servers"]] == [[]] * (founders + 1)
 
     # nobody else gets a word
-    member, other = made.machines["zk1"], made.machines[joiner]
+    member = made.machines["zk1"]
+    other = made.machines[joiner]
     for port, say in ((2181, "srvr"), (8080, PROPERTIES)):
         assert "b'" not in asked(other, member.address, port, say), port
     assert "Mode:" in asked(member, "127.0.0.1", 2181, "srvr")

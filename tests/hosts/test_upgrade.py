@@ -28,7 +28,8 @@ class Old:
     """Three machines that run `release`, and an inventory that says where that one and others come from."""
 
     def __init__(self, made: Operator, release: str, *others: str) -> None:
-        self.made, self.release = made, release
+        self.made = made
+        self.release = release
         del made.variables["zkprov_archive"], made.variables["zkprov_archive_sha512"]
         made.variables |= {"zkprov_release": release, "zkprov_releases": sources(release, *others)}
         self.inventory()("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
@@ -64,7 +65,8 @@ def all_run(old: Old, release: str) -> None:
 @pytest.mark.matrix(keep=1, of="upgrades on hosts", among="stories on hosts")
 def test_machines_are_brought_to_another_release(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     old = Old(operator(3), "3.8.6", "3.9.5")
-    hosts, before = old.hosts, old.pids()
+    hosts = old.hosts
+    before = old.pids()
 
     # not to be had for one of them: those before it have it by then, and no server was stopped
     first, second = (h for h in hosts if mode(h) == "follower")
@@ -90,7 +92,8 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     old.made.machines[first.name].shell(f"rm -rf {NINE}")
 
     zkprov = old.inventory()
-    leader, was = next(h for h in hosts if mode(h) == "leader"), epoch(hosts[0])
+    leader = next(h for h in hosts if mode(h) == "leader")
+    was = epoch(hosts[0])
     events = tmp_path / "e.jsonl"
     with Load(hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=hosts)) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)

@@ -20,7 +20,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 
-TICK_S, LIMIT_S = 2.0, 12.0
+TICK_S = 2.0
+LIMIT_S = 12.0
 """ZooKeeper's own: a leader notices after (syncLimit + 1) × tickTime at the latest."""
 Cut = Callable[[list[Machine], Random], None]
 """Cuts, of three machines of whom the first leads."""

@@ -85,7 +85,8 @@ def test_the_operator_adds_only_the_archive_and_the_new_host(
         group["hosts"]["zk2"][field] = group["hosts"]["zk2"][field].removeprefix("runuser -u zookeeper -- ")
     group["hosts"]["zk4"] = {}
     out.write_text(yaml.safe_dump(inventory))
-    others, before = list(map(other_programs, members)), servers(members)
+    others = list(map(other_programs, members))
+    before = servers(members)
     with Load(hosts, per_s=20) as load:
         zkprov("adopt", "--no-backup", *QUICK, *PATIENT, timeout_s=400).expect(0, "zkprov can change the members")
     assert not load.missing(hosts[0])

@@ -48,7 +48,9 @@ class Incident:
     def __init__(self, made: Operator, folder: Path) -> None:
         made.variables["zkprov_settings"] = SETTINGS
         made.variables["zkprov_heap"] = "80m"
-        self.made, self.folder, self._archive = made, folder, Path(made.variables["zkprov_archive"])
+        self.made = made
+        self.folder = folder
+        self._archive = Path(made.variables["zkprov_archive"])
         self.zkprov = made.of(len(made.machines))
         self.sides: dict[str, list[InventoryHost]] = {}
 
@@ -65,7 +67,8 @@ class Incident:
 
     def outage(self) -> None:
         """Three serve under a static list of three; four more are started together, with a list of all seven in their files."""
-        old, new = self.named(1, 2, 3), self.named(4, 5, 6, 7)
+        old = self.named(1, 2, 3)
+        new = self.named(4, 5, 6, 7)
         self._each(self._software, [*old, *new])
         for host in old:
             self._list(host, old)
@@ -96,7 +99,8 @@ class Incident:
         self.sides = {"one": everyone}
 
     def _half_rolled(self) -> tuple[list[InventoryHost], InventoryHost]:
-        old, new = self.named(1, 2, 3), self.named(4, 5)
+        old = self.named(1, 2, 3)
+        new = self.named(4, 5)
         first, second, leader = old
         self._each(self._software, [*old, *new])
         for host in old:

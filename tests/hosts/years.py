@@ -64,7 +64,8 @@ class Years:
 
     def discover(self):
         """The group in the inventory that `zkprov discover` writes."""
-        machines, out = self.made.machines, self.made.folder / "discovered.yml"
+        machines = self.made.machines
+        out = self.made.folder / "discovered.yml"
         options = ("--connect", f"{machines[0].address}:2181", "--ssh-user", "ops", "--ssh-key", str(machines.key))
         options += ("--foreign-config-manager", "stopped", "--timeout", "20", "--out", str(out))
         with pytest.MonkeyPatch.context() as patch:

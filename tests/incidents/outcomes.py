@@ -10,7 +10,8 @@ from typing import Any
 
 from zkprov.lab.shapes.registry import SHAPES
 
-BEGIN, END = "<!-- outcomes: ", "<!-- /outcomes -->"
+BEGIN = "<!-- outcomes: "
+END = "<!-- /outcomes -->"
 FILE = "ZKPROV_OUTCOMES"
 HEAD = (
     "| scenario | incident | seen after (s) | healed in (s) | writes on the kept side | only on the other | on no disk |",
@@ -36,7 +37,8 @@ def table(rows: list[dict[str, Any]]) -> str:
 
 def write(rows: list[dict[str, Any]], page: Path) -> None:
     text = page.read_text()
-    begin, end = text.index("\n", text.index(BEGIN)) + 1, text.index(END)
+    begin = text.index("\n", text.index(BEGIN)) + 1
+    end = text.index(END)
     page.write_text(f"{text[:begin]}\n{table(rows)}\n\n{text[end:]}")
 
 

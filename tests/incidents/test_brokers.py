@@ -50,7 +50,8 @@ def test_brokers_in_the_second_ensemble_are_named_until_they_restart(
     split: tuple[Lab, list[KafkaBroker]], tmp_path: Path
 ) -> None:
     lab, (expired, restarted) = split
-    old, new = lab.host(1), lab.host(3)
+    old = lab.host(1)
+    new = lab.host(3)
     assert expired.process is not None
     expired.process.send_signal(signal.SIGSTOP)
     wait_for(lambda: "1" not in ids(old) | ids(new), START_S, "the session of broker 1 expires")

@@ -48,7 +48,8 @@ def named_in(told: Done) -> set[str]:
 @pytest.mark.matrix(keep=1, of="rarer ways out")
 def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_path: Path) -> None:
     lab, _ = broken("outage")
-    zkprov, keep = Zkprov(lab, tmp_path / "runs"), lab.founders[0].name
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    keep = lab.founders[0].name
     given_up(zkprov, keep, StepKind.FENCE, 2, tmp_path)
     first = set_aside(lab)
     assert 1 <= len(first) <= 2, "it was killed as the second one was about to be fenced"
@@ -69,7 +70,8 @@ def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_
 def test_all_of_a_side_was_fenced_and_nothing_is_left_to_heal(broken: Broken, tmp_path: Path) -> None:
     """No heal comes to an end any more whose last words they could be: `nothing to heal` has them, until they are salvaged."""
     lab, _ = broken("outage")
-    zkprov, keep = Zkprov(lab, tmp_path / "runs"), lab.founders[0].name
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    keep = lab.founders[0].name
     told = given_up(zkprov, keep, StepKind.ALONE, 1, tmp_path)
     stop_writers(lab.folder)
     every = set_aside(lab)

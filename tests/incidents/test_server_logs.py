@@ -24,7 +24,8 @@ AT_INFO = "-Dzkprov.log.level=INFO"  # zkprov's servers are quieter than ZooKeep
 AHEAD = 100
 """By so many transactions the old side is ahead, so that it still is when its last server joins: each of them is cut off."""
 CAME = re.compile(r"sid: (\d+) maxCommittedLog=0x(\w+) .*peerLastZxid=0x(\w{1,15})$", re.MULTILINE)
-UNTOLD, TOLD = "How much that was is unknown", "The disk no longer has 0x"
+UNTOLD = "How much that was is unknown"
+TOLD = "The disk no longer has 0x"
 
 Cuts = set[tuple[int, int, int]]
 """(server, after, last)"""
@@ -45,7 +46,8 @@ def salvaged_with(
 ) -> tuple[str, Cuts, list[CutOff]]:
     """The commands that the heal ended with, and these servers' logs: what was said, and what is told to be cut off."""
     given = [word for host in logs for word in ("--server-log", str(words_of(host)))]
-    said, found = "", list[CutOff]()
+    said = ""
+    found = list[CutOff]()
     home.mkdir()
     for number, command in enumerate(SALVAGE.findall(healed.out)):
         file = home / str(number)
@@ -78,7 +80,8 @@ def test_how_much_was_cut_off(broken: Broken, tmp_path: Path, monkeypatch: pytes
     lab, incident = broken("merged", AT_INFO)
     zkprov = Zkprov(lab, tmp_path / "runs")
     wait_for(lambda: [x["shape"] for x in zkprov("status", "--output", "json").json["incidents"]] == ["merged"], 60)
-    gone, keep = on_no_disk(lab), to_keep(lab, incident)
+    gone = on_no_disk(lab)
+    keep = to_keep(lab, incident)
     hosts = [host for host in lab.hosts if words_of(host).exists()]
     cuts = {host.name: found for host in hosts if (found := cut_by(host))}
     ((leader, meant),) = cuts.items()

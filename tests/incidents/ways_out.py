@@ -29,7 +29,8 @@ APART = ("/zookeeper", "/lab/ephemeral")
 
 def data_of(host: InventoryHost, ending: str = "") -> str:
     """A server's data as `zkprov salvage` takes it: two folders where the logs lie apart."""
-    data, logs = f"{host.data_dir}{ending}", f"{host.data_log_dir}{ending}"
+    data = f"{host.data_dir}{ending}"
+    logs = f"{host.data_log_dir}{ending}"
     return data if data == logs else f"{data}:{logs}"
 
 

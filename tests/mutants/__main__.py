@@ -96,7 +96,8 @@ class Measurement:
 
     def _catcher(self, mutant: Mutant, tests: Sequence[FastTest], effort_s: float) -> FastTest | None:
         """A test that fails with the mutant."""
-        memory, key = self.memory, mutant.key
+        memory = self.memory
+        key = mutant.key
         if known := next((test for test in tests if test.key == memory.caught_by.get(key)), None):
             return known
         passed = memory.passed.setdefault(key, set())

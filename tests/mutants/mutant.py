@@ -73,9 +73,11 @@ class Mutant(msgspec.Struct, frozen=True):
         old = source[line_start:line_end].split()
         new = (source[line_start : self.start] + self.replacement + source[self.end : line_end]).split()
         before = _common_start(old, new)
-        old, new = old[len(before) :], new[len(before) :]
+        old = old[len(before) :]
+        new = new[len(before) :]
         after = _common_start(old[::-1], new[::-1])[::-1]
-        old, new = old[: len(old) - len(after)], new[: len(new) - len(after)]
+        old = old[: len(old) - len(after)]
+        new = new[: len(new) - len(after)]
         changed = f"[{' '.join(old)} → {' '.join(new)}]"
         return f"{' '.join(before)[-CONTEXT:]} {changed} {' '.join(after)[:CONTEXT]}".strip()
 

@@ -16,7 +16,8 @@ from tests.mutants.fast_tests import FastTest
 from tests.mutants.memory import Trace
 from tests.mutants.mutant import Mutant
 
-HUNG_FACTOR, HUNG_EXTRA_S = 5, 1.0
+HUNG_FACTOR = 5
+HUNG_EXTRA_S = 1.0
 """A test hangs if it needs so much more CPU time than without the mutant. A busy machine does not change that."""
 ASLEEP_S = 120
 MOST_BYTES = 4 << 30
@@ -37,7 +38,8 @@ class Trial(NamedTuple):
 
 def tests_that_reach(mutant: Mutant, tests: Sequence[FastTest], traces: Mapping[str, Trace]) -> list[FastTest]:
     """First the quickest test of each path through the mutant's function, then the second quickest, and so on."""
-    function, lines = mutant.function, mutant.statement_lines
+    function = mutant.function
+    lines = mutant.statement_lines
     taken: Counter[object] = Counter()
     turns = {}
     for test in sorted(tests, key=lambda test: traces[test.key].cpu_s):

@@ -40,7 +40,11 @@ class Done:
     """A command that ended: `code`, and what it wrote."""
 
     def __init__(self, arguments: tuple[str, ...], code: int, out: str, err: str, took_s: float) -> None:
-        self.arguments, self.code, self.out, self.err, self.took_s = arguments, code, out, err, took_s
+        self.arguments = arguments
+        self.code = code
+        self.out = out
+        self.err = err
+        self.took_s = took_s
 
     @property
     def said(self) -> str:
@@ -66,9 +70,11 @@ class Running:
     """A command that goes on; `wait` ends it by force when it takes too long."""
 
     def __init__(self, arguments: tuple[str, ...], process: subprocess.Popen[bytes], folder: Path, number: int) -> None:
-        self.arguments, self.process = arguments, process
+        self.arguments = arguments
+        self.process = process
         self._began = time.monotonic()
-        self._out, self._err = folder / f"{number}.out", folder / f"{number}.err"
+        self._out = folder / f"{number}.out"
+        self._err = folder / f"{number}.err"
 
     @property
     def err(self) -> str:
@@ -98,7 +104,8 @@ class Zkprov:
     def __init__(
         self, lab: Lab, folder: Path, inventory: Path | None = None, secrets: tuple[str, ...] | None = None
     ) -> None:
-        self.lab, self.folder = lab, folder
+        self.lab = lab
+        self.folder = folder
         self.secrets = secrets_of(lab) if secrets is None else secrets
         self.inventory = inventory or lab.inventory_path
         self.journal = folder / "journal.db"
@@ -361,7 +368,8 @@ class Sampler:
     3 of 6 hand-overs. It commits nothing meanwhile (`Leader.allowedToCommit`)."""
 
     def __init__(self, of: HasHosts, every_s: float = 0.1) -> None:
-        self._hosts, self._every_s = of.hosts, every_s
+        self._hosts = of.hosts
+        self._every_s = every_s
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._sample, name="sampler")
         self.leaders: list[tuple[str, ...]] = []

@@ -28,7 +28,10 @@ class KafkaBroker:
     """
 
     def __init__(self, folder: Path, number: int, port: int, jars: str, **settings: str) -> None:
-        self.folder, self.number, self.port, self.jars = folder, number, port, jars
+        self.folder = folder
+        self.number = number
+        self.port = port
+        self.jars = jars
         self.settings: Mapping[str, str] = settings
         self.process: subprocess.Popen[bytes] | None = None
         folder.mkdir()

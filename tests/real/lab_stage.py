@@ -142,7 +142,8 @@ class RealCommand:
     """A process of `reporting_zkprov`, and the socket to it."""
 
     def __init__(self, process: subprocess.Popen[bytes], child: Connection) -> None:
-        self._process, self._child = process, child
+        self._process = process
+        self._child = child
 
     def kill(self) -> None:
         self._process.kill()
@@ -153,7 +154,8 @@ class RealCommand:
 
     def follow(self, outcome: Outcome, listener: Listener) -> None:
         """Add to `outcome` what the process reports, until it ends."""
-        began, times = time.monotonic(), list(listener.times)
+        began = time.monotonic()
+        times = list(listener.times)
         while self._process.poll() is None:
             elapsed_s = time.monotonic() - began
             assert elapsed_s < patient(COMMAND_S), f"it does not end:\n{outcome.text}"

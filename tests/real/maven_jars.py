@@ -25,7 +25,8 @@ def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) ->
     `complete`: whether `wanted` has all dependencies already
     Raises `Missing` if Maven Central cannot be reached.
     """
-    repository, known = cache_home() / "maven", cache_home() / "releases" / f"{name}.json"
+    repository = cache_home() / "maven"
+    known = cache_home() / "releases" / f"{name}.json"
     known.parent.mkdir(parents=True, exist_ok=True)
     with (known.parent / ".lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -92,8 +92,10 @@ class Planted:
     """
 
     def __init__(self, lab: Lab, folder: Path, webhook: Webhook) -> None:
-        self.lab, self.webhook = lab, webhook
-        self.sources, self.written = folder / "sources", folder / "written"
+        self.lab = lab
+        self.webhook = webhook
+        self.sources = folder / "sources"
+        self.written = folder / "written"
         self.marked: dict[str, str] = {}
         self.commands: list[tuple[str, ...]] = []
         self._started = 0

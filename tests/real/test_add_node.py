@@ -43,7 +43,8 @@ class Grown:
     """What was seen while three servers became five."""
 
     def __init__(self, lab: Lab, folder: Path) -> None:
-        self.lab, self.zkprov = lab, Zkprov(lab, folder)
+        self.lab = lab
+        self.zkprov = Zkprov(lab, folder)
         self.events_file = folder / "events.jsonl"
         with Load(lab.founders) as self.load, Sampler(lab) as self.sampler, Arguments(*secrets_of(lab)) as self.argv:
             wait_for(lambda: len(self.load.acknowledged) > 50)
@@ -100,7 +101,8 @@ def test_all_servers_hold_one_list_in_memory_and_on_disk(grown: Grown) -> None:
 def test_the_events_tell_the_story(grown: Grown) -> None:
     kinds = [e["kind"] for e in grown.events]
     assert kinds[0] == "run.begun" and kinds[-1] == "run.ended" and kinds.count("run.begun") == 1
-    begun, done = grown.of("step.begun"), grown.of("step.done")
+    begun = grown.of("step.begun")
+    done = grown.of("step.done")
     names = [f"{kind} {i}" for i in (4, 5) for kind in ("start", "admit", "promote", "settle")]
     assert [e["evidence"]["step"] for e in begun] == [e["evidence"]["step"] for e in done] == names
     assert [e["step"] for e in begun] == [e["step"] for e in done] == list(range(1, 9))

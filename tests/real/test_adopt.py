@@ -82,7 +82,9 @@ def test_a_static_ensemble_is_adopted_under_load_and_grows(make_lab: Any, tmp_pa
     lab = make_lab(3, static=True)
     listening_everywhere(lab)
     assert all(line.startswith("0.0.0.0:") for line in own_lines(lab))
-    hosts, before, files = list(lab.founders), pids(lab), zoo_cfgs(lab)
+    hosts = list(lab.founders)
+    before = pids(lab)
+    files = zoo_cfgs(lab)
     zkprov = Zkprov(lab, tmp_path / "runs", unsaid(lab, tmp_path / "unsaid.yml"))
     zkprov("adopt", *QUICK).expect(3, "Refused (R10)", "zkprov_foreign_config_manager: stopped", "reconfigEnabled=true")
     assert (pids(lab), zoo_cfgs(lab)) == (before, files)
@@ -146,7 +148,8 @@ def test_given_up(make_lab: Any, tmp_path: Path) -> None:
     Nobody is its super user until then: whose password is given here is.
     """
     lab = make_lab(3, static=True, settings={"DigestAuthenticationProvider.superDigest": None})
-    before, files = pids(lab), zoo_cfgs(lab)
+    before = pids(lab)
+    files = zoo_cfgs(lab)
     everywhere = {"zkprov_foreign_config_manager": "stopped", "zkprov_auth_file": None}
     path = edited_inventory(lab, tmp_path / "i.yml", everywhere={**everywhere, "zkprov_super_password": PASSWORD})
     zkprov = Zkprov(lab, tmp_path / "runs", path, (PASSWORD, hashed(f"super:{PASSWORD}").partition(":")[2]))
@@ -186,7 +189,8 @@ def test_given_up(make_lab: Any, tmp_path: Path) -> None:
 def test_what_is_refused(make_lab: Any, tmp_path: Path) -> None:
     """One clear error each, and nothing half done: no file is written, nobody restarted."""
     lab = make_lab(3, static=True)
-    before, files = pids(lab), zoo_cfgs(lab)
+    before = pids(lab)
+    files = zoo_cfgs(lab)
     at = {h.name: Path(h.config_dir) / "zoo.cfg" for h in lab.founders}
     said = {"zkprov_foreign_config_manager": "stopped"}
     zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))
@@ -249,7 +253,9 @@ INSTANTS = {
 @pytest.mark.parametrize("instant", INSTANTS)
 def test_killed(make_lab: Any, tmp_path: Path, instant: str, taken_up: str) -> None:
     lab = make_lab(3, static=True)
-    hosts, before, files = list(lab.founders), pids(lab), zoo_cfgs(lab)
+    hosts = list(lab.founders)
+    before = pids(lab)
+    files = zoo_cfgs(lab)
     zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         broken_off(zkprov, tmp_path / "e.jsonl", INSTANTS[instant], signal.SIGKILL)
@@ -275,8 +281,10 @@ def test_what_has_a_list_of_a_version_and_lacks_the_rest(make_lab: Any, tmp_path
         "admin.enableServer": "false",
     }
     lab = make_lab(3, whitelist="srvr", settings=lacking)
-    hosts, before = list(lab.founders), pids(lab)
-    was, leader = epoch(hosts[0]), leader_of(hosts)
+    hosts = list(lab.founders)
+    before = pids(lab)
+    was = epoch(hosts[0])
+    leader = leader_of(hosts)
     zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))
     said = (
         zkprov("plan", "adopt", "--detailed-exitcode").expect(10, "standaloneEnabled=false", "db.autocreate=false").said
@@ -301,7 +309,8 @@ def test_what_has_a_list_of_a_version_and_lacks_the_rest(make_lab: Any, tmp_path
 def test_a_configuration_manager_that_goes_on(make_lab: Any, tmp_path: Path) -> None:
     """It renders the static zoo.cfg of long ago: that is told before the member is restarted by it, and after; adopt is the cure."""
     lab = make_lab(3)
-    hosts, before = list(lab.founders), pids(lab)
+    hosts = list(lab.founders)
+    before = pids(lab)
     # a list of a version that nobody but zkprov's own lab made: the ledger is all that is missing
     bare = Zkprov(lab, tmp_path / "bare", unsaid(lab, tmp_path / "unsaid.yml"))
     bare("adopt", *QUICK).expect(0, "missing the ledger (/zkprov)")

@@ -33,7 +33,9 @@ class Saved:
     """Four servers of which one has left, under load, with a backup before it."""
 
     def __init__(self, lab: Lab, folder: Path) -> None:
-        self.lab, self.folder, self.zkprov = lab, folder, Zkprov(lab, folder)
+        self.lab = lab
+        self.folder = folder
+        self.zkprov = Zkprov(lab, folder)
         self.events_file = folder / "events.jsonl"
         wait_for(lambda: any(mode(h) == "leader" for h in lab.founders), what="a leader")
         leaves = next(h for h in lab.founders if mode(h) == "follower")
@@ -185,7 +187,9 @@ def twice(path: Path, change: Callable[[bytes], bytes] = bytes) -> int:
     """
     record = struct.Struct(">qi")
     content = path.read_bytes()
-    head, rest, records = content[:16], content[16:], list[bytes]()
+    head = content[:16]
+    rest = content[16:]
+    records = list[bytes]()
     while len(rest) > record.size and (length := record.unpack(rest[: record.size])[1]) > 0:
         end = record.size + length + 1
         records.append(rest[:end])
@@ -287,7 +291,8 @@ def test_without_room_nothing_is_changed(saved: Saved, tmp_path: Path) -> None:
 @pytest.mark.matrix(keep=1, of="logs and snapshots")
 def test_cut_off_in_the_middle_it_is_made_anew(saved: Saved, tmp_path: Path) -> None:
     """Killed while it waits for a host's folder: what is there by then is no backup, and is gone with the next."""
-    lab, events = saved.lab, tmp_path / "events.jsonl"
+    lab = saved.lab
+    events = tmp_path / "events.jsonl"
     leaves = next(h for h in lab.founders if h != saved.source and mode(h) == "follower")
     with (Path(saved.source.backups) / ".lock").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

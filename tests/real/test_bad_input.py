@@ -175,7 +175,9 @@ def test_inventories_that_cannot_be(calm: Zkprov, tmp_path: Path) -> None:
 @pytest.mark.usefixtures("untouched")
 def test_a_journal_that_is_none(calm: Zkprov, tmp_path: Path) -> None:
     touched = Touched(calm.lab, "zk4")
-    junk, newer, folder = tmp_path / "junk.db", tmp_path / "newer.db", tmp_path / "folder"
+    junk = tmp_path / "junk.db"
+    newer = tmp_path / "newer.db"
+    folder = tmp_path / "folder"
     junk.write_bytes(b"not a database" * 500)
     with contextlib.closing(sqlite3.connect(newer)) as database:
         database.execute("PRAGMA user_version=99")

@@ -160,11 +160,13 @@ def test_two_people_at_once_make_one_ensemble(bare: Zkprov, tmp_path: Path) -> N
     hosts = read_inventory(str(bare.lab.inventory_path)).hosts
     other = tmp_path / "other.yml"
     text = bare.lab.inventory_path.read_text()
-    first, second = text.index("zk1:"), text.index("zk2:")
+    first = text.index("zk1:")
+    second = text.index("zk2:")
     third = text.index("zk3:")
     other.write_text(text[:first] + text[second:third] + text[first:second] + text[third:])
     assert [h.name for h in read_inventory(str(other)).hosts] == ["zk2", "zk1", "zk3"] and len(hosts) == 3
-    mine, theirs = bare.start("bootstrap", *QUICK), bare.with_inventory(other).start("bootstrap", *QUICK)
+    mine = bare.start("bootstrap", *QUICK)
+    theirs = bare.with_inventory(other).start("bootstrap", *QUICK)
     codes = [mine.wait().code, theirs.wait().code]
     assert set(codes) <= {0, 4, 5, 7}, "\n".join(str(r._done()) for r in (mine, theirs))
     found = read_inventory(str(bare.lab.inventory_path)).hosts

@@ -59,7 +59,8 @@ def test_remove_the_leader(shared: Lab, zkprov: Zkprov) -> None:
 
 
 def test_replace_node(shared: Lab, zkprov: Zkprov) -> None:
-    old, new = follower_of(shared), unused_host(shared)
+    old = follower_of(shared)
+    new = unused_host(shared)
     with busy_change(zkprov):
         zkprov("replace-node", old.name, new.name, *QUICK, *SEASON).expect(0)
     assert mode(new) == "follower" and old not in members_of(shared)
@@ -85,7 +86,8 @@ def test_set_role(shared: Lab, zkprov: Zkprov) -> None:
 
 def test_set_address_after_a_snapshot_sync(shared: Lab, zkprov: Zkprov, tmp_path: Path) -> None:
     """A move itself causes no sync, so it follows one."""
-    host, spare = follower_of(shared), shared.hosts[-1]
+    host = follower_of(shared)
+    spare = shared.hosts[-1]
     port = spare.secure_client_port  # a lab without TLS does not use it
     moved = zkprov.with_inventory(edited_inventory(shared, tmp_path / "moved.yml", host.name, zkprov_client_port=port))
     with busy_change(zkprov):

@@ -89,7 +89,8 @@ def test_its_writes_do_not_fill_the_leader_s_log_with_errors(three: Zkprov) -> N
         return sum(log.read_text().count("Missing AuthenticationProvider") for log in logs)
 
     running = singing(three, *three.lab.founders)
-    before, written = errors(), set(numbers(*three.lab.founders))
+    before = errors()
+    written = set(numbers(*three.lab.founders))
     wait_for(lambda: len(set(numbers(*three.lab.founders)) - written) > 3, what="more writes")
     after = errors()
     ended(running, 0)

@@ -12,9 +12,11 @@ from tests.support.authorities import PKCS1, Authority, key, key_pem, lay, rsa_k
 
 pytestmark = pytest.mark.real
 NOW = dt.datetime.now(dt.UTC)
-CA, OTHER = Authority(now=NOW), Authority("another CA", now=NOW)
+CA = Authority(now=NOW)
+OTHER = Authority("another CA", now=NOW)
 PRIVATE = key_pem(key("server"))
-QUORUM_KEYS, QUORUM_TRUST = "ssl.quorum.keyStore.location", "ssl.quorum.trustStore.location"
+QUORUM_KEYS = "ssl.quorum.keyStore.location"
+QUORUM_TRUST = "ssl.quorum.trustStore.location"
 
 
 def tls(folder: Path, name: str, *parts: str, trusts: str = CA.pem) -> dict[str, str]:
@@ -29,7 +31,8 @@ def tls(folder: Path, name: str, *parts: str, trusts: str = CA.pem) -> dict[str,
 @pytest.mark.matrix(keep=1, of="certificates", among="long changes")
 def test_a_joiner_comes_in_by_its_certificate_alone(make_lab, tmp_path: Path) -> None:
     made = make_lab(3, spares=1, settings=tls(tmp_path, "good"))
-    zkprov, touched = Zkprov(made, tmp_path / "runs"), Touched(made, "zk4")
+    zkprov = Zkprov(made, tmp_path / "runs")
+    touched = Touched(made, "zk4")
     zkprov("check").expect(0, "certificates", "quorum TLS on 3 servers")
     before = live_config(made.host(1))
     common = dict(made.host(4).settings)

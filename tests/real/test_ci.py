@@ -31,14 +31,17 @@ class Runner:
     """A machine that runs the jobs: one checkout, one journal; `zkprov` on its PATH is this one, and asks on no terminal."""
 
     def __init__(self, lab: Lab, folder: Path) -> None:
-        self.lab, self.folder = lab, folder
-        self.artifacts, self.work = folder / "artifacts", folder / "work"
+        self.lab = lab
+        self.folder = folder
+        self.artifacts = folder / "artifacts"
+        self.work = folder / "work"
         for made in (self.artifacts, self.work, folder / "bin"):
             made.mkdir(parents=True)
         shim = folder / "bin" / "zkprov"
         shim.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -m zkprov "$@"\n')
         shim.chmod(0o755)
-        self.summary, self.output = folder / "summary.md", folder / "output"
+        self.summary = folder / "summary.md"
+        self.output = folder / "output"
         self.env = {
             **os.environ,
             "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",

@@ -18,7 +18,9 @@ def held(zkprov: Zkprov, folder: Path, hook: str, *change: str, code: int = 0) -
     """The change, held at this hook for the time of the block. Then it ends with this exit code, and is in the list."""
     ended: list[Done] = []
     folder.mkdir()
-    script, reached, go_on = folder / hook, folder / "reached", folder / "go-on"
+    script = folder / hook
+    reached = folder / "reached"
+    go_on = folder / "go-on"
     script.write_text(f"#!/bin/sh\ntouch {reached}\nwhile [ -d {folder} ] && [ ! -e {go_on} ]; do sleep 0.1; done\n")
     script.chmod(0o755)
     running = zkprov.start(*change, *QUICK, "--playbooks", str(folder))

@@ -13,13 +13,15 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.busy.sizes import Data, Load
 
 pytestmark = pytest.mark.real
-FILE_HEADER, RECORD_HEADER = 16, struct.Struct(">qi")
+FILE_HEADER = 16
+RECORD_HEADER = struct.Struct(">qi")
 
 
 def change_logged_data(host, old, new):
     """Changes the data of a transaction in the logs of a stopped server, and corrects its checksum."""
     for log in Path(host.data_log_dir).glob("version-2/log.*"):
-        content, at = bytearray(log.read_bytes().replace(old, new)), FILE_HEADER
+        content = bytearray(log.read_bytes().replace(old, new))
+        at = FILE_HEADER
         while size := RECORD_HEADER.unpack_from(content, at)[1]:
             start = at + RECORD_HEADER.size
             RECORD_HEADER.pack_into(content, at, zlib.adler32(content[start : start + size]), size)

@@ -18,7 +18,8 @@ PATIENT = ("--timeout", "20")
 
 def test_one_address_gives_a_whole_inventory(make_lab: MakeLab, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
-    zkprov, out = Zkprov(lab, tmp_path / "runs"), tmp_path / "hosts.yml"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    out = tmp_path / "hosts.yml"
     write = ("discover", "--connect", str(lab.founders[0].client), "-E", "kafka_zk", "--out", str(out), *PATIENT)
     zkprov(*write, inventory=False).expect(0, "3 servers found", "ZKPROV_SUPER_PASSWORD", f"zkprov status -i {out}")
     assert stat.S_IMODE(out.stat().st_mode) == 0o600

@@ -93,7 +93,8 @@ def test_all_are_seen_in_one_table(fleet: Fleet) -> None:
 
 @pytest.mark.matrix(keep=1, of="fleets", among="changes of some members")
 def test_the_canary_first_and_nobody_after_a_failure(fleet: Fleet, tmp_path: Path) -> None:
-    zkprov, events = fleet.zkprov, tmp_path / "events.jsonl"
+    zkprov = fleet.zkprov
+    events = tmp_path / "events.jsonl"
     fleet.write(gamma={"zkprov_canary": True})
     before = {name: fleet.pids(name) for name in NAMES}
     # the healthy ones are restarted within this time, and the one that hangs is given up after it
@@ -123,7 +124,8 @@ def test_the_canary_first_and_nobody_after_a_failure(fleet: Fleet, tmp_path: Pat
 
 @pytest.mark.matrix(keep=1, of="fleets", among="changes of some members")
 def test_a_signal_ends_those_that_go_on_and_begins_nobody(fleet: Fleet, tmp_path: Path) -> None:
-    zkprov, events = fleet.zkprov, tmp_path / "events.jsonl"
+    zkprov = fleet.zkprov
+    events = tmp_path / "events.jsonl"
     fleet.write()
     before = {name: fleet.pids(name) for name in NAMES}
     running = zkprov.start("restart", "--all", "--yes", *ROLL, "--settle", "1h", "--events", str(events))

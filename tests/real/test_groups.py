@@ -46,11 +46,14 @@ def listed(of: dict[int, list[int]]) -> dict[str, str]:
 @pytest.mark.matrix(keep=1, of="groups under load", among="long changes")
 def test_one_vote_at_a_time_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4, seats=[Seat(1), Seat(1), Seat(2), Seat(3)])
-    zkprov, hosts, zk5 = Zkprov(lab, tmp_path / "runs"), list(lab.founders), lab.host(5)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    zk5 = lab.host(5)
     leader = leader_of(hosts)
     assert leader.id is not None and leader.quorum_group is not None
     # into the group of who leads, so that it is not the last of it when it leaves
-    of, its = {1: [1, 2], 2: [3], 3: [4]}, leader.quorum_group
+    of = {1: [1, 2], 2: [3], 3: [4]}
+    its = leader.quorum_group
     alone = next(h for h in hosts if h != leader and len(of[h.quorum_group or 0]) == 1)
     touched = Touched(lab, "zk5")
     zkprov("add-node", "zk5", *ADD).expect(2, "zk5 has no quorum group", "group 1 {1,2}, group 2 {3}")
@@ -93,7 +96,8 @@ def test_one_vote_at_a_time_under_load(make_lab: Any, tmp_path: Path) -> None:
 @pytest.mark.matrix(keep=1, of="groups that are adopted", among="long changes")
 def test_a_static_list_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, static=True, seats=[Seat(1), Seat(2), Seat(3)])
-    hosts, before = list(lab.founders), pids(lab)
+    hosts = list(lab.founders)
+    before = pids(lab)
     listed = edited_inventory(
         lab,
         tmp_path / "i.yml",
@@ -113,8 +117,10 @@ def test_a_static_list_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path:
 @pytest.mark.matrix(keep=1, of="groups that are upgraded", among="long changes")
 def test_a_list_with_groups_and_weights_gets_another_release_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4, spares=0, release="3.8.6", also=["3.9.5"], seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
-    leader, was = leader_of(hosts), epoch(hosts[0])
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    leader = leader_of(hosts)
+    was = epoch(hosts[0])
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         zkprov("upgrade", "--to", "3.9.5", *ADD, "--soak", "1s").expect(

@@ -221,7 +221,8 @@ def test_stale_and_given_up(make_lab: Any, tmp_path: Path) -> None:
 def test_the_side_with_the_data_is_kept_though_its_epoch_is_lower(make_lab: Any, tmp_path: Path) -> None:
     """The second ensemble is at the higher epoch, and took two of three over: one is left, no quorum, with all that was acknowledged."""
     lab = make_lab(3, static=True, tick_ms=500)
-    zkprov, ours = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    ours = list(lab.founders)
     with Load(ours, per_s=100) as load:
         wait_for(lambda: len(load.acknowledged) > 50)
     theirs = list(make_outage(lab))
@@ -265,11 +266,14 @@ def test_the_side_with_the_data_is_kept_though_its_epoch_is_lower(make_lab: Any,
 def test_a_merge_is_found_by_digests_and_rebuilt_from_the_majority(make_lab: Any, tmp_path: Path) -> None:
     """Three became five by hand, the leader first; both sides wrote; then the roll was finished."""
     lab = make_lab(3, static=True, tick_ms=500)
-    zkprov, ours = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    ours = list(lab.founders)
     with client(*ours) as session:
         session.create("/both", b"")
-    first, new = leading(ours), list(lab.hosts[3:5])
-    stay, listed = [h for h in ours if h != first], [*ours, *new]
+    first = leading(ours)
+    new = list(lab.hosts[3:5])
+    stay = [h for h in ours if h != first]
+    listed = [*ours, *new]
     end(LocalHost(first).processes(), 0)
     leading(stay)
     for host in new:

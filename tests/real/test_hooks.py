@@ -23,7 +23,10 @@ def hook(folder: Path, name: str, script: str) -> None:
 
 
 def test_hooks_run_around_each_step_and_one_that_fails_stops_the_run(lab: Lab, tmp_path: Path) -> None:
-    zkprov, hooks, told, events = Zkprov(lab, tmp_path / "runs"), tmp_path / "hooks", tmp_path / "told", tmp_path / "e"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hooks = tmp_path / "hooks"
+    told = tmp_path / "told"
+    events = tmp_path / "e"
     hooks.mkdir()
     names = [f"{when}-{step}" for step in ("start", "promote", "settle") for when in ("before", "after")]
     for name in names:
@@ -53,7 +56,9 @@ def test_hooks_run_around_each_step_and_one_that_fails_stops_the_run(lab: Lab, t
 
 
 def test_a_plan_is_bound_to_its_hooks_on_this_machine_too(lab: Lab, tmp_path: Path) -> None:
-    zkprov, hooks, plan = Zkprov(lab, tmp_path / "runs"), tmp_path / "hooks", tmp_path / "plan.json"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hooks = tmp_path / "hooks"
+    plan = tmp_path / "plan.json"
     hooks.mkdir()
     hook(hooks, "before-promote", "true")
     given = ("--playbooks", str(hooks))

@@ -51,7 +51,8 @@ class Registered:
 
     def __init__(self, hosts, expected: set[str]) -> None:
         self.client = KazooClient(",".join(str(h.client) for h in hosts), timeout=paced(3))
-        self.expected, self.lost = set(expected), []
+        self.expected = set(expected)
+        self.lost = []
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._watch)
 
@@ -74,7 +75,8 @@ class Registered:
 
     def _watch(self) -> None:
         while not self._end.wait(0.2):
-            expected, found = set(self.expected), self.ids()
+            expected = set(self.expected)
+            found = self.ids()
             if found is not None and expected - found and expected <= self.expected:
                 self.lost.append((time.time(), expected - found))
 
@@ -95,7 +97,8 @@ def read(question: Callable[[str], Any], path: str) -> Any:
 
 def scram_entry() -> bytes:
     """The znode of a user who may log in with SCRAM-SHA-512 (RFC 5802)."""
-    salt, iterations = b"salt", 4096
+    salt = b"salt"
+    iterations = 4096
     salted = hashlib.pbkdf2_hmac("sha512", PASSWORD.encode(), salt, iterations)
     client_key = hmac.digest(salted, b"Client Key", "sha512")
     keys = {
@@ -115,14 +118,17 @@ def cluster(make_lab, tmp_path) -> Iterator[tuple[Lab, list[KafkaBroker]]]:
     lay(tmp_path, "ca.pem", authority.pem)
     lay(tmp_path, "password", f"{PASSWORD}\n").chmod(0o600)
     modules = "org.apache.kafka.common.security"
-    plain, scram = f"{modules}.plain.PlainLoginModule", f"{modules}.scram.ScramLoginModule"
-    lab, made = make_lab(3, tick_ms=round(paced(500))), []
+    plain = f"{modules}.plain.PlainLoginModule"
+    scram = f"{modules}.scram.ScramLoginModule"
+    lab = make_lab(3, tick_ms=round(paced(500)))
+    made = []
     with client(*lab.founders) as session:
         session.create("/kafka/config/users/zkprov", scram_entry(), makepath=True)
     try:
         for number, spare in ((1, lab.host(8)), (2, lab.host(9))):
             # two ports of a server that the lab could still add: no survey asks there
-            port, own = spare.quorum_port, spare.election_port
+            port = spare.quorum_port
+            own = spare.election_port
             settings = {
                 "listeners": f"CLIENTS://127.0.0.1:{port},PLAINTEXT://127.0.0.1:{own}",
                 "listener.security.protocol.map": "CLIENTS:SASL_SSL,PLAINTEXT:PLAINTEXT",

@@ -102,7 +102,8 @@ def test_no_secret_is_on_a_command_line_and_the_super_user_may_reconfig(make_lab
 
 
 def test_two_labs_stand_side_by_side_and_several_up_are_no_default(make_lab) -> None:
-    one, two = make_lab(1), make_lab(1)
+    one = make_lab(1)
+    two = make_lab(1)
     taken = [
         p
         for lab in (one, two)

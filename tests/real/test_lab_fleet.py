@@ -18,11 +18,13 @@ RESTART = ("restart", "--yes", "--override", "R4", "--reason", "a test", "--samp
 
 
 def test_a_change_of_all_labs_is_resumed_by_its_suggested_command(make_lab: MakeLab, tmp_path: Path) -> None:
-    a, b = make_lab(1, name="a", spares=0), make_lab(1, name="b", spares=0)
+    a = make_lab(1, name="a", spares=0)
+    b = make_lab(1, name="b", spares=0)
     java, released = held_java(b, tmp_path)
     edited_inventory(b, b.inventory_path, "zk1", zkprov_java=java)
     zkprov = Zkprov(a, tmp_path)  # its state folder is that of the labs
-    before_a, before_b = a.processes(), b.processes()
+    before_a = a.processes()
+    before_b = b.processes()
 
     seen = zkprov("check", "--all", "--output", "json", inventory=False).expect(0).json
     assert [(row["ensemble"], row["verdict"]) for row in seen["ensembles"]] == [("a", "safe"), ("b", "safe")]

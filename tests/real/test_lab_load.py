@@ -78,7 +78,8 @@ def topics_of(session: KazooClient, app: str) -> list[bytes]:
 
 def test_writes_are_reported_lost_when_an_older_disk_is_restored(make_lab: MakeLab, tmp_path: Path) -> None:
     lab = make_lab(1)
-    load, folder = traffic.load_of(lab), Path(lab.host(1).config_dir).parent
+    load = traffic.load_of(lab)
+    folder = Path(lab.host(1).config_dir).parent
     traffic.start_load(lab, Load(200, sessions=3))
     outage.kill(lab, 1)
     shutil.copytree(folder, tmp_path / "older")

@@ -85,7 +85,8 @@ def test_a_run_that_any_client_can_have_written_is_confirmed_first(make_lab: Any
     without = zkprov.with_inventory(edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None}))
     without(*ONE).expect(0, "Done")
     without("check", "--timeout", "10").expect(0, "any client can write /zkprov", "zkprov has no credentials here")
-    before, touched = pids(lab), Touched(lab, "zk1")
+    before = pids(lab)
+    touched = Touched(lab, "zk1")
     with client(*lab.founders) as nobody:
         plant(nobody, "bad000")
         without("resume", "--timeout", "10").expect(

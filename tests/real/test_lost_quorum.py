@@ -28,7 +28,8 @@ def advised(zkprov: Zkprov, command: str) -> list[str]:
 def test_members_are_started_with_the_newest_data_first(make_lab: MakeLab, tmp_path: Path) -> None:
     """zk1 has missed a write, the disk of zk2 was restored to a time before it, and zk3 has a log that a crash left."""
     lab = make_lab(3, spares=0, tick_ms=1000)
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), lab.founders
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = lab.founders
     kill(lab, 1)
     wait_for(lambda: "leader" in map(mode, hosts[1:]), what="a leader")
     folders = {Path(hosts[1].data_dir), Path(hosts[1].data_log_dir)}

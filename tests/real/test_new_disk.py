@@ -43,12 +43,15 @@ def newcomers(zkprov: Zkprov) -> list[int]:
 @pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")
 def test_it_comes_back_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
-    zkprov, hosts, plan = Zkprov(lab, tmp_path / "runs"), list(lab.founders), str(tmp_path / "plan.json")
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    plan = str(tmp_path / "plan.json")
     leader = leader_of(hosts)
     first, second = [h for h in hosts if h != leader]
     # the ledger is there, and knows its former disk
     zkprov("restart", "--only", first.name, "--yes", "--settle", "0", "--samples", "1").expect(0)
-    disk, was = ledger(leader, f"members/{first.id}")["disk"], epoch(leader)
+    disk = ledger(leader, f"members/{first.id}")["disk"]
+    was = epoch(leader)
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         wiped(first)
@@ -78,7 +81,8 @@ def test_it_comes_back_under_load(make_lab: Any, tmp_path: Path) -> None:
 @pytest.mark.matrix(keep=1, of="new disks that meet something", among="long changes")
 def test_killed_and_taken_up_or_given_up(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
     leader = leader_of(hosts)
     host = next(h for h in hosts if h != leader)
     wiped(host)
@@ -119,7 +123,8 @@ def test_killed_and_taken_up_or_given_up(make_lab: Any, tmp_path: Path) -> None:
 @pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")
 def test_a_member_with_damaged_data_gets_that_of_the_others(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
-    zkprov, host = Zkprov(lab, tmp_path / "runs"), lab.founders[0]
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    host = lab.founders[0]
     restart = ("restart", "--only", host.name, "--yes", "--settle", "0", "--samples", "1")
     with Load(lab.founders) as load:
         wait_for(lambda: len(load.acknowledged) > 50)

@@ -20,7 +20,8 @@ pytestmark = pytest.mark.real
 
 def test_ports_and_releases_are_checked_and_recover_keeps_the_release(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0, release="3.8.6", also=["3.9.5"])
-    zkprov, plan = Zkprov(lab, tmp_path / "runs"), str(tmp_path / "plan.json")
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    plan = str(tmp_path / "plan.json")
     follower = next(host for host in lab.founders if mode(host) == "follower")
     before = pids(lab)
     zkprov("check", "--timeout", "20").expect(0, "3 of 3 members can start again")

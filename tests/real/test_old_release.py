@@ -22,7 +22,8 @@ from zkprov.lab.provision import provision
 from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("old release")]
-OLD, NEW = "3.4.14", "3.5.10"
+OLD = "3.4.14"
+NEW = "3.5.10"
 ADD = ("--yes", "--settle", "0", "--samples", "1", "--step-timeout", "30")
 # the others are said for 3.5, and 3.4 makes nothing of them
 ZOO_CFG = """tickTime=500
@@ -41,7 +42,9 @@ snapCount=20
 @pytest.fixture
 def old(software: None, tmp_path: Path) -> Iterator[tuple[Zkprov, tuple[InventoryHost, ...]]]:
     """Three servers that somebody else set up, each on files of his own."""
-    before, after, base = provision(OLD, static=True), provision(NEW), ports.claim(tmp_path)
+    before = provision(OLD, static=True)
+    after = provision(NEW)
+    base = ports.claim(tmp_path)
     ours = {f"zk{i}": base + i * ports.PORTS_EACH for i in (1, 2, 3)}
     lines = "".join(f"server.{name[2:]}=127.0.0.1:{port + 1}:{port + 2}\n" for name, port in ours.items())
     known = {}

@@ -43,7 +43,8 @@ def test_a_plan_is_made_without_a_change_and_holds_no_secret(three: Zkprov, tmp_
     assert [s["kind"] for s in steps] == ["start", "admit", "promote"] * 2
     assert [s["spare_after"] for s in steps] == [1, 1, 1, 1, 1, 2]
     assert document["plan"]["base"]["version"] == 0x100000000
-    password, digest = three.lab.auth_file.read_text().strip().split(":")[2], "superDigest"
+    password = three.lab.auth_file.read_text().strip().split(":")[2]
+    digest = "superDigest"
     assert password not in plan.read_text() and digest not in plan.read_text()
     with client(*three.lab.founders) as session:
         assert session.exists("/zkprov") is None

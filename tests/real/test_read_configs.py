@@ -185,7 +185,8 @@ def drawn(rng: random.Random) -> dict[str, str]:
         else:
             key = rng.choice(sorted(OTHERS))
             settings[key] = rng.choice(OTHERS[key])
-    count, plain = rng.choice((0, 1, 2, 3, 3, 3, 5)), rng.choice(LINES[:3])
+    count = rng.choice((0, 1, 2, 3, 3, 3, 5))
+    plain = rng.choice(LINES[:3])
     members = {
         f"server.{i}": (rng.choice(LINES) if rng.random() < 0.15 else plain).format(i) for i in range(1, count + 1)
     }

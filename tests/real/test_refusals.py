@@ -105,7 +105,8 @@ def test_a_joiner_that_led_or_followed_elsewhere(calm: Zkprov) -> None:
 @pytest.mark.matrix(keep=1, of="members that fail")
 def test_a_second_leader_comes_up_in_the_middle(make_lab: MakeLab, tmp_path: Path) -> None:
     """A danger is for a person, whatever stands: 3, and not the 7 by which CI goes on by itself."""
-    lab, events = make_lab(3), tmp_path / "events.jsonl"
+    lab = make_lab(3)
+    events = tmp_path / "events.jsonl"
     zkprov = Zkprov(lab, tmp_path / "runs")
     running = zkprov.start("add-node", "zk4", *QUICK, "--settle", "10m", "--events", str(events))
     wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)), what="the last wait")
@@ -116,7 +117,8 @@ def test_a_second_leader_comes_up_in_the_middle(make_lab: MakeLab, tmp_path: Pat
 
 def test_a_plan_tells_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_path: Path) -> None:
     path = edited_inventory(calm.lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None})
-    touched, missing = Touched(calm.lab, "zk4"), "this plan cannot be run from here: no right to reconfig"
+    touched = Touched(calm.lab, "zk4")
+    missing = "this plan cannot be run from here: no right to reconfig"
     nobody = calm.with_inventory(path)
     nobody("add-node", "zk4", "--dry-run").expect(0, missing, "next", "ZKPROV_SUPER_PASSWORD")
     nobody("plan", "add", "zk4").expect(0, missing)
@@ -298,7 +300,8 @@ def test_a_joiner_that_dies_at_its_start(calm: Zkprov, tmp_path: Path) -> None:
 
 @pytest.mark.matrix(keep=1, of="joiners that fail")
 def test_a_joiner_that_is_paused(calm: Zkprov) -> None:
-    host, ended = calm.lab.host(4), threading.Event()
+    host = calm.lab.host(4)
+    ended = threading.Event()
     frozen: list[int] = []
 
     def freeze_it() -> None:
@@ -323,7 +326,8 @@ def test_a_joiner_that_is_paused(calm: Zkprov) -> None:
 @pytest.mark.matrix(keep=1, of="held locks")
 def test_two_joiners_at_once(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
-    one, two = Zkprov(lab, tmp_path / "one"), Zkprov(lab, tmp_path / "two")
+    one = Zkprov(lab, tmp_path / "one")
+    two = Zkprov(lab, tmp_path / "two")
     events = tmp_path / "events.jsonl"
     with Sampler(lab) as sampler:
         running = one.start("add-node", "zk4", *QUICK, "--settle", f"{patient(6):g}s", "--events", str(events))
@@ -339,7 +343,8 @@ def test_two_joiners_at_once(make_lab, tmp_path: Path) -> None:
 @pytest.mark.matrix(keep=1, of="kill switch")
 def test_the_kill_switch_stops_a_run_that_goes_on(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
-    zkprov, events = Zkprov(lab, tmp_path / "runs"), tmp_path / "events.jsonl"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    events = tmp_path / "events.jsonl"
     running = zkprov.start("add-node", "zk4", "zk5", *QUICK, "--settle", "10m", "--events", str(events))
     wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)))
     zkprov("pause", "--reason", "lunch").expect(0)

@@ -69,7 +69,8 @@ class Shrunk:
     """What was seen while five servers became three, the leader among those that left."""
 
     def __init__(self, lab: Lab, folder: Path) -> None:
-        self.lab, self.zkprov = lab, Zkprov(lab, folder)
+        self.lab = lab
+        self.zkprov = Zkprov(lab, folder)
         self.events_file = folder / "events.jsonl"
         leader = leader_of(list(lab.founders))
         follower = next(h for h in lab.founders if h != leader)
@@ -317,7 +318,8 @@ def test_refused(three: Zkprov, arguments: tuple[str, ...], code: int, words: tu
 @pytest.mark.matrix(keep=1, of="members that change")
 def test_a_plan_is_saved_applied_and_stale_then(three: Zkprov, tmp_path: Path) -> None:
     """In an emergency three become two, by a plan; made before somebody else's change it is stale."""
-    plan, late = tmp_path / "plan.json", tmp_path / "late.json"
+    plan = tmp_path / "plan.json"
+    late = tmp_path / "late.json"
     force = ("--override", "R4", "--reason", "fire", "--settle", "0", "--drain", "0")
     for name, file in (("zk1", plan), ("zk2", late)):
         three("plan", "remove", name, *force, "--out", str(file), "--detailed-exitcode").expect(10, "override R4: fire")

@@ -200,6 +200,7 @@ def test_the_writes_of_a_stopped_second_ensemble_are_kept(make_lab: Any, tmp_pat
         subprocess.run(["sh", "-ec", move], check=True)
     zkprov("adopt", *QUICK).expect(0, "zk1 has no data", "zoo.cfg is repaired")
     is_repaired(zkprov, hosts)
-    sources, stranded = re.findall(r"zk\d:/\S+", refused.err), str(tmp_path / "stranded")
+    sources = re.findall(r"zk\d:/\S+", refused.err)
+    stranded = str(tmp_path / "stranded")
     zkprov("salvage", "from", *sources, "--out", stranded)
     zkprov("salvage", "show", stranded, inventory=False).expect(0, "/only-here")

@@ -22,7 +22,8 @@ QUICK = ("--yes", "--settle", "0", "--samples", "1", "--drain", "0", "--season",
 def test_all_three_are_replaced_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
-    old, new = [lab.host(i) for i in (1, 2, 3)], [lab.host(i) for i in (4, 5, 6)]
+    old = [lab.host(i) for i in (1, 2, 3)]
+    new = [lab.host(i) for i in (4, 5, 6)]
     handed_over = 0
     with Load([*old, *new], per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 50)
@@ -61,7 +62,8 @@ def test_all_three_are_replaced_under_load(make_lab: Any, tmp_path: Path) -> Non
 @pytest.mark.matrix(keep=1, of="members that change")
 def test_a_dead_one_is_replaced_out_first(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
-    zkprov, events = Zkprov(lab, tmp_path / "runs"), tmp_path / "events.jsonl"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    events = tmp_path / "events.jsonl"
     leader_of(list(lab.founders))
     dead = kill_follower(lab)
     rest = [h for h in lab.founders if h != dead]

@@ -41,11 +41,9 @@ class Story:
 
     def __init__(self, zkprov: Zkprov, folder: Path) -> None:
         hosts = list(zkprov.lab.founders)
-        self.leaders, self.epochs, self.configs = (
-            [leader_of(hosts).id],
-            [epoch(hosts[0])],
-            [version_of(live_config(*hosts))],
-        )
+        self.leaders = [leader_of(hosts).id]
+        self.epochs = [epoch(hosts[0])]
+        self.configs = [version_of(live_config(*hosts))]
         upgrade = ("upgrade", "--to", "3.9.5", "--no-backup", "--soak", "1s")
         running = zkprov.start(*upgrade, *QUICK, "--as", WHO, "--events", str(folder / "e.jsonl"))
         wait_for(lambda: any(restarted(e) for e in events_in(folder / "e.jsonl")), what="the first member")
@@ -108,7 +106,8 @@ def test_the_page_shows_what_the_journal_says(story: Story, window: Browser) -> 
     steps = window.rows("Steps")
     assert len(steps) == len(story.steps) >= 4
     for row, number in zip(steps, story.steps, strict=True):
-        begun, done = story.last("step.begun", number), story.last("step.done", number)
+        begun = story.last("step.begun", number)
+        done = story.last("step.done", number)
         assert row[0] == str(number) and row[1].startswith(begun["evidence"]["title"]) and row[2].startswith("done")
         assert done["evidence"]["said"] in row[1]
         assert row[3] == time_of_day(begun["time"]) and row[4] == f"{done['evidence']['took_s']:.2f} s"
@@ -178,7 +177,8 @@ def test_in_light_and_in_dark(story: Story, window: Browser, tmp_path: Path, sch
     # what is drawn has colours of the scheme: the green of a step that is done
     box = window.one("#bar-1-1").rect
     middle = (round(box["x"] + box["width"] / 2), round(box["y"] + box["height"] / 2))
-    drawn, meant = picture.getpixel(middle), {"light": (42, 127, 79), "dark": (76, 195, 138)}[scheme]
+    drawn = picture.getpixel(middle)
+    meant = {"light": (42, 127, 79), "dark": (76, 195, 138)}[scheme]
     # Chromium may round a blended colour by one
     assert all(abs(a - b) <= 2 for a, b in zip(drawn, meant, strict=True)), f"{drawn} instead of {meant}"
 

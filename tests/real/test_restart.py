@@ -54,8 +54,11 @@ def voters(hosts: list[InventoryHost]) -> list[str]:
 def test_all_of_them_under_load(make_lab: Any, tmp_path: Path, release: str) -> None:
     # as under a heavy load: each look meets a snapshot of what was written since the leader was asked
     lab = make_lab(3, release=release, settings={"snapCount": "20"})
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
-    leader, before, was = leader_of(hosts), pids(lab), epoch(hosts[0])
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    leader = leader_of(hosts)
+    before = pids(lab)
+    was = epoch(hosts[0])
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         zkprov("restart", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(
@@ -91,12 +94,14 @@ def settings(lab: Lab, **more: str) -> dict[str, str]:
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
 def test_other_files_are_laid_and_those_that_do_not_start_are_taken_back(three: Zkprov, tmp_path: Path) -> None:
-    lab, hosts = three.lab, list(three.lab.founders)
+    lab = three.lab
+    hosts = list(three.lab.founders)
     three("restart", "--config", *QUICK).expect(0, "nothing to do")
     mine = edited_inventory(
         lab, tmp_path / "mine.yml", everywhere={"zkprov_settings": settings(lab, maxClientCnxns="77")}
     )
-    other, version = three.with_inventory(mine), version_of(live_config(*hosts))
+    other = three.with_inventory(mine)
+    version = version_of(live_config(*hosts))
     other("plan", "restart", "--config", "--detailed-exitcode").expect(10, "with new zoo.cfg", "hand over")
     other("restart", "--config", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(0)
     assert all("maxClientCnxns=77" in word(h, "conf") for h in hosts)
@@ -104,7 +109,8 @@ def test_other_files_are_laid_and_those_that_do_not_start_are_taken_back(three: 
     other("restart", "--config", *QUICK).expect(0, "nothing to do")
     other("check").expect(0)
     # one that ZooKeeper does not start with: the first is taken back, and nobody else is touched
-    before, texts = pids(lab), [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts]
+    before = pids(lab)
+    texts = [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts]
     bad = settings(lab, maxClientCnxns="77", snapCount="2000", serverCnxnFactory="no.such.Factory")
     broken = three.with_inventory(edited_inventory(lab, tmp_path / "bad.yml", everywhere={"zkprov_settings": bad}))
     done = broken("restart", "--config", *QUICK, "--no-handover").expect(
@@ -138,8 +144,10 @@ def test_other_files_are_laid_and_those_that_do_not_start_are_taken_back(three: 
 
 
 def test_what_is_refused(three: Zkprov, tmp_path: Path) -> None:
-    lab, hosts = three.lab, list(three.lab.founders)
-    touched, before = Touched(lab, "zk1"), pids(lab)
+    lab = three.lab
+    hosts = list(three.lab.founders)
+    touched = Touched(lab, "zk1")
+    before = pids(lab)
     for arguments, code, words in (
         (("--only", "zk99"), 2, ("no server 'zk99'",)),
         (("--only", "zk9"), 2, ("zk9 is not a member",)),
@@ -169,7 +177,8 @@ def test_what_is_refused(three: Zkprov, tmp_path: Path) -> None:
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
 def test_one_that_is_down_is_started_first(three: Zkprov, tmp_path: Path) -> None:
-    lab, hosts = three.lab, list(three.lab.founders)
+    lab = three.lab
+    hosts = list(three.lab.founders)
     follower = next(h for h in hosts if mode(h) == "follower")
     kill(lab, follower.id or 0)
     three("restart", "--no-handover", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(
@@ -198,7 +207,9 @@ def test_one_with_a_wrong_id_is_corrected_as_suggested(three: Zkprov) -> None:
 @pytest.mark.matrix(keep=1, of="restarts of members")
 def test_a_saved_plan_is_carried_out_once(three: Zkprov, tmp_path: Path) -> None:
     """Whether members were restarted for it no server tells: the ledger does, as long as no other run came after."""
-    lab, hosts, file = three.lab, list(three.lab.founders), str(tmp_path / "plan.json")
+    lab = three.lab
+    hosts = list(three.lab.founders)
+    file = str(tmp_path / "plan.json")
     follower = next(h for h in hosts if mode(h) == "follower")
     samples = QUICK[1:]
     three("plan", "restart", "--only", follower.name, *samples, "--out", file, "--detailed-exitcode").expect(10)
@@ -235,7 +246,8 @@ def test_without_the_right_to_change_the_list(three: Zkprov, tmp_path: Path) -> 
 @pytest.mark.parametrize("kind", ["static", "two", "fresh, without the right"])
 def test_a_list_that_stays_as_it_is(make_lab: Any, tmp_path: Path, kind: str) -> None:
     lab = make_lab(2 if kind == "two" else 3, static=kind == "static")
-    hosts, before = list(lab.founders), pids(lab)
+    hosts = list(lab.founders)
+    before = pids(lab)
     zkprov = Zkprov(lab, tmp_path / "runs")
     config = live_config(*hosts)
     more: tuple[str, ...] = ()
@@ -255,7 +267,8 @@ def test_a_list_that_stays_as_it_is(make_lab: Any, tmp_path: Path, kind: str) ->
 def test_restarts_that_wait_for_each_other(make_lab: Any, tmp_path: Path) -> None:
     """The first restarts the servers to which the others are connected, and hands over leadership."""
     lab = make_lab(3)
-    zkprov, events = Zkprov(lab, tmp_path / "runs"), tmp_path / "events.jsonl"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    events = tmp_path / "events.jsonl"
     first = zkprov.start("restart", *QUICK, "--events", str(events))
     wait_for(lambda: any(e["kind"] == "step.begun" for e in events_in(events)), what="the first restart")
     waiting = [zkprov.start("restart", "--only", name, *QUICK, "--lock-timeout", "5m") for name in ("zk1", "zk2")]

@@ -42,7 +42,8 @@ def test_a_serving_ensemble_gets_the_backup_of_a_run_and_keeps_todays_members(ma
     with client(lab.host(1)) as session:
         session.delete("/before")
         session.create("/after")
-    name, epoch_before = name_of_backup(zkprov), epoch(lab.host(1))
+    name = name_of_backup(zkprov)
+    epoch_before = epoch(lab.host(1))
 
     shown = zkprov("backup", "restore", "--dry-run").expect(0, "OUTAGE", "all writes after", "add zk2")
     assert "only its name" not in shown.out, "the ledger in the backup is compared with the live one"

@@ -40,20 +40,24 @@ CHANGES = {
 @pytest.mark.parametrize("change", CHANGES)
 def test_through_windows_killed_and_resumed(make_lab: Any, tmp_path: Path, change: str) -> None:
     lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.5"])
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
     zkprov("restart", *QUICK).expect(0)
     journal = Journal(zkprov.journal)
     unit_s = journal.longest_steps(lab.name)["restart"]
     journal.close()
     # a window has room for some of them, not for all, however slow this machine is now
     command_s = zkprov("check").expect(0).took_s
-    settle_s, length_s = max(2.0, unit_s), 2 * unit_s + 4 * command_s + 3
+    settle_s = max(2.0, unit_s)
+    length_s = 2 * unit_s + 4 * command_s + 3
     if change == "upgrade":
         # that a release is laid out was never measured: it may take the whole of its time
-        settle_s, length_s = settle_s + 6, length_s + STEP_S
+        settle_s = settle_s + 6
+        length_s = length_s + STEP_S
     every_s = int(length_s) + 6
     begin = datetime.now(UTC) + timedelta(seconds=1)
-    heard, book = tmp_path / "heard", tmp_path / "book.yml"
+    heard = tmp_path / "heard"
+    book = tmp_path / "book.yml"
     book.write_text(f"""
 runbook: nightly
 ensemble: {lab.name}
@@ -126,7 +130,9 @@ steps:
 def test_killed_amid_a_server_when_its_window_is_over(make_lab: Any, tmp_path: Path) -> None:
     """Both the runbook and its command: the timer's next call starts who was stopped, and goes no further."""
     lab = make_lab(3)
-    zkprov, hosts, book = Zkprov(lab, tmp_path / "runs"), list(lab.founders), tmp_path / "book.yml"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    book = tmp_path / "book.yml"
     begin = datetime.now(UTC)
     window = f"{{time_zone: UTC, start: {begin:%Y-%m-%dT%H:%M:%S}, length: %s, recurrence: FREQ=DAILY}}"
     quick = f"{{settle: 1s, samples: 1, sample-interval: 0.1s, step-timeout: {STEP_S}s}}"
@@ -170,8 +176,10 @@ def kinds(journal: Path, run: str) -> set[str]:
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 def test_steps_of_every_kind_a_failure_and_its_retry(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
-    flag, book = tmp_path / "flag", tmp_path / "book.yml"
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    flag = tmp_path / "flag"
+    book = tmp_path / "book.yml"
     quick = f"samples: 1, sample-interval: 0.1s, step-timeout: {STEP_S}s"
     follower = next(h for h in hosts if mode(h) == "follower")
     book.write_text(f"""

@@ -42,7 +42,9 @@ class Split:
     """A lab whose losing side is stopped; its servers' folders lie in `aside`. `acknowledged`: what the losing side took, by path."""
 
     def __init__(self, lab: Lab, zkprov: Zkprov, home: Path) -> None:
-        self.lab, self.zkprov, self.home = lab, zkprov, home
+        self.lab = lab
+        self.zkprov = zkprov
+        self.home = home
         self.acknowledged: dict[str, bytes] = {}
         self.aside: list[Path] = []
         self.unsafe: Done | None = None

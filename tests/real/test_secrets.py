@@ -294,7 +294,8 @@ def restores(zkprov: Planted) -> None:
 @scenario("runbook validate, runbook schedule, runbook schema, runbook run, runbook approve, runbook status")
 def runs_a_runbook(zkprov: Planted) -> None:
     text = RUNBOOK.format(webhook=zkprov.webhook_url())
-    book, timed = zkprov.private_file("book.yml", text), zkprov.private_file("timed.yml", text + WINDOW)
+    book = zkprov.private_file("book.yml", text)
+    timed = zkprov.private_file("timed.yml", text + WINDOW)
     heard = len(zkprov.webhook.bodies)
     zkprov("runbook schema", inventory=None)
     zkprov(f"runbook validate {book}")

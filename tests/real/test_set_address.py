@@ -98,7 +98,8 @@ def killed_at(
 
 
 def test_a_follower_moves_under_load_and_back(lab: Lab, tmp_path: Path) -> None:
-    zkprov, old = at_home(lab, tmp_path), follower_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    old = follower_of(lab)
     others = [h for h in lab.founders if h != old]
     pid = LocalHost(old).processes()
     there = moved(zkprov, tmp_path / "there.yml", old.name, **spare_ports(lab))
@@ -128,7 +129,8 @@ def test_a_follower_moves_under_load_and_back(lab: Lab, tmp_path: Path) -> None:
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_a_leader_moves_its_clients_only(lab: Lab, tmp_path: Path) -> None:
-    zkprov, leader = at_home(lab, tmp_path), leader_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    leader = leader_of(lab)
     touched = Touched(lab, leader.name)
     spare = spare_ports(lab)
     there = moved(zkprov, tmp_path / "there.yml", leader.name, **spare)
@@ -147,7 +149,9 @@ def test_a_leader_moves_its_clients_only(lab: Lab, tmp_path: Path) -> None:
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 def test_a_group_gets_other_ports_for_clients_one_after_the_other(lab: Lab, tmp_path: Path) -> None:
     """The inventory has them for all at once, and then nobody is where it says."""
-    zkprov, path, plan = at_home(lab, tmp_path), tmp_path / "group.yml", tmp_path / "plan.json"
+    zkprov = at_home(lab, tmp_path)
+    path = tmp_path / "group.yml"
+    plan = tmp_path / "plan.json"
     document = yaml.safe_load(edited_inventory(lab, path).read_text())
     hosts = document["all"]["children"][lab.name]["hosts"]
     for host, spare in zip(lab.founders, ("zk4", "zk5", "zk6"), strict=True):
@@ -167,7 +171,9 @@ def test_a_group_gets_other_ports_for_clients_one_after_the_other(lab: Lab, tmp_
 
 
 def test_what_is_refused(lab: Lab, tmp_path: Path) -> None:
-    zkprov, host, other = at_home(lab, tmp_path), follower_of(lab), leader_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
+    other = leader_of(lab)
     touched = Touched(lab, host.name)
     zkprov("set-address", "zk33", "--yes").expect(2, "no host 'zk33'")
     zkprov("set-address", "zk7", "--yes").expect(4, "zk7", "its disk could not be read")
@@ -192,8 +198,10 @@ def test_what_is_refused(lab: Lab, tmp_path: Path) -> None:
 @pytest.mark.parametrize("port", ["client_port", "election_port"])
 def test_one_that_cannot_listen_there_is_taken_back_and_lives(lab: Lab, tmp_path: Path, port: str) -> None:
     """ZooKeeper says so in its log only, and ends after three tries of an election port."""
-    zkprov, host = at_home(lab, tmp_path), follower_of(lab)
-    pid, spare = LocalHost(host).processes(), spare_ports(lab, 8)
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
+    pid = LocalHost(host).processes()
+    spare = spare_ports(lab, 8)
     with socket.socket() as taken:
         # bound, and not listening: nobody who looks finds it
         taken.bind(("127.0.0.1", spare[f"zkprov_{port}"]))
@@ -214,7 +222,8 @@ def test_one_that_cannot_listen_there_is_taken_back_and_lives(lab: Lab, tmp_path
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 @pytest.mark.parametrize("at", ["answer", "settling"])
 def test_one_that_dies_on_its_way_is_not_called_taken_back(lab: Lab, tmp_path: Path, at: str) -> None:
-    zkprov, host = at_home(lab, tmp_path), follower_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
     there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
     killed_at(there, host, tmp_path / "events.jsonl", at)
     os.kill(LocalHost(host).processes()[0].pid, signal.SIGKILL)
@@ -230,10 +239,12 @@ def test_one_that_dies_on_its_way_is_not_called_taken_back(lab: Lab, tmp_path: P
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_one_that_came_to_lead_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) -> None:
     """The list is the same, so the plan is not stale: the step looks for itself."""
-    zkprov, leader = at_home(lab, tmp_path), leader_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    leader = leader_of(lab)
     # equal zxids: the greater id wins
     heir = max((h for h in lab.founders if h != leader), key=lambda h: h.id or 0)
-    there, plan = moved(zkprov, tmp_path / "there.yml", heir.name, **spare_ports(lab)), tmp_path / "plan.json"
+    there = moved(zkprov, tmp_path / "there.yml", heir.name, **spare_ports(lab))
+    plan = tmp_path / "plan.json"
     there("plan", "set-address", heir.name, *QUICK[1:], "--out", str(plan)).expect(0)
     os.kill(LocalHost(leader).processes()[0].pid, signal.SIGKILL)
     wait_for(lambda: mode(heir) == "leader", what="the heir")
@@ -247,8 +258,10 @@ def test_one_that_came_to_lead_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) 
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_a_plan_is_applied_once_and_then_stands(lab: Lab, tmp_path: Path) -> None:
-    zkprov, host = at_home(lab, tmp_path), follower_of(lab)
-    there, plan = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab)), tmp_path / "plan.json"
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
+    there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
+    plan = tmp_path / "plan.json"
     there("plan", "set-address", host.name, *QUICK[1:], "--out", str(plan)).expect(0)
     there("apply", str(plan), "--yes").expect(0, "has the members {")
     there("apply", str(plan), "--yes").expect(0, "nothing to do")
@@ -259,7 +272,8 @@ def test_a_plan_is_applied_once_and_then_stands(lab: Lab, tmp_path: Path) -> Non
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_not_without_a_quorum_of_the_others(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(2)
-    zkprov, host = at_home(lab, tmp_path), follower_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
     there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
     there("set-address", host.name, *QUICK).expect(3, "Refused (R4)", "--override R4 --reason")
     force = ("--override", "R4", "--reason", "nobody is here at night")
@@ -271,7 +285,8 @@ def test_not_without_a_quorum_of_the_others(make_lab: Any, tmp_path: Path) -> No
 @pytest.mark.parametrize("how", ["resume", "abort"])
 @pytest.mark.parametrize("at", ["act", "answer", "settling"])
 def test_killed_anywhere(lab: Lab, tmp_path: Path, at: str, how: str, rng: random.Random) -> None:
-    zkprov, host = at_home(lab, tmp_path), follower_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
     there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
     new = host_in(there, host.name)
     running = killed_at(there, host, tmp_path / "events.jsonl", at, lambda r: some_instant(r, rng, 0.2))
@@ -293,7 +308,8 @@ def test_killed_anywhere(lab: Lab, tmp_path: Path, at: str, how: str, rng: rando
 @pytest.mark.parametrize("at", ["", "answer"])
 def test_a_member_whose_host_came_back_with_a_new_address(lab: Lab, tmp_path: Path, at: str) -> None:
     """Its files have the former one. `at`: zkprov is killed there, when only the configuration is changed."""
-    zkprov, host = at_home(lab, tmp_path), follower_of(lab)
+    zkprov = at_home(lab, tmp_path)
+    host = follower_of(lab)
     new = {f"zkprov_{name}": "127.0.0.2" for name in ("address", "client_host", "admin_address")}
     there = moved(zkprov, tmp_path / "there.yml", host.name, **new)
     kill(lab, host.id or 0)

@@ -24,7 +24,8 @@ def role(config: str, server_id: int) -> str:
 @pytest.mark.matrix(keep=1, of="members that change", among="changes of some members")
 def test_there_and_back_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4)
-    zkprov, hosts = Zkprov(lab, tmp_path / "runs"), list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
     leader = leader_of(hosts)
     assert leader.id is not None
     rest = [h for h in hosts if h != leader]

@@ -19,7 +19,8 @@ def lab(make_lab):
 
 def held_java(lab, folder):
     """A Java that starts a server only once the returned file exists."""
-    java, released = folder / "java", folder / "released"
+    java = folder / "java"
+    released = folder / "released"
     java.write_text(
         f'#!/bin/sh\ncase "$*" in *QuorumPeerMain*) until [ -e {released} ]; do sleep 0.1; done;; esac\n'
         f'exec {lab.founders[0].java} "$@"\n'
@@ -59,7 +60,8 @@ def test_abort_returns_the_vote_of_a_former_leader_that_has_new_files(lab, tmp_p
     others = [host for host in lab.founders if host != leader]
     settings = {**leader.settings, "maxClientCnxns": "777"}
     inventory = edited_inventory(lab, tmp_path / "hosts.yml", leader.name, zkprov_java=java, zkprov_settings=settings)
-    zkprov, before = Zkprov(lab, tmp_path / "runs", inventory), pids(leader)
+    zkprov = Zkprov(lab, tmp_path / "runs", inventory)
+    before = pids(leader)
     running = zkprov.start("restart", "--config", "--only", leader.name, *PACE)
     wait_for(lambda: pids(leader) not in ([], before), 60, "the start of the former leader")
     running.process.kill()

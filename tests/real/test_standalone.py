@@ -54,7 +54,8 @@ class Standalone:
 @pytest.mark.changes("convert")
 def test_it_grows_into_an_ensemble_with_all_its_data(make_lab: Any, tmp_path: Path) -> None:
     old = Standalone(make_lab, tmp_path)
-    zkprov, before = old.zkprov, old.files()
+    zkprov = old.zkprov
+    before = old.files()
     assert "zkprov adopt" in zkprov("status").said
     assert "zkprov adopt" in zkprov.add("zk2", "zk3").said
     with socket.create_server((old.host.address, old.host.election_port)):
@@ -100,7 +101,8 @@ def test_a_killed_conversion_is_resumed_or_aborted(make_lab: Any, tmp_path: Path
     hook.parent.mkdir()
     hook.write_text(f"#!/bin/sh\n[ -e {tmp_path}/killed ] && exit; touch {tmp_path}/killed; kill -9 $PPID\n")
     hook.chmod(0o755)
-    own, before = ("--playbooks", str(hook.parent)), old.files()
+    own = ("--playbooks", str(hook.parent))
+    before = old.files()
     with Load([old.host], per_s=50) as load:
         assert old.zkprov("adopt", *QUICK, *own).code == -signal.SIGKILL
         # as if zkprov had been killed between the stop and the start

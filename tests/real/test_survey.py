@@ -246,7 +246,8 @@ def test_sessions_end_with_the_survey_and_are_kept_by_a_watch(make_lab) -> None:
     def connected(survey: Survey) -> int:
         return sum(int((s.mntr.value or {}).get("zk_global_sessions", "-1")) for s in survey.servers)
 
-    threads, descriptors = threading.active_count(), len(os.listdir("/proc/self/fd"))
+    threads = threading.active_count()
+    descriptors = len(os.listdir("/proc/self/fd"))
     await_survey(lambda: look(lab), lambda s: all(x.config.value for x in s.servers))
     with Sessions() as sessions:
         for _ in range(4):

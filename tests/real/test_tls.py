@@ -31,7 +31,8 @@ def listens_on(port: int) -> set[str]:
     found = set()
     for table in ("tcp", "tcp6"):
         for line in Path(f"/proc/net/{table}").read_text().splitlines()[1:]:
-            local, state = line.split()[1], line.split()[3]
+            local = line.split()[1]
+            state = line.split()[3]
             host, _, number = local.partition(":")
             if state == "0A" and int(number, 16) == port:
                 words = [bytes.fromhex(host[i : i + 8])[::-1] for i in range(0, len(host), 8)]
@@ -68,7 +69,8 @@ def by_endpoint(lab: Lab, count: int, files: ClientFiles) -> tuple[str, ...]:
 @pytest.mark.always
 @pytest.mark.matrix(keep=1)
 def test_it_is_grown_as_any_other(zkprov: Zkprov) -> None:
-    lab, posture = zkprov.lab, zkprov.lab.host(1).posture
+    lab = zkprov.lab
+    posture = zkprov.lab.host(1).posture
     zkprov("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
     status = zkprov("status", "--output", "json").expect(0).json
     assert status["ensemble"]["verdict"] == "safe" and len(status["ensemble"]["leaders"]) == 1
@@ -117,8 +119,11 @@ def test_a_certificate_is_right_enough(make_lab, tmp_path: Path) -> None:
 def test_what_is_given_as_flags_is_seen(make_lab, tmp_path: Path) -> None:
     """Stores that no zoo.cfg names are looked into; of sslQuorum, which counts in zoo.cfg alone, it is told that it does nothing."""
     lab: Lab = make_lab(1, posture=TlsMode.TLS, spares=0)
-    zkprov, one = Zkprov(lab, tmp_path / "runs"), lab.host(1)
-    local, zoo_cfg, flags = LocalHost(one), Path(one.config_dir, "zoo.cfg"), Path(one.config_dir, "jvm_flags")
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    one = lab.host(1)
+    local = LocalHost(one)
+    zoo_cfg = Path(one.config_dir, "zoo.cfg")
+    flags = Path(one.config_dir, "jvm_flags")
     files = certificates.client_files(lab.folder / "tls")
     lines = zoo_cfg.read_text().splitlines()
 
@@ -186,7 +191,8 @@ def test_one_side_without_tls_is_told(calm: Zkprov, tmp_path: Path) -> None:
     """The inventory has the ports the wrong way round."""
     document = yaml.safe_load(calm.inventory.read_text())
     for host in document["all"]["children"][calm.lab.name]["hosts"].values():
-        plain, secure = host["zkprov_client_port"], host["zkprov_secure_client_port"]
+        plain = host["zkprov_client_port"]
+        secure = host["zkprov_secure_client_port"]
         host |= {"zkprov_client_port": secure, "zkprov_secure_client_port": plain}
     (tmp_path / "swapped.yml").write_text(yaml.safe_dump(document))
     calm.with_inventory(tmp_path / "swapped.yml")("status").expect(4, "the port does not use TLS")

@@ -51,7 +51,9 @@ def test_servers_change_to_plain_text_and_back(make_lab, tmp_path):
 def test_clients_change_one_by_one(make_lab, tmp_path):
     """Both ports are open until the last client uses TLS."""
     lab = make_lab(3, spares=0, posture=TlsMode.QUORUM)
-    zkprov, files, hosts = Zkprov(lab, tmp_path / "runs"), certificates.client_files(lab.folder / "tls"), lab.hosts[:3]
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    files = certificates.client_files(lab.folder / "tls")
+    hosts = lab.hosts[:3]
     own = {f"zkprov_{what}_file": getattr(files, what) for what in ("ca", "cert", "key")}
     both, only = (
         zkprov.with_inventory(

@@ -21,7 +21,8 @@ class LabSite:
     shortest_season = "1s"
 
     def __init__(self, lab: Lab, folder: Path) -> None:
-        self._lab, self._folder = lab, folder
+        self._lab = lab
+        self._folder = folder
         self.zkprov = Zkprov(lab, folder / "runs")
 
     def host(self, name: str) -> InventoryHost:

@@ -40,8 +40,11 @@ def with_a_broken(lab: Lab, path: Path, release: str, host: str, *, there: bool 
 )
 def test_all_of_them_under_load(make_lab: Any, tmp_path: Path, old: str, new: str) -> None:
     lab = make_lab(3, release=old, also=[new])
-    zkprov, hosts, file = Zkprov(lab, tmp_path / "runs"), list(lab.founders), str(tmp_path / "plan.json")
-    leader, was = leader_of(hosts), epoch(hosts[0])
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    file = str(tmp_path / "plan.json")
+    leader = leader_of(hosts)
+    was = epoch(hosts[0])
     zkprov("plan", "upgrade", "--to", new, *QUICK[1:], "--out", file, "--detailed-exitcode").expect(
         10, f"install {new} on zk", f"hand over leadership, restart {leader.name} with {new}"
     )
@@ -87,7 +90,8 @@ def test_all_of_them_under_load(make_lab: Any, tmp_path: Path, old: str, new: st
 @pytest.mark.matrix(keep=1, of="upgrades that meet something", among="long changes")
 def test_what_does_not_start_goes_back_and_what_was_cut_off_is_taken_up(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, release="3.8.6", also=["3.9.5"])
-    hosts, plan = list(lab.founders), str(tmp_path / "plan.json")
+    hosts = list(lab.founders)
+    plan = str(tmp_path / "plan.json")
     zkprov = Zkprov(lab, tmp_path / "runs")
     first, second = [h for h in hosts if mode(h) == "follower"]
     before = pids(lab)

@@ -10,7 +10,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "60")
 WITH_OUTAGE = ("--override", "R4", "--reason", "a test")
-FORMER, LATEST = "3.8.6", "3.9.5"
+FORMER = "3.8.6"
+LATEST = "3.9.5"
 
 OF_MEMBERS = ("add", "set-role", "set-address", "restart", "renew", "replace", "remove")
 OF_RELEASES_AND_EMERGENCIES = ("upgrade", "downgrade", "start", "heal", "restore", "recover")
@@ -37,7 +38,8 @@ class Site(Protocol):
 def change_members(site: Site) -> None:
     """Needs the members zk1 to zk3, and the empty hosts zk4 and zk5."""
     first = [site.host(name) for name in ("zk1", "zk2", "zk3")]
-    zk4, zk5 = site.host("zk4"), site.host("zk5")
+    zk4 = site.host("zk4")
+    zk5 = site.host("zk5")
     with Load(first, per_s=10) as load:
         _change(site, "add-node", "zk4", "--role", "observer")
         assert mode(zk4) == "observer"
@@ -74,7 +76,8 @@ def change_members(site: Site) -> None:
 
 def change_releases_and_repair(site: Site) -> None:
     """Needs zk1 as the only member, with the release `FORMER`, and the empty host zk2."""
-    zk1, zk2 = site.host("zk1"), site.host("zk2")
+    zk1 = site.host("zk1")
+    zk2 = site.host("zk2")
     with client(zk1) as session:
         session.create("/kept")
 

@@ -19,7 +19,8 @@ class Watch:
     """`zkprov status --watch`, its looks as they come, and what was told of them."""
 
     def __init__(self, zkprov: Zkprov, folder: Path, *, interval_s: float = 0.5, timeout_s: float = 1) -> None:
-        self.told, self.metrics = folder / "told.jsonl", folder / "zk.prom"
+        self.told = folder / "told.jsonl"
+        self.metrics = folder / "zk.prom"
         notify = f"tee -a {self.told}"
         options = ("--interval", str(interval_s), "--timeout", str(timeout_s), "--metrics-file", str(self.metrics))
         self._running: Running = zkprov.start("status", "--watch", "--output", "json", "--notify", notify, *options)

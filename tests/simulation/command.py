@@ -63,7 +63,8 @@ class SimulatedCommand(Surroundings):
         self.readers: list[Callable[[Event], object]] = []
         self.stop = process.stop
         self.last_acts: list[Callable[[], None]] = []
-        self._journal, self._inventory = journal, inventory
+        self._journal = journal
+        self._inventory = inventory
         self._transcript = Transcript()
         self._outcome = Outcome(words, render=self._transcript.text)
         self._handles_signal = False

@@ -44,7 +44,8 @@ class SimulatedJournal(Journal):
     """The journal as one process has opened it. A killed process neither reads nor writes."""
 
     def __init__(self, file: JournalFile, process: Process) -> None:
-        self._file, self._process = file, process
+        self._file = file
+        self._process = process
         super().__init__(PATH)
 
     def _open(self, path: Path, *, create: bool) -> None:
@@ -95,7 +96,8 @@ class SimulatedLocks:
     """`AttemptLocks` of one process. As with `flock`, a killed process leaves its file, but not its lock."""
 
     def __init__(self, file: JournalFile, process: Process) -> None:
-        self._locks, self._process = file.locks, process
+        self._locks = file.locks
+        self._process = process
         self._held: set[tuple[str, int]] = set()
 
     def take(self, run: str, attempt: int, who: str) -> None:

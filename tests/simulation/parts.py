@@ -84,7 +84,8 @@ class Parts:
         self.world.is_punctual = True
         self.process = process = Process(self.world)
         self.clock = process.clock
-        self.servers, self.machines = servers(process), machines(process)
+        self.servers = servers(process)
+        self.machines = machines(process)
         self.ensemble = ensemble(
             inventory or inventory_of(self.world),
             machines=self.machines,

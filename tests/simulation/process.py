@@ -66,7 +66,8 @@ class SimulatedClock:
     """zkprov's `Clock`. A wait may take longer than asked, as on a busy machine, but only while the world is idle."""
 
     def __init__(self, process: Process) -> None:
-        self._process, self._world = process, process.world
+        self._process = process
+        self._world = process.world
         self._idle_waits = 0
         self._seen = 0
 
@@ -87,7 +88,8 @@ class SimulatedClock:
         return stop.is_set()
 
     def _lengthened(self, seconds: float) -> float:
-        seen, self._seen = self._seen, self._world.changes
+        seen = self._seen
+        self._seen = self._world.changes
         self._idle_waits = self._idle_waits + 1 if seen == self._seen else 0
         if self._idle_waits <= IDLE_WAITS or self._world.is_punctual:
             return seconds

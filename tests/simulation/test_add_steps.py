@@ -46,7 +46,8 @@ def test_while_a_joiner_is_taken_back_the_records_name_its_first_step(point: str
 
 def test_a_joiner_is_taken_back_in_this_order() -> None:
     scene = Scene(*THREE, *JOINER_FAILS)
-    run, undone = scene.last.result.run, events(scene, "undo")
+    run = scene.last.result.run
+    undone = events(scene, "undo")
     assert records_and_acts(scene)[5:] == [
         "journal, ledger, journal, ledger, ledger, journal, ledger, reconfig",
         "ledger, journal, ledger, fence zk4",
@@ -74,7 +75,8 @@ def test_each_attempt_moves_the_joiners_data_to_a_folder_of_its_own() -> None:
 
 def test_the_new_voter_is_recorded_with_its_disk_and_the_others_with_the_configuration() -> None:
     scene = Scene(*THREE, "add zk4")
-    entries, version = truth.ledger(scene.world).members, live_config(scene.world).version
+    entries = truth.ledger(scene.world).members
+    version = live_config(scene.world).version
     assert {number: entry.confirmed for number, entry in entries.items()} == dict.fromkeys((1, 2, 3, 4), version)
     assert not entries[4].seasoned
     assert entries[4].disk in scene["zk4"].files[f"{scene['zk4'].host.data_dir}/{disk_mark.DISK}"]

@@ -29,7 +29,8 @@ from zkprov.plan.run_state import State
 
 def test_a_plan_uses_the_last_survey_only_if_that_is_recent_and_complete():
     parts = Parts()
-    ensemble, taken = parts.ensemble, parts.servers.taken
+    ensemble = parts.ensemble
+    taken = parts.servers.taken
     assert ensemble.survey(clients=False) is ensemble.recent_survey(clients=False)
     assert ensemble.recent_survey() is taken[1] is ensemble.recent_survey(), "the first one lacked the clients"
     ensemble.forget_survey()
@@ -76,7 +77,8 @@ class AskedMachines(ChosenMachines):
     ],
 )
 def test_a_command_waits_until_no_run_has_the_lock(holders, paused, surveys, reported):
-    parts, heard = Parts(), list[str]()
+    parts = Parts()
+    heard = list[str]()
     parts.servers.script = [healthy(3).ledger((1, 2, 3), lock_holder=name, paused=paused).survey for name in holders]
     assert wait_for_others(parts.ensemble, 60.0, heard.append) == pytest.approx(60.0 - parts.elapsed_s)
     assert (len(parts.servers.taken), heard) == (surveys, reported)
@@ -101,7 +103,8 @@ def test_it_waits_no_longer_than_its_limit():
     ],
 )
 def test_a_plan_that_another_run_spoils_is_made_again(made, others, plans):
-    left, seen = list(made), list(others)
+    left = list(made)
+    seen = list(others)
     found = plan_between_runs(lambda: left.pop(0), "refused".__eq__, lambda: seen.pop(0), Parts().clock)
     assert (found, len(made) - len(left)) == (made[plans - 1], plans)
 
@@ -176,7 +179,8 @@ def test_a_removal_by_another_client_has_no_record():
     ],
 )
 def test_a_stale_plan_names_the_command_for_a_new_one(kind, options, command):
-    ensemble, now = Parts(inventory=inventory()).ensemble, known(healthy(3), 1, 2, 3)
+    ensemble = Parts(inventory=inventory()).ensemble
+    now = known(healthy(3), 1, 2, 3)
     stale_plan = replace(
         adding(),
         kind=kind,
@@ -230,7 +234,8 @@ def test_the_first_entries_confirm_only_what_the_disks_show(disk):
 
 
 def test_so_does_a_later_entry():
-    parts, unknown = Parts(), healthy(3).ledger((1, 3), {}, ())
+    parts = Parts()
+    unknown = healthy(3).ledger((1, 3), {}, ())
     ensure_ledger(parts.ensemble, parts.ledger, plan())
     assert confirmed(parts, healthy(3).having(2, disk=OLDER).ledger((1, 3), {}, ()))[2] == 0
     assert confirmed(parts, unknown)[2] == unknown.live.version

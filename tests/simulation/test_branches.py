@@ -25,7 +25,8 @@ BRANCHES = [
 
 @pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 def test_finds_the_same_as_playing_each_alone(monkeypatch):
-    played_here, here = [], os.getpid()
+    played_here = []
+    here = os.getpid()
 
     def keep_everything(findings, scenario, played):
         played_here.append((os.getpid(), scenario))

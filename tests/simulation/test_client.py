@@ -31,7 +31,8 @@ class Operator:
     """A process with a client that may use these servers."""
 
     def __init__(self, world: World, *names: str) -> None:
-        self.world, self.process = world, Process(world)
+        self.world = world
+        self.process = Process(world)
         self.ensemble = Ensemble(
             inventory_of(world),
             machines=SimulatedMachines(self.process),
@@ -160,7 +161,8 @@ def test_a_session_that_is_cut_off_expires(world: World) -> None:
 
 
 def test_the_lock_is_busy_until_it_is_given_back(world: World) -> None:
-    ann, bob = Operator(world, "zk1"), Operator(world, "zk2")
+    ann = Operator(world, "zk1")
+    bob = Operator(world, "zk2")
     ann.lock("ann", 0)
     with pytest.raises(BusyError, match="held by ann"):
         bob.lock("bob", 30)

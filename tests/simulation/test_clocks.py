@@ -19,7 +19,8 @@ class Stopwatch:
     """Measures the world's own time between the moments at which it is called."""
 
     def __init__(self, scene: Scene) -> None:
-        self._world, self._times = scene.world, list[float]()
+        self._world = scene.world
+        self._times = list[float]()
         self._world.is_punctual = True
 
     def __call__(self) -> None:

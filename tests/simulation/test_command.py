@@ -115,7 +115,8 @@ def test_a_copy_of_a_journal_is_independent(world):
 
 
 def test_a_lock_ends_with_its_process(world):
-    file, first = JournalFile(), Process(world)
+    file = JournalFile()
+    first = Process(world)
     held, wanted = (SimulatedJournal(file, one).process_lock() for one in (first, Process(world)))
     held.take("4f1c00", 0, "ann")
     with pytest.raises(BusyError):

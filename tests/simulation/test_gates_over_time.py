@@ -59,7 +59,8 @@ def test_each_survey_is_judged_for_a_change_and_for_this_run(look: str) -> None:
     gates = gates_of(parts)
     parts.servers.script = [healthy(3).down(1).reading(2, release="3.8.6").survey]
     assert getattr(gates, look)().gate("members answer").stops
-    gates.leaving, gates.releases = {1}, {number: {"3.8.6"} for number in (1, 2, 3)}
+    gates.leaving = {1}
+    gates.releases = {number: {"3.8.6"} for number in (1, 2, 3)}
     health = getattr(gates, look)()
     assert not health.gate("members answer").stops
     assert health.gate("synced").required

@@ -26,7 +26,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import BackupInfo
 from zkprov.observe.host.disk import read_host
 
-RUN, OTHER = "aaaaaa", "bbbbbb"
+RUN = "aaaaaa"
+OTHER = "bbbbbb"
 LINE = "server.1=127.0.0.1:2888:3888:participant;2181\n"
 CONFIG = parse_members(LINE, "the test", 0x100000002)
 EPOCH_FILE = "version-2/currentEpoch"
@@ -46,7 +47,8 @@ class Twins:
             log_dir=f"{folder}/log",
             backup_keep=2,
         )
-        self._folder, self._world = folder, World()
+        self._folder = folder
+        self._world = World()
         self._machine = self._world.machines["zk1"] = Machine(self.entry)
         self._hosts: tuple[Host, Host] = LocalHost(self.entry), SimulatedHost(Process(self._world), self.entry)
         self._marks: tuple[list[str], list[str]] = [], []

@@ -106,7 +106,8 @@ def test_without_a_ledger_no_server_is_promoted():
 
 def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():
     """The others are electing a leader then. Clients would have to wait for a healthy survey."""
-    scene, counts = Scene("healthy 3"), list[int]()
+    scene = Scene("healthy 3")
+    counts = list[int]()
 
     def count() -> None:
         counts.append(scene.world.surveys)
@@ -119,7 +120,8 @@ def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():
 class WatchingHost(SimulatedHost):
     """The leader's host, which is ready after `ready_s`. `has_stopped`: whether it reports that it has stopped it."""
 
-    ready_s, has_stopped = 0.0, False
+    ready_s = 0.0
+    has_stopped = False
 
     def stop_observer(self, *_: object) -> bool:
         self._world.advance(self.ready_s)
@@ -131,7 +133,8 @@ def hand_over_with(parts: Parts, *, ready_s: float = 0.0, has_stopped: bool = Fa
     run = parts.run(parts.scene.play("zkprov plan restart --only zk3").plan)
     health = run.gates.wait_until_passed()
     host = WatchingHost(parts.process, parts.scene["zk3"].host)
-    host.ready_s, host.has_stopped = ready_s, has_stopped
+    host.ready_s = ready_s
+    host.has_stopped = has_stopped
     if dead:
         parts.world.stop(parts.scene[dead])
     faults.lose_request(parts.world)

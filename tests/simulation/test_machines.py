@@ -69,7 +69,8 @@ def test_a_killed_process_does_nothing_more(world: World, point: str, runs: bool
 
 
 def test_an_unreachable_host_costs_time_and_is_not_changed(world: World) -> None:
-    host, began = fenced(world), world.now
+    host = fenced(world)
+    began = world.now
     faults.cut_off(world, world.machines["zk1"])
     with pytest.raises(UnreachableError):
         host.stop(STOP_S)
@@ -95,7 +96,8 @@ def test_the_files_of_a_running_server_are_not_replaced(world: World) -> None:
 
 
 def test_the_disk_follows_edits_stops_and_wipes(world: World) -> None:
-    host, disk = fenced(world), disk_of(world)
+    host = fenced(world)
+    disk = disk_of(world)
     assert (disk.my_id, disk.active, disk.written_by_server, disk.problems) == (1, True, True, ())
     assert [peer.address for peer in disk.peers] == ["192.0.2.3"]
     assert disk.history.last is None
@@ -119,7 +121,8 @@ def test_the_disk_follows_edits_stops_and_wipes(world: World) -> None:
 def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -> None:
     entry = add_spare(world, 4).host
     assert read_disk(world, entry).outcome is Outcome.ABSENT
-    host, machines = fenced(world, "zk4"), SimulatedMachines(Process(world))
+    host = fenced(world, "zk4")
+    machines = SimulatedMachines(Process(world))
     with pytest.raises(NotHealthyError, match="no unit"):
         host.start()
     host.install()
@@ -131,7 +134,8 @@ def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -
 
 
 def test_a_switched_release_runs_after_the_next_start(world: World) -> None:
-    host, machine = fenced(world), world.machines["zk1"]
+    host = fenced(world)
+    machine = world.machines["zk1"]
     host.install_release("3.8.6", RUN)
     assert (host.releases(), host.current()) == (("3.8.6", "3.9.5"), "3.9.5")
     assert not host_software.next_start(machine, StartChange("3.8.6")).same_jar
@@ -142,7 +146,8 @@ def test_a_switched_release_runs_after_the_next_start(world: World) -> None:
 
 
 def test_a_foreign_unit_switches_releases_only_with_the_drop_in(world: World) -> None:
-    host, machine = fenced(world), world.machines["zk1"]
+    host = fenced(world)
+    machine = world.machines["zk1"]
     machine.files[unit_path(machine.host)] = "[Service]\nExecStart=/usr/share/zookeeper/bin/zkServer.sh\n"
     with pytest.raises(NotSwitchable):
         host.current()
@@ -175,7 +180,8 @@ def test_a_reboot_happens_once_and_only_in_its_own_world(world: World) -> None:
 
 
 def test_a_backup_restores_the_data_of_its_time(world: World) -> None:
-    host, name = fenced(world), "20260101T000000Z-aaaaaa"
+    host = fenced(world)
+    name = "20260101T000000Z-aaaaaa"
     saved = backups.copy(host, name, RUN, data=True)
     backups.seal(host, name, BackupInfo("main", "zk1", 1, "3.9.5", world.now, "the test", RUN, "1.0"))
     world.advance(10)
@@ -200,7 +206,8 @@ def test_the_data_of_running_members_is_older_than_the_last_write_of_a_crashed_o
     """Otherwise zkprov reports that the others have started again without its data."""
     faults.crash(world, world.machines["zk1"])
     world.advance(30)
-    crashed, leader = disk_of(world).history, disk_of(world, "zk3").history
+    crashed = disk_of(world).history
+    leader = disk_of(world, "zk3").history
     assert leader.oldest_s < crashed.newest_s < leader.newest_s
 
 

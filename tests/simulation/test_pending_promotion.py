@@ -69,7 +69,8 @@ def test_no_server_is_restarted_while_the_leader_opens_sessions():
 
 
 def test_a_commit_between_the_last_survey_and_the_stop_is_seen():
-    promotion, done = Promotion(STUCK), waiting(1, 2, 3).survey
+    promotion = Promotion(STUCK)
+    done = waiting(1, 2, 3).survey
 
     def commit() -> None:
         promotion.servers.script, promotion.servers.opens = [done], True
@@ -89,7 +90,8 @@ def test_a_session_that_fails_for_another_reason_causes_no_restart():
 
 
 def test_a_voter_that_comes_and_goes_is_awaited():
-    away, last = STUCK.down(1, disk=True), waiting(1, 2, 3)
+    away = STUCK.down(1, disk=True)
+    last = waiting(1, 2, 3)
     promotion = Promotion(*([away] * 10 + [STUCK] * 10) * 5, last)
     assert promotion.commit_pending() == last.survey
     assert promotion.acts_on("zk4") == []

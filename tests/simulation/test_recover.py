@@ -9,8 +9,10 @@ from zkprov.model.errors import BusyError, StaleError
 from zkprov.plan.run_state import State
 
 RECOVER = "zkprov recover --dead zk3=fire --dead zk4=fire --dead zk5=fire"
-FENCED, OTHER_MOVED = "after journal keep", "after set-aside zk1"
-FIRST_MOVED, FIRST_CONFIGURED = "after set-aside zk2", "after configure zk2"
+FENCED = "after journal keep"
+OTHER_MOVED = "after set-aside zk1"
+FIRST_MOVED = "after set-aside zk2"
+FIRST_CONFIGURED = "after configure zk2"
 """Points of the recovery. It takes the data of zk2."""
 
 

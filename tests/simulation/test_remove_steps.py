@@ -46,10 +46,13 @@ def test_journal_and_ledger_name_the_step_that_acts(point: str, step: int) -> No
 
 def test_the_ledger_says_where_the_data_is_and_which_configuration_it_has() -> None:
     scene = Scene("healthy 4")
-    began_ms, before = scene.world.now * 1000, live_config(scene.world)
+    began_ms = scene.world.now * 1000
+    before = live_config(scene.world)
     plan = scene.play(f"{REMOVE} --reason 'old disk'").plan
-    entry, after = retired(scene), live_config(scene.world)
-    where, reason = f"/var/lib/zookeeper.retired-1-{plan.id}", f"run {plan.id} by {plan.made_by}: old disk"
+    entry = retired(scene)
+    after = live_config(scene.world)
+    where = f"/var/lib/zookeeper.retired-1-{plan.id}"
+    reason = f"run {plan.id} by {plan.made_by}: old disk"
     assert entry == Retired(1, "zk1", scene["zk1"].host.client, entry.since_ms, where, SET_ASIDE, after, reason)
     assert began_ms <= entry.since_ms <= scene.world.now * 1000
     assert list(scene["zk1"].data_aside) == [where]
@@ -67,7 +70,8 @@ def test_the_ledger_says_where_the_data_is_and_which_configuration_it_has() -> N
 @pytest.mark.parametrize(("point", "names_folder"), [("fence zk1", False), ("set-aside zk1", True)])
 def test_the_disk_is_recorded_before_it_is_touched(point: str, names_folder: bool) -> None:
     scene = Scene("healthy 4", REMOVE, f"at before {point}: kill")
-    entry, plan = retired(scene), scene.last.plan
+    entry = retired(scene)
+    plan = scene.last.plan
     assert (entry.fate, entry.last_list) == (LEFT_BEHIND, live_config(scene.world))
     assert entry.where == (f"/var/lib/zookeeper.retired-1-{plan.id}" if names_folder else "")
     assert entry.reason == f"run {plan.id} by {plan.made_by}"
@@ -132,7 +136,8 @@ def test_a_disk_with_another_id_is_not_touched(is_running: bool) -> None:
 
 def test_the_data_of_a_server_that_answers_after_its_stop_stays() -> None:
     scene = Scene("healthy 4", "back up zk1", REMOVE, "at after stop zk1: restore zk1; wait 5s")
-    result, zk1 = scene.last.result, scene["zk1"]
+    result = scene.last.result
+    zk1 = scene["zk1"]
     assert scene.summary == "stopped at step 2: stopped; not undone; members {2,3,4}"
     assert result.stands == "zk1 is no longer a member; it must still be stopped and its data moved aside (R7)"
     assert not zk1.data_aside

@@ -26,7 +26,8 @@ def interrupted_while_starting(*meanwhile: str) -> Scene:
     return scene
 
 
-ALL_STOPPED, QUORUM_SERVES = "crash zk1, zk2, zk3", "wait 1s"
+ALL_STOPPED = "crash zk1, zk2, zk3"
+QUORUM_SERVES = "wait 1s"
 both_ways = pytest.mark.parametrize("meanwhile", [ALL_STOPPED, QUORUM_SERVES], ids=["all stopped", "a quorum serves"])
 
 

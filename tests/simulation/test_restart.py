@@ -136,7 +136,8 @@ def test_a_start_stops_if_another_disk_has_become_unreadable(without_quorum: Sce
 
 def test_a_start_stops_if_another_disk_has_become_the_newest(without_quorum: Scene) -> None:
     def swap_data() -> None:
-        second, third = without_quorum["zk2"], without_quorum["zk3"]
+        second = without_quorum["zk2"]
+        third = without_quorum["zk3"]
         second.data, third.data = third.data, second.data
 
     outcome = without_quorum.play("restart zk2 zk3", at={"after journal begin": swap_data})

@@ -72,7 +72,8 @@ class Start(Parts):
 
 def test_only_large_data_adds_to_the_limit():
     clock = Parts().clock
-    small, large = TimeLimit(clock, 60.0, SMALL), TimeLimit(clock, 60.0, LARGE)
+    small = TimeLimit(clock, 60.0, SMALL)
+    large = TimeLimit(clock, 60.0, LARGE)
     assert (small.seconds, str(small)) == (60.0, "the time limit ended this step: --step-timeout is 60 s")
     assert large.seconds > 90.0
     assert "for the size of the data" in str(large)

@@ -155,7 +155,8 @@ class NotedAborts:
 )
 def test_abort_ends_only_the_run_that_is_meant(kind, standing, only, ledger_only, outcome):
     """The journal has the run aaaaaa, and the ledger has `standing`."""
-    parts, aborts = Parts(), NotedAborts()
+    parts = Parts()
+    aborts = NotedAborts()
     leave_in_journal(parts, kind)
     assert HANDLERS[kind].own_run is not None
     parts.runner.handlers = {**HANDLERS, kind: Handler({}, own_run=lambda *_: aborts)}

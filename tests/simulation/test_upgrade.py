@@ -10,7 +10,8 @@ import pytest
 from tests.simulation.scene import Scene
 from zkprov.plan.run_state import State
 
-OLD, NEW = "3.8.6", "3.9.5"
+OLD = "3.8.6"
+NEW = "3.9.5"
 UPGRADE = f"zkprov upgrade --to {NEW} --soak 1s"
 DOWNGRADE = f"zkprov downgrade --to {OLD} --soak 1s --reason bug"
 BOTH_WAYS = (f"zkprov upgrade --to {NEW}", f"zkprov downgrade --to {OLD} --reason …")

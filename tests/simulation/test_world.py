@@ -131,7 +131,8 @@ def test_a_removed_server_follows_until_it_is_stopped_and_then_does_not_start():
 
 def test_a_promotion_is_stuck_if_a_voter_freezes_until_the_joiner_restarts():
     world = build.healthy(3)
-    joiner, frozen = start_joiner(world, 4), world.machines["zk1"]
+    joiner = start_joiner(world, 4)
+    frozen = world.machines["zk1"]
     reconfig(world, line(4, "observer"))
     world.advance(1)
     faults.freeze(world, frozen)

@@ -26,7 +26,8 @@ class Transcript:
         self._deferred.append((self._stream.buffer.tell(), print_it))
 
     def text(self) -> str:
-        printed, whole = self._stream.buffer.getvalue(), _new_stream()
+        printed = self._stream.buffer.getvalue()
+        whole = _new_stream()
         done = 0
         with _redirected(whole):
             for position, print_it in self._deferred:
@@ -44,7 +45,9 @@ def _new_stream() -> io.TextIOWrapper[io.BytesIO]:
 @contextmanager
 def _redirected(stream: io.TextIOWrapper[io.BytesIO]) -> Iterator[None]:
     before = sys.stdin, sys.stdout, sys.stderr
-    sys.stdin, sys.stdout, sys.stderr = io.StringIO(), stream, stream
+    sys.stdin = io.StringIO()
+    sys.stdout = stream
+    sys.stderr = stream
     try:
         with guarded():
             yield

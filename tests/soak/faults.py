@@ -18,14 +18,16 @@ class Faults:
     """Injects faults into a lab. `killed` and `wiped`: ids of servers that were ended, or whose disk was emptied."""
 
     def __init__(self, world: World, network: Network) -> None:
-        self.ensemble, self.network = world, network
+        self.ensemble = world
+        self.network = network
         self.killed: set[int] = set()
         self.wiped: set[int] = set()
         self._held: list[ServerProcess] = []
 
     def inject(self, fault: Fault) -> str:
         """Returns what was done, for the record of the round."""
-        world, lab = self.ensemble, self.ensemble.lab
+        world = self.ensemble
+        lab = self.ensemble.lab
         servers = [host.id for host in world.running() if host.id is not None]
         if not servers:
             return "nothing runs"

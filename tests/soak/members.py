@@ -13,7 +13,8 @@ Members = frozenset[tuple[int, str]]
 """(id, `participant` or `observer`)"""
 UNTOUCHED = (2, 5, 6)
 """Exit codes after which the former members are all there is, see docs/reference.md."""
-REFUSED, STOPPED = 3, "Stopped at step"
+REFUSED = 3
+STOPPED = "Stopped at step"
 """A command ends with this code if it is refused; and if danger appears during the run, which then has these words."""
 
 

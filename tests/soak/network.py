@@ -104,7 +104,8 @@ def _peer_ports(host: InventoryHost) -> set[int]:
 
 def _local_ports(pid: int, remote: set[int]) -> set[int]:
     """From which ports this process is connected to one of the `remote` ports."""
-    sockets, ports = set(), set()
+    sockets = set()
+    ports = set()
     for file in Path("/proc", str(pid), "fd").glob("*"):
         with contextlib.suppress(OSError):  # closed meanwhile
             if found := re.fullmatch(r"socket:\[(\d+)\]", os.readlink(file)):

@@ -40,7 +40,8 @@ class Command:
     def __init__(self, machine: Path, inventory: Path, arguments: tuple[str, ...]) -> None:
         machine.mkdir(parents=True, exist_ok=True)
         number = len(list(machine.glob("*.txt"))) + 1
-        self.arguments, self._text = arguments, machine / f"{number:03}.txt"
+        self.arguments = arguments
+        self._text = machine / f"{number:03}.txt"
         self.events = machine / f"{number:03}.events"
         if arguments[0] in ("add-node", "replace-node") and "--season" not in arguments:
             arguments = (*arguments, *SEASON)
@@ -83,7 +84,8 @@ class Command:
 
 def suggested(text: str) -> list[tuple[str, ...]]:
     """The commands after `next`, without what explains them. Those with a placeholder are left out."""
-    found, inside = [], False
+    found = []
+    inside = False
     for line in text.splitlines():
         inside = line.startswith("next") or (inside and line.startswith("   "))
         for told in re.findall(r"\bzkprov ([a-z].*?)(?:  |[,;:]? or |$)", line) if inside else ():

@@ -45,7 +45,9 @@ class Play:
     """`counts`: commands, faults and exit codes by kind. `told`: the record of the round. `znodes`: 0 for a nearly idle lab."""
 
     def __init__(self, of: Round, folder: Path, tell: Callable[[str], None], znodes: int) -> None:
-        self.round, self.folder, self.tell = of, folder, tell
+        self.round = of
+        self.folder = folder
+        self.tell = tell
         self._data = Data(znodes) if znodes else None
         self.counts: Counter[str] = Counter()
         self.written = 0
@@ -89,7 +91,8 @@ class Play:
 
     def _asked(self, action: Action, members: Members) -> tuple[str, ...]:
         """The command line."""
-        lab, seated = self.ensemble.lab, dict(members)
+        lab = self.ensemble.lab
+        seated = dict(members)
         ids = sorted(seated)
         spares = [host.id for host in lab.hosts if host.id and host.id not in seated]
         one = ids[int(action.pick * len(ids))]

@@ -55,7 +55,9 @@ class Series:
     """`false_stops`: commands that did not end with 0. `lost`: acknowledged writes that a member lacks or lacked."""
 
     def __init__(self, lab: Lab, options: argparse.Namespace, folder: Path) -> None:
-        self.lab, self.options, self.folder = lab, options, folder
+        self.lab = lab
+        self.options = options
+        self.folder = folder
         self.zkprov = Zkprov(lab, folder / "runs")
         self.load = traffic.load_of(lab)
         self.done = self.false_stops = self.lost = 0

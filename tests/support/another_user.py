@@ -20,7 +20,8 @@ class AnotherUser:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self._given: set[tuple[int, int]] = set()
         if os.geteuid() != 0:
-            real, text_of = safe_files.is_trusted, remote.program
+            real = safe_files.is_trusted
+            text_of = remote.program
             for module in (safe_files, server_owner):
                 monkeypatch.setattr(
                     module, "is_trusted", lambda found: (found.st_dev, found.st_ino) not in self._given and real(found)
@@ -54,7 +55,8 @@ class Outside:
     """A folder with files that only root may read, as a server could have them."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.file = folder, folder / "secret"
+        self.folder = folder
+        self.file = folder / "secret"
         for name in ("version-2", "empty"):
             (folder / name).mkdir(parents=True)
         self.file.write_text(SECRET)

@@ -23,7 +23,8 @@ from cryptography.x509.oid import NameOID
 Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 NOW = dt.datetime(2027, 1, 15, 8, tzinfo=dt.UTC)  # facts_made.NOW_MS
 YEAR = dt.timedelta(days=365)
-PKCS8, PKCS1 = PrivateFormat.PKCS8, PrivateFormat.TraditionalOpenSSL
+PKCS8 = PrivateFormat.PKCS8
+PKCS1 = PrivateFormat.TraditionalOpenSSL
 
 
 @cache
@@ -55,7 +56,9 @@ class Authority:
     def __init__(
         self, name: str = "CA", by: Authority | None = None, ends: dt.datetime | None = None, now: dt.datetime = NOW
     ) -> None:
-        self.name, self.key, self.now = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)]), key(name), now
+        self.name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+        self.key = key(name)
+        self.now = now
         self.certificate = (by or self)._signed(self.name, self.key, now - YEAR, ends or now + 10 * YEAR, (), ca=True)
 
     @property
@@ -88,7 +91,8 @@ class Authority:
             x509.NameAttribute(NameOID.ORGANIZATION_NAME, organisation),
             x509.NameAttribute(NameOID.COMMON_NAME, next(iter(sans), "nobody")),
         ]
-        begins, ends = begins or self.now - YEAR, ends or self.now + YEAR
+        begins = begins or self.now - YEAR
+        ends = ends or self.now + YEAR
         signed = self._signed(x509.Name(subject), private or key("server"), begins, ends, sans, ca=False)
         return signed.public_bytes(Encoding.PEM).decode()
 

@@ -30,7 +30,8 @@ class Here(Ensemble):
             hosts.append(msgspec.structs.replace(host, **places))
         machines = FakeMachines(LocalHost, hooks=("before-backup", "after-backup"))
         super().__init__(inventory_of(*hosts), servers=FixedServers(made.survey), machines=machines)
-        self.made, self.hooked = made, machines.hooked
+        self.made = made
+        self.hooked = machines.hooked
 
 
 @pytest.fixture(autouse=True)

@@ -20,7 +20,8 @@ from zkprov.model.repair.backup import BackupInfo, ServerFigures
 from zkprov.remote import backup as program
 from zkprov.remote import backup_files as files
 
-NAME, LATER = "20261128T235508Z-4f1c2a", "20261129T000000Z-by-hand"
+NAME = "20261128T235508Z-4f1c2a"
+LATER = "20261129T000000Z-by-hand"
 ABOUT = BackupInfo(
     "kafka",
     "zk1",

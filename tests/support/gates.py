@@ -13,8 +13,11 @@ from tests.support.surveys import (
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 
-PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE
+PASS = Verdict.PASS
+FAIL = Verdict.FAIL
+UNKNOWN = Verdict.UNKNOWN
+LOOK = Purpose.LOOK
+CHANGE = Purpose.CHANGE
 CLIENT_PORT_ONLY = ("srvr", "config", "identity", "ledger")
 SESSIONS_ONLY = ("config", "identity", "ledger")
 Gate = Callable[[Topology, Purpose], GateResult]

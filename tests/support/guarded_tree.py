@@ -68,7 +68,8 @@ class Client:
     default_acl: list[Any] | None = None
 
     def __init__(self, ensemble: Ensemble, known_as: Iterable[Identity]) -> None:
-        self.tree, self.known_as = ensemble, tuple(known_as)
+        self.tree = ensemble
+        self.known_as = tuple(known_as)
 
     def may(self, path: str, perm: int) -> bool:
         if SUPER in self.known_as:

@@ -114,7 +114,8 @@ class History:
 
     def _one_change(self) -> Members | None:
         """Add an observer, promote, demote, remove; by groups also one weight up or down by one."""
-        live, voters = self.live, sorted(self.live.voters)
+        live = self.live
+        voters = sorted(self.live.voters)
         kinds = ["add", "promote", "promote", "demote", "remove"] + (["weight"] if self.weighted else [])
         kind = self.rng.choice(kinds)
         if kind == "add":

@@ -19,7 +19,9 @@ class Told:
 
     def __init__(self, run: str = "4f1c00", of: Plan | None = None) -> None:
         self.plan = of or plan(run)
-        self.run, self.time, self.step = run, BEGAN, 0
+        self.run = run
+        self.time = BEGAN
+        self.step = 0
         self.events: list[Event] = []
 
     def say(self, kind: str, after_s: float = 0.1, **evidence: Value) -> Told:

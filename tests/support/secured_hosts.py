@@ -20,7 +20,8 @@ from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.files import LocalFiles
 from zkprov.observe.host.key_stores import stores_of, wished_stores
 
-CA, OTHER = Authority(), Authority("another CA")
+CA = Authority()
+OTHER = Authority("another CA")
 DAY = dt.timedelta(days=1)
 
 

@@ -50,10 +50,13 @@ class Sshd:
         self._keys = [paramiko.PKey.from_path(path) for path in host_keys]
         self.authorized = {paramiko.PKey.from_path(path) for path in authorized}
         self.behaviour = behaviour
-        self.accepted, self.tried = 0, 0
+        self.accepted = 0
+        self.tried = 0
         self.commands: list[str] = []
         self.forwarded: list[tuple[str, int]] = []
-        self.forwards, self.takes, self.opens = True, "publickey", True
+        self.forwards = True
+        self.takes = "publickey"
+        self.opens = True
         self.transports: list[paramiko.Transport] = []
         self._threads: list[threading.Thread] = []
         self._socket = socket.create_server(("127.0.0.1", 0))

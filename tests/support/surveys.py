@@ -302,7 +302,8 @@ def ensemble(live: Members, leader: int, **more: Any) -> FakeSurvey:
 
 def outage(identity: Identity | Outcome = Outcome.ABSENT) -> FakeSurvey:
     """The outage: 1–3 with a static list of three, led by 3; 4–7, that nobody's config names, with one of seven, led by 7. Epoch 1."""
-    three, seven = members((1, 2, 3), version=0), members(range(1, 8), version=0)
+    three = members((1, 2, 3), version=0)
+    seven = members(range(1, 8), version=0)
     made = ensemble(three, 3, zxid=0x1000004A1)
     return made.also(
         *(serving(i, seven, 7, zxid=0x10000000C, identity=identity, known_as=("inventory",)) for i in (4, 5, 6, 7))

@@ -133,7 +133,8 @@ def snappy(plain: bytes, block: int = 1000) -> bytes:
     out = b"\x82SNAPPY\x00" + i(1) + i(1)
     for begin in range(0, len(plain), block):
         part = plain[begin : begin + block]
-        packed, at = _varint(len(part)), 0
+        packed = _varint(len(part))
+        at = 0
         while at < len(part):
             run = 1
             while at + run < len(part) and part[at + run] == part[at] and run < 65:

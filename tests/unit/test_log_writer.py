@@ -59,7 +59,8 @@ def test_a_reader_that_reads_nothing_blocks_nothing(is_child: bool) -> None:
 
 def test_dropped_lines_are_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_writer, "MOST_WAITING", 2)
-    is_writing, reader = threading.Event(), threading.Lock()
+    is_writing = threading.Event()
+    reader = threading.Lock()
 
     def wait_for_reader() -> threading.Lock:
         is_writing.set()

@@ -146,7 +146,8 @@ def check_health(
     if trees is not None:
         results.append(equal_trees(trees))
     results.append(incidents_gate(shapes, purpose))
-    live, up = topology.live, gates.serving_voters(topology)
+    live = topology.live
+    up = gates.serving_voters(topology)
     left = tolerated_failures(live.quorums, up) if live else -1
     return Health(
         condition=_condition(results, left),

@@ -117,10 +117,13 @@ class Dialer:
         limits: Limits | None = None,
         opened: Callable[[], tuple[float, float]] | None = None,
     ) -> None:
-        self._timeout_s, self._opened, self._answer_s = timeout_s, opened, 0.0
+        self._timeout_s = timeout_s
+        self._opened = opened
+        self._answer_s = 0.0
         self._open: set[asyncio.Timeout] = set()
         self._ending: asyncio.TimerHandle | None = None
-        self._tls, self._tunnels = tls, tunnels or NO_TUNNELS
+        self._tls = tls
+        self._tunnels = tunnels or NO_TUNNELS
         self._loop = asyncio.get_running_loop()
         self.began = self._loop.time()
         self.deadline = self.began + timeout_s
@@ -160,7 +163,8 @@ class Dialer:
         stood_at, took_s = self._opened() if self._opened else (0.0, 0.0)
         # a question to a host takes about as many round trips as opening the connection, and starts a program there
         time_s = max(self._timeout_s, ROUND_TRIPS * self._answer_s, 2 * took_s)
-        later, self._ending = min(max(self.began, stood_at) + time_s, self._latest), None
+        later = min(max(self.began, stood_at) + time_s, self._latest)
+        self._ending = None
         if later <= self.deadline:
             return
         self.deadline = later

@@ -25,7 +25,9 @@ class DigestMd5:
     """One exchange. Pass each message of the server to `answer` and send back the result, until `done`."""
 
     def __init__(self, user: str, password: str, cnonce: str) -> None:
-        self._user, self._password, self._cnonce = user, password, cnonce
+        self._user = user
+        self._password = password
+        self._cnonce = cnonce
         self._expected = ""
         self.done = False
 
@@ -44,7 +46,8 @@ class DigestMd5:
             raise Refused("not a challenge of DIGEST-MD5")
         if "auth" not in [q.strip() for q in said.get("qop", "auth").split(",")]:
             raise Refused(f"the server wants another quality of protection: {said['qop'][:40]}")
-        nonce, realm = said["nonce"], said.get("realm", SERVER)
+        nonce = said["nonce"]
+        realm = said.get("realm", SERVER)
         uri = f"{SERVICE}/{SERVER}"
         secret = self._secret(realm, nonce)
         self._expected = self._response(secret, nonce, f":{uri}")

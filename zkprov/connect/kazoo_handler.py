@@ -79,7 +79,8 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
     ) -> None:
         super().__init__()
         self._keyring = keyring
-        self._tls, self._tunnels = tls, tunnels
+        self._tls = tls
+        self._tunnels = tunnels
         self._numbered: dict[tuple[str, int], HostPort] = {}
         self._opened: tuple[str, socket.socket] | None = None
         self.server = "ZooKeeper"

@@ -28,14 +28,16 @@ class SaslConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no t
 
     def __init__(self, client: KazooClient, user: str, password: str, logger: logging.Logger) -> None:
         super().__init__(client, client._conn_retry.copy(), logger=logger, sasl_options={"mechanism": MECHANISM})
-        self._user, self._password = user, password
+        self._user = user
+        self._password = password
         self.settled = threading.Event()
         self.refused = ""
 
     def _authenticate_with_sasl(self, host: str, timeout: float) -> None:
         """Called by kazoo for each connection. Raises `AuthFailedError`, which ends the client."""
         exchange = DigestMd5(self._user, self._password, secrets.token_hex(16))
-        said, xid = b"", 0
+        said = b""
+        xid = 0
         try:
             while not exchange.done:
                 xid += 1

@@ -50,7 +50,8 @@ def summary_of(fact: Fact[Any]) -> tuple[str, str]:
 
 
 def _summary_of_value(value: object) -> tuple[str, str]:
-    state, figures = "ok", ""
+    state = "ok"
+    figures = ""
     match value:
         case Srvr():
             state = f"{value.mode}, {value.release}, epoch {value.epoch}"

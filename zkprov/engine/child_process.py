@@ -47,7 +47,8 @@ class Child:
         self.arguments = tuple(arguments)
         self._began = time.monotonic()
         self.took_s = 0.0
-        self._out, self._err = folder / "out", folder / "err"
+        self._out = folder / "out"
+        self._err = folder / "err"
         self._events = EventFile(folder / "events")
         environment = for_zkprov(os.environ, reports=False)  # the fleet command writes one report for all
         command = this_zkprov(arguments)

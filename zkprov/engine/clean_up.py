@@ -115,7 +115,8 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
     """Returns what was done, in words. `last_plan`: that of the ledger's last run, if no other client can have written it."""
     record = runner.journal.get_run(fence.run)
     plan = record.plan if record is not None else last_plan
-    host, done = runner.ensemble.host(fence.host), []
+    host = runner.ensemble.host(fence.host)
+    done = []
     try:
         if host.fenced_by() != fence.run:
             return []
@@ -142,7 +143,8 @@ def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> b
     if start is None:
         return False
     ledger.now_ms()  # after this write, the session reads the final configuration
-    live, host = ledger.live(), runner.ensemble.inventory_host(name)
+    live = ledger.live()
+    host = runner.ensemble.inventory_host(name)
     if start.server in live.ids or any(map(host.is_server, live.servers)):
         return False
     topology = topology_of(runner.ensemble.survey(clients=False))

@@ -186,7 +186,8 @@ class Executor(ActiveRun):
         headline, evidence = stop_text(self.plan, step, gate or why)
         advice = ((gate.remedy if gate else "") or remedy or "zkprov status").splitlines()
         # `resume` can continue the run, but after a danger (3) a person must look first
-        code_if_stopped, undone = 3 if code == 3 else 7, None
+        code_if_stopped = 3 if code == 3 else 7
+        undone = None
         try:
             undone = self.undo(step)
             if as_before := undone is not None and not self.plan.changed_before(step):
@@ -208,9 +209,11 @@ class Executor(ActiveRun):
         self._try_state(State.STOPPED, self.plan.owner(step).number)
         others = self.handler.commands_without_dead(self, step)
         if REPAIR in advice:
-            advice, others = self.handler.before_repair(self), ("zkprov abort", REPAIR)
+            advice = self.handler.before_repair(self)
+            others = ("zkprov abort", REPAIR)
         if undone is not None:
-            self.stands, others = "", others or ("zkprov abort",)
+            self.stands = ""
+            others = others or ("zkprov abort",)
         stands = self.handler.left_standing(self, step)
         following = tuple(dict.fromkeys((*advice, "zkprov resume", *others)))
         return Result(self.plan.id, State.STOPPED, code_if_stopped, headline, evidence, undone or "", stands, following)

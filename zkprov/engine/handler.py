@@ -73,7 +73,9 @@ class Handler:
         `own_run`: makes an `OwnRun` from the runner and a plan
         `unfinished`: the remedy if a run without a plan still has a fence on a host
         """
-        self.steps, self.own_run, self.unfinished = steps, own_run, unfinished
+        self.steps = steps
+        self.own_run = own_run
+        self.unfinished = unfinished
 
     def of(self, step: Step) -> StepHandler:
         return self.steps.get(step.kind, StepHandler(only_without_leader))

@@ -78,7 +78,11 @@ class Runner:
         stop: threading.Event,
         readers: list[Callable[[Event], None]],
     ) -> None:
-        self.ensemble, self.journal, self.who, self.clock, self.stop = ensemble, journal, who, clock, stop
+        self.ensemble = ensemble
+        self.journal = journal
+        self.who = who
+        self.clock = clock
+        self.stop = stop
         self.handlers = handlers
         self.readers = [journal.record, *readers]
         self.lock_timeout_s = 0.0
@@ -140,7 +144,8 @@ class Runner:
             with locked(self, ledger, plan.id, begins=True):
                 if self.lock_timeout_s:
                     self.check_free(plan)  # the run that had the hosts may have ended during the wait
-                survey, ended = self.ensemble.survey(clients=False), self.clock.monotonic()
+                survey = self.ensemble.survey(clients=False)
+                ended = self.clock.monotonic()
                 standing = ledger.read_run()
                 other = standing if standing is not None and standing.state in OPEN_STATES else None
                 if other is None:
@@ -373,7 +378,8 @@ class Runner:
 
     def _take_over(self, standing: RunDocument, ledger: Ledger) -> tuple[Plan, int]:
         """Records another attempt of a run here, before anything is done. Returns its plan and the number of the attempt."""
-        plan, attempt = self.limits.applied_to(standing.plan), standing.attempt + 1
+        plan = self.limits.applied_to(standing.plan)
+        attempt = standing.attempt + 1
         self.begin(plan, standing.head, attempt)
         look_where_it_is(self.ensemble, plan, ledger.live())
         return plan, attempt

@@ -11,7 +11,8 @@ from zkprov.model.security.acls import Acl, Identity, Right
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-CONFIG, LEDGER = "/zookeeper/config", "/zkprov"
+CONFIG = "/zookeeper/config"
+LEDGER = "/zkprov"
 ANSWER_S = 8.0
 NEVER_A_VERSION = 0x7FFFFFFF
 

@@ -82,13 +82,16 @@ class Ensemble:
         self.clock: Clock = clock or SYSTEM_CLOCK
         self.ids = ids or SYSTEM_IDS
         self.tasks: Tasks = tasks or THREADS
-        self.inventory, self.timeout_s, self.templates = inventory, timeout_s, templates
+        self.inventory = inventory
+        self.timeout_s = timeout_s
+        self.templates = templates
         self.stop = threading.Event()
         """Ends a playbook that is running. A run replaces this by its own event."""
         self.on_play: Callable[[dict[str, Any]], None] | None = None
         """Is called for each task of a playbook. A run sets its own function."""
         self.playbooks = playbooks
-        self._tls, self._sasl = tls or tls_of(inventory), sasl or sasl_of(inventory)
+        self._tls = tls or tls_of(inventory)
+        self._sasl = sasl or sasl_of(inventory)
         self.machines = machines or RealMachines(inventory)
         self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
         self.servers: Servers = servers or self._network_servers(loop)
@@ -100,7 +103,8 @@ class Ensemble:
         self._acted: set[str] = set()
         self.last: Survey | None = None
         self._last_served: Survey | None = None
-        self._last_at, self._has_clients = float("-inf"), False
+        self._last_at = float("-inf")
+        self._has_clients = False
         self.places: dict[str, Server] = {}
         """Host → the line that tells where to look for its server, in place of the inventory."""
         self._recent_starts = RecentStarts(self.next_start_of, self.clock.monotonic)
@@ -224,7 +228,8 @@ class Ensemble:
     @property
     def has_credentials(self) -> bool:
         """Like `is_known`, but without reading any credentials."""
-        given, files = self.inventory, self.inventory.client_files
+        given = self.inventory
+        files = self.inventory.client_files
         by_certificate = self._tls is not None and bool(files and files.cert)
         password = os.environ.get(SUPER_PASSWORD) or given.auth_file or given.super_password
         return by_certificate or self._sasl is not None or bool(password)

@@ -23,12 +23,14 @@ class RecentStarts:
     """For repeated surveys, as in `status --watch`. A plan and a stop always read the host again."""
 
     def __init__(self, read: Callable[[str], Fact[StartFacts]], clock: Callable[[], float] = time.monotonic) -> None:
-        self._read, self._clock = read, clock
+        self._read = read
+        self._clock = clock
         self._kept: dict[str, _Kept] = {}
 
     def of(self, name: str, disk: Disk) -> Fact[StartFacts]:
         """The next start of the host `name`. It is read again if another process runs on its `disk`."""
-        process, kept = disk.process.id if disk.process else "", self._kept.get(name)
+        process = disk.process.id if disk.process else ""
+        kept = self._kept.get(name)
         if kept is not None and kept.process == process and self._clock() < kept.until:
             return kept.start
         start = self._read(name)

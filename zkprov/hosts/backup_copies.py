@@ -32,7 +32,9 @@ class BackupCopy:
     """
 
     def __init__(self, name: str, folder: str, host: Host | None = None) -> None:
-        self.name, self.folder, self.host = name, folder, host
+        self.name = name
+        self.folder = folder
+        self.host = host
 
     @classmethod
     def made_on(cls, host: Host, name: str) -> BackupCopy:
@@ -97,7 +99,8 @@ class BackupCopy:
 
     def _pieces(self, path: str) -> Iterator[bytes]:
         """The content of a file, in at least one piece."""
-        offset, size = 0, PIECE
+        offset = 0
+        size = PIECE
         while size == PIECE:
             piece = base64.b64decode(self._ask("read", path=path, offset=offset, most=PIECE))
             yield piece

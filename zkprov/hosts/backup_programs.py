@@ -17,7 +17,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.resources import program
 from zkprov.system.environment import for_others
 
-QUICK_S, SLOW_S = 60.0, 3600.0
+QUICK_S = 60.0
+SLOW_S = 3600.0
 """Time limits for programs that read a manifest, and for those that read all data."""
 _SLOW = frozenset({"damaged", "load", "history", "reached", "restore", "disk_files"})
 _OF_DISKS = frozenset({"disk_files", "disk_read"})

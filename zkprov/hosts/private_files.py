@@ -18,7 +18,9 @@ class Privacy:
     """Closes and reopens the files of one host. `control`: its control folder; `run_program`: runs `remote/private_files.py` there."""
 
     def __init__(self, host: InventoryHost, control: str, run_program: Callable[[dict[str, Any]], Any]) -> None:
-        self._host, self._control, self._run_program = host, control, run_program
+        self._host = host
+        self._control = control
+        self._run_program = run_program
 
     def close(self, files: Mapping[str, str], run: str, attempt: int) -> None:
         """Called before `files` (name in the config folder → text) are written. Closes those with a secret to other users.

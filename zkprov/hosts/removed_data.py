@@ -18,7 +18,8 @@ def moved_folders(host: InventoryHost, retired: Retired, hosts: Sequence[Invento
 
     The place in the ledger is among them only if zkprov would have chosen it. No folder is one that any of `hosts` uses.
     """
-    label, mounts = retired.label, ((), folders_of(host))
+    label = retired.label
+    mounts = ((), folders_of(host))
     if not label:
         return ()
     found = []

@@ -37,7 +37,8 @@ class StandaloneHost:
     """The real `Standalone`. `connections`: is called only for another machine."""
 
     def __init__(self, host: Host, connections: Callable[[], ProgramRunner]) -> None:
-        self._host, self._connections = host, connections
+        self._host = host
+        self._connections = connections
 
     def try_ports(self, *, on_all: bool) -> QuorumPorts:
         host = self._host.host

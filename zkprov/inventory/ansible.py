@@ -34,7 +34,9 @@ TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
 _FRESH_S = 10.0  # a vars plugin may give other values although no file has changed
 PASSWORD = "zkprov_super_password"  # noqa: S105 — the variable's name
-QUORUM_SASL, SASL, SASL_USERS = "zkprov_quorum_sasl_password", "zkprov_sasl_password", "zkprov_sasl_users"
+QUORUM_SASL = "zkprov_quorum_sasl_password"
+SASL = "zkprov_sasl_password"
+SASL_USERS = "zkprov_sasl_users"
 BECOME_PASSWORDS = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
 """The variables with the password for sudo. The last one that is set counts, as in Ansible."""
 SECRETS = (PASSWORD, QUORUM_SASL, SASL, SASL_USERS, *BECOME_PASSWORDS)
@@ -148,7 +150,8 @@ class _HostVars:
     """One host's variables, as Ansible has just reported them."""
 
     def __init__(self, path: str, host: str) -> None:
-        self._path, self._host = path, host
+        self._path = path
+        self._host = host
         self._answer, _ = _ask(path)
         self.values: dict[str, Any] = _document(self._answer, path).get("_meta", {}).get("hostvars", {}).get(host, {})
 
@@ -163,7 +166,8 @@ class _HostVars:
     def secret(self, name: str, value: Any) -> str | None:
         """One line of text. Raises `BadInput`, whose text does not contain it."""
         if isinstance(value, dict) and isinstance(value.get(VAULTED), str):
-            arguments, vaulted = ["decrypt", "--output=-"], value[VAULTED].encode()
+            arguments = ["decrypt", "--output=-"]
+            vaulted = value[VAULTED].encode()
             value = _run("ansible-vault", arguments, self._path, vaulted).decode(errors="replace").rstrip("\n")
         if name in SECRETS:
             value = self.rendered(name, value)

@@ -16,7 +16,8 @@ from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.fleet import check_apart, check_no_shared_host, ensembles_in, left_out, only_whole
 from zkprov.model.inventory.hosts import Inventory
 
-ENSEMBLE, CANARY = "zkprov_ensemble", "zkprov_canary"
+ENSEMBLE = "zkprov_ensemble"
+CANARY = "zkprov_canary"
 
 
 class FleetEnsemble(msgspec.Struct, frozen=True):

@@ -16,7 +16,8 @@ MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 def broker_access(system: Mapping[str, object], preset: str, brokers: tuple[str, ...]) -> BrokerAccess | None:
     """How to ask the brokers; None if the system is not Kafka or has no `brokers`. Raises ValueError."""
-    tls, login = _files(system, "tls"), _login(system, "sasl")
+    tls = _files(system, "tls")
+    login = _login(system, "sasl")
     controllers = _controllers(system)
     if preset != "kafka" or not brokers:
         if tls or login:
@@ -30,7 +31,8 @@ def broker_access(system: Mapping[str, object], preset: str, brokers: tuple[str,
 
 
 def _controllers(system: Mapping[str, object]) -> ControllerAccess | None:
-    tls, login = _files(system, "controller_tls"), _login(system, "controller_sasl")
+    tls = _files(system, "controller_tls")
+    login = _login(system, "controller_sasl")
     given = structured(system.get("controllers") or [])
     entries = given.split(",") if isinstance(given, str) else given
     if not isinstance(entries, list):

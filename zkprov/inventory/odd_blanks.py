@@ -27,10 +27,12 @@ class OddBlank(NamedTuple):
 
 def odd_blanks_in_ini(lines: Iterable[tuple[int, str]]) -> Iterator[OddBlank]:
     """Those that hide a variable. `lines`: with their numbers."""
-    group, has_variables = "ungrouped", False
+    group = "ungrouped"
+    has_variables = False
     for number, line in lines:
         if section := _SECTION.match(line):
-            group, has_variables = section[1], section[2] == "vars"
+            group = section[1]
+            has_variables = section[2] == "vars"
         elif has_variables:
             # the rest of the line is one value
             if found := _ODD_BEFORE_VARIABLE.match(line):

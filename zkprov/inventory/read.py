@@ -290,7 +290,8 @@ def _postures(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
     for host in hosts:
         first = hosts[0]
         for field in (*_SECURITY, *_SASL):
-            own, usual = getattr(host, field), getattr(first, field)
+            own = getattr(host, field)
+            usual = getattr(first, field)
             if own != usual:
                 yield BadInput(
                     f"zkprov_{field} is {_value_text(own)}, but {_value_text(usual)} for {first.name}",

@@ -122,9 +122,11 @@ def _variable_files(beside: Path) -> Iterator[SourceFile]:
             has_extension = file.suffix.lower() in YAML_SUFFIXES
             if file.parent == folder:
                 # the file of a host may be named like the host, with dots
-                is_read, owner = True, file.stem if has_extension else file.name
+                is_read = True
+                owner = file.stem if has_extension else file.name
             else:
-                is_read, owner = has_extension or not file.suffix, file.relative_to(folder).parts[0]
+                is_read = has_extension or not file.suffix
+                owner = file.relative_to(folder).parts[0]
             if is_read and not file.is_dir() and not file.name.endswith("~"):
                 yield SourceFile(file, Kind.VARIABLES, status, owner=owner)
             else:

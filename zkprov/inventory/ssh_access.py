@@ -156,7 +156,8 @@ def _all_options(text: str, variable: str) -> Iterator[tuple[str, str]]:
         raise ValueError(f"{variable}: cannot be split into words: {error}") from None
     while words:
         word = words.pop(0)
-        flag, rest = word[1:2], word[2:]
+        flag = word[1:2]
+        rest = word[2:]
         if not word.startswith("-") or word.startswith("--") or not flag:
             raise ValueError(f"{variable}: {word!r:.60} is not an ssh option that zkprov supports")
         if flag == "o" or flag in _WITH_VALUE:

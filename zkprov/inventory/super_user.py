@@ -48,7 +48,8 @@ def credential_of(inventory: Inventory) -> tuple[str, str] | None:
 
 def acting_credential(inventory: Inventory) -> tuple[str, str] | None:
     """Like `credential_of`, but None if a certificate or SASL already makes zkprov the super user."""
-    host, files = next(iter(inventory.hosts), None), inventory.client_files
+    host = next(iter(inventory.hosts), None)
+    files = inventory.client_files
     by_certificate = host is not None and bool(host.super_dn and files and files.cert)
     by_sasl = host is not None and host.client_sasl and host.sasl_super
     return None if by_certificate or by_sasl else credential_of(inventory)

@@ -237,7 +237,8 @@ def _releases(value: object) -> dict[str, ReleaseSource]:
     """
     if not isinstance(value, dict):
         raise ValueError("not a dictionary")
-    found, wrong = {}, []
+    found = {}
+    wrong = []
     for key, given in value.items():
         try:
             release = _release(key)
@@ -257,7 +258,8 @@ def _is_incomplete(given: object) -> bool:
 def _source(release: str, given: object) -> ReleaseSource:
     if not isinstance(given, dict):
         raise ValueError(f"{release}: not a dictionary")
-    fields, wrong = {}, []
+    fields = {}
+    wrong = []
     for key, value in given.items():
         reader = _OF_A_RELEASE.get(key) if isinstance(key, str) else None
         try:

@@ -76,7 +76,8 @@ def ready_for(name: str, shape: Shape, *, release: str | None = None, home: Path
 
 
 def misfits(lab: Lab, shape: Shape) -> Iterator[str]:
-    needs, first = shape.needs, lab.hosts[0]
+    needs = shape.needs
+    first = lab.hosts[0]
     if (lab.folder / FILE).exists():
         was = incident_of(lab.folder)
         yield f"it was broken before ({was.shape})" if was else "it was broken before, but not completely"

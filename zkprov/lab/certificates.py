@@ -10,7 +10,10 @@ from zkprov.lab.record import write_private
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import ClientFiles
 
-SERVER, CA, CERT, KEY = "server.pem", "ca.pem", "client.pem", "client.key"
+SERVER = "server.pem"
+CA = "ca.pem"
+CERT = "client.pem"
+KEY = "client.key"
 
 
 def make(folder: Path, address: str = "127.0.0.1") -> str:

@@ -84,7 +84,8 @@ def chosen_lab(labs: Labs, name: str | None, *, has_all: bool = False) -> str:
     """
     if name and name in labs:
         return labs[name]
-    names, first = ", ".join(labs), next(iter(labs))
+    names = ", ".join(labs)
+    first = next(iter(labs))
     if name:
         raise BadInput(f"there is no lab {name!r}; the labs are: {names}", place="-E", remedy=f"name one: -E {first}")
     every = "or --all for all of them" if has_all else "or use a command that has --all, such as status"

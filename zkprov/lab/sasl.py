@@ -13,7 +13,8 @@ from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import PASSWORD_FILE
 
-QUORUM_FILE, CLIENT_FILE = "quorum-password", "client-password"
+QUORUM_FILE = "quorum-password"
+CLIENT_FILE = "client-password"
 
 
 class SaslUse(StrEnum):

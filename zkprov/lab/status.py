@@ -56,6 +56,7 @@ def status_of(lab: Lab) -> LabStatus:
     )
     running = {LocalHost(host).current(): None for host in lab.hosts if LocalHost(host).exists()}
     release = ", ".join(running) or lab.release
-    inventory, kept = str(lab.inventory_path), tuple(str(record) for record in records(lab.folder))
+    inventory = str(lab.inventory_path)
+    kept = tuple(str(record) for record in records(lab.folder))
     load = BackgroundLoad(lab.folder / LOAD_FOLDER).status()
     return LabStatus(lab.name, release, str(lab.folder), inventory, lab.connect, servers, kept, load)

@@ -51,7 +51,9 @@ class Acknowledged(msgspec.Struct, frozen=True):
 
 class _Writer:
     def __init__(self, client: Any, name: str, record: IO[bytes]) -> None:
-        self._client, self._name, self._record = client, name, record
+        self._client = client
+        self._name = name
+        self._record = record
         self._session = 0
         self._number = 0
 

@@ -9,7 +9,8 @@ from zkprov.model.text.printable import printable, uncommanding
 
 LOG_MARK = "... "
 """Begins each line of progress in a log."""
-WIDE_BAR, NARROW_BAR = 20, 10
+WIDE_BAR = 20
+NARROW_BAR = 10
 LEAST_TEXT = 28
 """Columns for title and phase. If fewer are left, the figures are shortened."""
 CUT_MARK = "..."
@@ -47,8 +48,10 @@ def terminal_row(activity: Activity, now: float, width: int) -> str:
     """The activity in at most `width` columns. The amount gives way first, then the bar, then the text."""
     from rich.cells import cell_len
 
-    text, time = _text(activity), _time(activity, now)
-    share, amount = _share(activity, now), _amount(activity)
+    text = _text(activity)
+    time = _time(activity, now)
+    share = _share(activity, now)
+    amount = _amount(activity)
     percent = "" if share is None or activity.timed else f"{int(share * 100)}%"
     choices = (
         (_bar(share, WIDE_BAR), amount, time),

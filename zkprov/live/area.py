@@ -37,7 +37,8 @@ def size_of(descriptor: int) -> os.terminal_size:
     except OSError:
         size = USUAL_SIZE
     # a serial console, or a container's terminal, may report 0
-    columns, lines = size.columns or USUAL_SIZE.columns, size.lines or USUAL_SIZE.lines
+    columns = size.columns or USUAL_SIZE.columns
+    lines = size.lines or USUAL_SIZE.lines
     return os.terminal_size((max(1, columns - 1), max(1, lines - 1)))
 
 
@@ -66,7 +67,8 @@ class LiveArea:
             text = "\r" + f"{ERASE_TO_END_OF_ROW}\n".join(rows) + ERASE_BELOW + "\r"
             if len(rows) > 1:
                 text += f"\x1b[{len(rows) - 1}A"
-            self._drawn_on, self._rows = descriptor, rows
+            self._drawn_on = descriptor
+            self._rows = rows
             _write(descriptor, text)
 
     def erase(self) -> None:

@@ -42,7 +42,8 @@ class LiveLine:
 
     def __init__(self, *, logged: bool = True) -> None:
         self.on_terminal = can_redraw(sys.stderr)
-        self._stream, self._logged = sys.stderr, logged
+        self._stream = sys.stderr
+        self._logged = logged
         self._activities: tuple[Activity, ...] = ()
         self._printed_at = time.monotonic()
         self._closed = threading.Event()
@@ -81,7 +82,8 @@ class LiveLine:
                         self._log()
 
     def _draw(self) -> None:
-        descriptor, now = self._stream.fileno(), time.monotonic()
+        descriptor = self._stream.fileno()
+        now = time.monotonic()
         size = size_of(descriptor)
         AREA.draw(descriptor, [terminal_row(one, now, size.columns) for one in self._activities[: size.lines]])
 

@@ -11,7 +11,9 @@ from zkprov.model.errors import BadInput
 from zkprov.model.text.sizes import short_size
 
 BYTES = "bytes"
-KB, MB, GB = 1_000, 1_000_000, 1_000_000_000
+KB = 1_000
+MB = 1_000_000
+GB = 1_000_000_000
 
 
 @dataclass(frozen=True)

@@ -93,7 +93,8 @@ def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> Se
                 facts[key] = Fact(fact.source, Outcome.NOT_SERVING, at=fact.at, detail=srvr.detail)
     elif srvr and srvr.value and srvr.source.startswith(BY_ADMIN_SERVER):
         facts |= _by_admin_server(facts, target.client)
-    config, conf = facts.get("config"), facts.get("conf")
+    config = facts.get("config")
+    conf = facts.get("conf")
     shown = conf.value.members if conf and conf.value else None
     static = config and config.value and not config.value.version and shown and not shown.version
     if static and config and config.value and shown and not config.value.same_servers(shown):
@@ -117,7 +118,9 @@ def _by_admin_server(facts: dict[str, Any], at: HostPort | None) -> dict[str, An
 
     The configuration is read from the disk, where it is as soon as it is committed.
     """
-    srvr, disk, zabstate = facts["srvr"], facts.get("disk"), facts["zabstate"].value
+    srvr = facts["srvr"]
+    disk = facts.get("disk")
+    zabstate = facts["zabstate"].value
     found = {
         name: msgspec.structs.replace(fact, detail=srvr.detail)
         for name, fact in facts.items()

@@ -55,7 +55,8 @@ async def _exists(session: Session, dependent: Dependent) -> bool:
 
 async def read_state(session: Session, dependent: Dependent, most: Most = MOST_IN_SURVEY) -> DependentState:
     """The state of a system as the session's server has it. Raises `Unanswered` if the session ends."""
-    paths, search = dependent.paths, Search(session, most)
+    paths = dependent.paths
+    search = Search(session, most)
 
     def inside(path: str) -> str:
         return path.removeprefix(dependent.chroot) or "/"

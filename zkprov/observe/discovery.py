@@ -53,9 +53,14 @@ class Discovery:
         guess: Callable[[Target, float], None],
         start: Callable[[Coroutine[None, None, None]], object],
     ) -> None:
-        self._answers, self._dialer, self._sessions = answers, dialer, sessions
-        self._targets, self._facts = answers.targets, answers.facts
-        self._ask, self._guess, self._start = ask, guess, start
+        self._answers = answers
+        self._dialer = dialer
+        self._sessions = sessions
+        self._targets = answers.targets
+        self._facts = answers.facts
+        self._ask = ask
+        self._guess = guess
+        self._start = start
         self._named: set[HostPort | str] = set()
         self._calls = sessions.silent.callers_due()
 

@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 MAX_ANSWER = 100_000_000
 BROKER = 4
 """The type of a broker's configuration in Kafka's protocol."""
-EARLIEST, CONSUMER = -2, -1
+EARLIEST = -2
+CONSUMER = -1
 """In a ListOffsets request: the time of the first offset, and the replica id of a client."""
 CONNECT = "zookeeper.connect"
 ROLES = "process.roles"
@@ -113,7 +114,8 @@ async def _converse(
 async def _speaks_tls(at: HostPort, dialer: Dialer) -> bool:
     """Whether the port begins a TLS handshake. Nothing is sent over that connection."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     left_s = max(0.1, dialer.deadline - asyncio.get_running_loop().time())
     try:
         async with Dialer(left_s, Tls(context, frozenset({at})), limits=dialer.limits).connect(at):
@@ -215,7 +217,9 @@ class _Conversation:
 
         # the library would log whole requests, passwords included
         logging.getLogger("kafka").setLevel(logging.CRITICAL)
-        self._at, self._reader, self._writer = at, reader, writer
+        self._at = at
+        self._reader = reader
+        self._writer = writer
         self._protocol: KafkaProtocol = KafkaProtocol(client_id="zkprov", receive_message_max_bytes=MAX_ANSWER)
         self._versions: dict[int, tuple[int, int]] = {}
 

@@ -38,7 +38,9 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
 
     from zkprov.connect.kazoo_handler import Handler
 
-    tree, unread, todo = Tree(), list[str](), ["/"]
+    tree = Tree()
+    unread = list[str]()
+    todo = ["/"]
     try:
         client.sync_async("/").get(timeout=ANSWER_S)
         while todo:
@@ -68,7 +70,8 @@ def _some(
 
     asked = [(path, client.get_async(path)) for path in paths]
     rights = [client.get_acls_async(path) for path in paths] if acls else []
-    parents, closed = [], []
+    parents = []
+    closed = []
     for number, (path, data) in enumerate(asked):
         try:
             value, stat = data.get(timeout=ANSWER_S)

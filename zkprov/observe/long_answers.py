@@ -24,7 +24,8 @@ USED_S = 10.0
 """How long a long `mntr` is reused: syncLimit × tickTime by default. A leader, too, counts a
 silent follower for that long.
 """
-REST_S, SILENT_S = 60.0, 10.0
+REST_S = 60.0
+SILENT_S = 10.0
 """Time limits for a whole answer, and between two pieces of it. If the server's host
 was reset, no more pieces come.
 """

@@ -56,8 +56,10 @@ class Questions:
     ) -> None:
         self._sessions = held
         self._timeout_s = timeout_s
-        self._want_sessions, self._words_asked = sessions, [w for w in WORDS if w in words]
-        self._discover, self._dependents = discover, dependents
+        self._want_sessions = sessions
+        self._words_asked = [w for w in WORDS if w in words]
+        self._discover = discover
+        self._dependents = dependents
         self._answers = Answers()
         self._targets, self._facts = self._answers.targets, self._answers.facts
         self._discovery: Discovery | None = None
@@ -269,7 +271,8 @@ class Questions:
         if not text or "mntr" not in self._words_asked:
             return None
         await asyncio.wait({self._first[number]})
-        srvr, values = self._facts[number]["srvr"], four_letter_words.parse_mntr(text)
+        srvr = self._facts[number]["srvr"]
+        values = four_letter_words.parse_mntr(text)
         if srvr.value is None or srvr.value.mode != values["zk_server_state"]:
             return None
         return Fact(f"mntr@{at}", Outcome.OK, values, srvr.at)

@@ -195,7 +195,8 @@ class Session:
         self._unsent += (wire.int_struct.pack(len(frame)), frame)
 
     def _flush(self) -> None:
-        unsent, self._unsent = b"".join(self._unsent), []
+        unsent = b"".join(self._unsent)
+        self._unsent = []
         if self.alive and self._writer is not None:
             self._writer.write(unsent)
 

@@ -109,7 +109,9 @@ class Sessions:
         self._keyring = keyring
         self._demanded_keyring = demanded_keyring
         self._demanded: dict[HostPort, Keyring] = {}
-        self._tls, self._tunnels, self._opened = tls, tunnels, opened
+        self._tls = tls
+        self._tunnels = tunnels
+        self._opened = opened
         self._timeout_s = timeout_s
         self._open: dict[HostPort, Session] = {}
         self._ids: set[str] = set()
@@ -120,7 +122,8 @@ class Sessions:
         self.silent = FailedGuesses()
         self.long_answers = LongAnswers()
         self.mismatch_growth = MismatchGrowth(self)
-        self._shared, self.loop = loop is not None, loop or Loop()
+        self._shared = loop is not None
+        self.loop = loop or Loop()
 
     def dialer(self, timeout_s: float) -> Dialer:
         """A dialer for one survey over these sessions. Call it on the loop's thread only."""

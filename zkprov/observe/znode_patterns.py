@@ -36,7 +36,8 @@ class Search:
     """Reads znodes through one session. Its methods raise `Unanswered` only if the session has ended."""
 
     def __init__(self, session: Session, most: Most) -> None:
-        self._session, self._most = session, most
+        self._session = session
+        self._most = most
         self.unread: dict[str, str] = {}
         """Path → why it could not be read."""
         self.folders: set[str] = set()

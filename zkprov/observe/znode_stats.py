@@ -43,14 +43,16 @@ class BatchSession(Session):
 
     async def ask_all(self, questions: Sequence[bytes]) -> list[Reply]:
         """The replies to questions that `_question` has encoded. Only one batch may be open at a time."""
-        self._replies, self._expected = [], len(questions)
+        self._replies = []
+        self._expected = len(questions)
         if self._writer is None or not self.alive:
             raise Unanswered(Outcome.TRUNCATED, "the session is closed")
         complete = self._waiting[BATCH_XID] = asyncio.get_running_loop().create_future()
         self._writer.write(b"".join(questions))
         with Exchange(self.at, f"read {len(questions)} znodes", Shown.DETAIL):
             await complete
-        replies, self._replies = self._replies, []
+        replies = self._replies
+        self._replies = []
         return replies
 
     async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
@@ -92,7 +94,8 @@ class BatchSession(Session):
 async def _read_long(reader: asyncio.StreamReader, beginning: bytes, size: int) -> bytearray | None:
     """A body of `size` bytes, without a second copy of it; None if it is too long to keep."""
     body = bytearray(size) if size <= MOST_BYTES else None
-    at, piece = 0, beginning
+    at = 0
+    piece = beginning
     while piece:
         if body is not None:
             body[at : at + len(piece)] = piece
@@ -108,7 +111,8 @@ class TreeReader:
     """
 
     def __init__(self, sessions: Sessions, at: Mapping[str, HostPort]) -> None:
-        self._sessions, self._at = sessions, at
+        self._sessions = sessions
+        self._at = at
         self._open: dict[str, BatchSession] = {}
         self.failed: dict[str, str] = {}
 

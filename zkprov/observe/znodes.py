@@ -116,7 +116,8 @@ class RetiredDocument(Document, frozen=True, kw_only=True):
         return Retired(self.id, self.host, self.client, 0, self.where, self.fate).flaw
 
     def retired(self, since_ms: int) -> Retired:
-        host, reason = plain_name(self.host), printable(self.reason)
+        host = plain_name(self.host)
+        reason = printable(self.reason)
         return Retired(self.id, host, self.client, since_ms, self.where, self.fate, self.last_list, reason)
 
 
@@ -401,5 +402,6 @@ class EnsembleClock:
 
     def saw(self, found: tuple[bytes, Any] | None) -> tuple[bytes, Any] | None:
         if found and found[1].mzxid > self._zxid:
-            self._zxid, self.now_ms = found[1].mzxid, found[1].mtime
+            self._zxid = found[1].mzxid
+            self.now_ms = found[1].mtime
         return found

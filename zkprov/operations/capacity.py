@@ -39,7 +39,8 @@ def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
     if plan.data is None:
         return None
     health = check_health(ensemble.survey(clients=False))
-    size, live = data_size(health.topology.survey), health.topology.live
+    size = data_size(health.topology.survey)
+    live = health.topology.live
     if size is None or size.heap_bytes < GROWN * plan.data.heap_bytes:
         return None
     # the run says why a plan for another configuration or inventory is not applied

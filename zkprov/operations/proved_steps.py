@@ -26,8 +26,10 @@ def make_step(
     number: int = 1,
 ) -> Step:
     """A step that asks all gates. `here`: the voters in sync after it."""
-    asks, left = tuple(g.gate for g in health.gates), tolerated_failures(after.quorums, here)
-    before, after = before.at_version(0), after.at_version(0)
+    asks = tuple(g.gate for g in health.gates)
+    left = tolerated_failures(after.quorums, here)
+    before = before.at_version(0)
+    after = after.at_version(0)
     return Step(number, kind, server, host, before, after, left, as_proofs(proofs), asks, undo)
 
 
@@ -50,6 +52,10 @@ def refuse_two_quorums(step: Step) -> Refusal | None:
 
 def with_wait(step: Step, settle_s: float) -> tuple[Step, ...]:
     """The step, and a wait until the ensemble has been healthy for `settle_s` seconds."""
-    number, server, host, after, left = step.number + 1, step.server, step.host, step.after, step.spare_after
+    number = step.number + 1
+    server = step.server
+    host = step.host
+    after = step.after
+    left = step.spare_after
     wait = Step(number, StepKind.SETTLE, server, host, after, after, left, (), step.asks, wait_s=settle_s)
     return (step, wait) if settle_s > 0 else (step,)

@@ -36,7 +36,8 @@ def joiner_of(
 
     `before`: the joiners that the same plan adds earlier.
     """
-    live, ledger = health.topology.live or Members(()), ledger_in(health.topology)
+    live = health.topology.live or Members(())
+    ledger = ledger_in(health.topology)
     member = health.topology.member_on(host)
     if member is not None:
         headline = f"{host.name} is already a member (server {member.id})."
@@ -115,7 +116,8 @@ def why_other_release(host: InventoryHost, health: Health) -> Refusal | None:
 
     The gate `release` would notice this only when the server runs.
     """
-    running, host = _running_releases(health.topology), with_members_release(host, health.topology)
+    running = _running_releases(health.topology)
+    host = with_members_release(host, health.topology)
     if not host.release or not running or host.release in running:
         return None
     headline = f"{host.name} would run {host.release}, but the members run {' and '.join(running)}."
@@ -205,7 +207,8 @@ def why_id_not_new(joiner: Joiner, health: Health, inventory: Inventory, command
 
     `command`: what to type again when the id is free
     """
-    host, server_id = inventory.host(joiner.host), joiner.server.id
+    host = inventory.host(joiner.host)
+    server_id = joiner.server.id
     ledger = ledger_in(health.topology)
     attested = ledger is not None and any(r.id == server_id and r.fate in GONE for r in ledger.retired)
     seen = ids_seen(health.topology, host).get(server_id, []) if host else []
@@ -262,7 +265,8 @@ def why_not_empty(host: InventoryHost, facts: ServerFacts | None, health: Health
         return Refusal("R5", headline, (f"{facts.client}: {facts.srvr}",), (remedy,), exit_code=4)
     disk = facts.disk.value
     if disk is not None:
-        found, unclear = _leftovers(disk, host), [p for p in disk.problems if not p.endswith(": missing")]
+        found = _leftovers(disk, host)
+        unclear = [p for p in disk.problems if not p.endswith(": missing")]
         unclear += ["cannot determine whether a server uses its files"] if disk.active is None else []
         if found:
             return Refusal("R5", f"{host.name} is not empty.", tuple(found), (aside,))
@@ -284,7 +288,8 @@ def why_not_empty(host: InventoryHost, facts: ServerFacts | None, health: Health
 
 def _refuse_running(host: InventoryHost, facts: ServerFacts, health: Health) -> Refusal:
     """Refuse a host on which a server runs: one of another ensemble (R6), or one that no plan started (R5)."""
-    topology, own = health.topology, facts.config.value
+    topology = health.topology
+    own = facts.config.value
     mode = facts.srvr.value.mode if facts.srvr.value else facts.srvr.outcome
     answers = f"{facts.client} answers: {mode}"
     aside = _move_aside(host, "if no other ensemble needs it")

@@ -104,9 +104,11 @@ def _weaknesses(plan: Plan, health: Health, live: Members) -> list[str]:
     """What would have stopped a run from ending well."""
     if health.condition is Condition.UNKNOWN:
         return [health.headline or "the state of the ensemble is unknown"]
-    found, here = [], serving_voters(health.topology)
+    found = []
+    here = serving_voters(health.topology)
     for joiner in plan.joiners:
-        server, facts = joiner.server, health.topology.member(joiner.server.id)
+        server = joiner.server
+        facts = health.topology.member(joiner.server.id)
         if facts is None or not facts.serving or (server.votes and server.id not in here):
             found.append(f"{joiner.host or server.id} is a member, but does not serve")
         elif facts.config.value is not None and not facts.config.value.same_config(live):
@@ -126,7 +128,8 @@ def _lacks(plan: Plan, health: Health, ledger: LedgerEntries | None, ran: str) -
         return found
     kept = {r.id: r for r in _retired(plan, ledger)}
     for leaver in plan.leavers:
-        server_id, entry = leaver.server.id, kept.get(leaver.server.id)
+        server_id = leaver.server.id
+        entry = kept.get(leaver.server.id)
         name = leaver.host or f"server {server_id}"
         if entry is None:
             found.append(f"the ledger has no record of the removal of {name} (R7)")

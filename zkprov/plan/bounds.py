@@ -139,7 +139,8 @@ def misplaced_server(plan: Plan, topology: Topology, inventory: Inventory) -> st
         if joiner.server.id in starts and joiner.server != meant:
             return f"the inventory has {joiner.host} at another address, or with other ports"
     for member in plan.restarted:
-        facts, live = topology.survey.by_name(member.host), topology.live
+        facts = topology.survey.by_name(member.host)
+        live = topology.live
         listed = live.get(member.server.id) if live is not None else None
         is_member = facts is not None and topology.standing[facts.name] is ServerStanding.MEMBER
         if facts is not None and is_member and topology.member_id(facts) not in (-1, member.server.id):

@@ -52,8 +52,10 @@ def with_capacity(
         return plan
     if size is None:
         return _with_warnings(plan, [NO_SIZE])
-    space, timing = Space(size, proven), Timing(size, plan, topology, starts)
-    command, overridden = command_of(plan), plan.options.overrides
+    space = Space(size, proven)
+    timing = Timing(size, plan, topology, starts)
+    command = command_of(plan)
+    overridden = plan.options.overrides
     if space_for_data.RULE not in overridden and (refusal := space.refusal(starts, plan)):
         return refusal
     if time_for_data.RULE not in overridden and (refusal := timing.refusal(command)):

@@ -11,7 +11,8 @@ from zkprov.model.host.capacity import HostCapacity, heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 
-ZOO_CFG, FLAGS = "zoo.cfg", "jvm_flags"
+ZOO_CFG = "zoo.cfg"
+FLAGS = "jvm_flags"
 BY_HEAP = "set zkprov_heap of {host} to {heap}"
 BY_FLAGS = "set -Xmx{heap} in zkprov_jvm_flags of {host}"
 BY_OWN_START = "set -Xmx{heap} in the start command of {host} (for zkServer.sh: ZK_SERVER_HEAP, in MB)"

@@ -24,7 +24,8 @@ from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import Joiner, Options, Refusal
 from zkprov.plan.step import Step, StepKind
 
-GROUP, WEIGHT = "zkprov_quorum_group", "zkprov_quorum_weight"
+GROUP = "zkprov_quorum_group"
+WEIGHT = "zkprov_quorum_weight"
 MOST = "a quorum needs more than half of the groups"
 
 
@@ -114,12 +115,14 @@ def margin(
     `names`: id → name of each server
     `command`: what to type when the missing voters are back
     """
-    server_id, after = joiner.server.id, before.with_server(joiner.server, joiner.seat)
+    server_id = joiner.server.id
+    after = before.with_server(joiner.server, joiner.seat)
     if not joins_too_early(before, after, up, server_id):
         return None
     if "R4" in options.overrides and after.quorums.contains_quorum({*up, server_id}):
         return None
-    name, missing = joiner.host or f"server {server_id}", before.voters - up
+    name = joiner.host or f"server {server_id}"
+    missing = before.voters - up
     size = f"with {name} {quorum_size(after)}"
     following: tuple[tuple[str, str], ...]
     if missing:
@@ -130,7 +133,8 @@ def margin(
         following = (("", other),)
     act = f"making {name} a voter" if before.get(server_id) else f"adding {name}"
     if after.quorums.contains_quorum(up):
-        now, then = tolerated_failures(before.quorums, up), tolerated_failures(after.quorums, {*up, server_id})
+        now = tolerated_failures(before.quorums, up)
+        then = tolerated_failures(after.quorums, {*up, server_id})
         lines = (size, f"tolerated failures: {max(now, 0)} now, {max(then, 0)} with {name}", *evidence)
         return Refusal("R4", f"{act} would reduce the number of tolerated failures.", lines, following)
     if not before.quorums.contains_quorum(up):

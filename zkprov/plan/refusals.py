@@ -73,7 +73,8 @@ def cannot_write_list(topology: Topology) -> tuple[str, ...]:
 def _refuse_blocked(reason: Reason, health: Health, command: str) -> Refusal:
     """`reason`: one of `current_blockers`. The advice of its gate follows `zkprov status`."""
     danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
-    gate, ways = danger or health.gate("one leader"), [("zkprov status", "shows all servers")]
+    gate = danger or health.gate("one leader")
+    ways = [("zkprov status", "shows all servers")]
     if danger is None and (to_quorum := ways_to_quorum(health.topology)):
         return msgspec.structs.replace(refusal_for(reason, command), next=(*ways, *to_quorum, (command, AGAIN)))
     if gate.remedy:
@@ -87,7 +88,8 @@ def _refuse_blocked(reason: Reason, health: Health, command: str) -> Refusal:
 
 def _quorum_is_down(health: Health) -> bool:
     """Whether so many voters are down that the others are no quorum."""
-    live, members = health.topology.live, health.topology.members
+    live = health.topology.live
+    members = health.topology.members
     return live is not None and not live.quorums.contains_quorum(
         live.voters - {health.topology.member_id(f) for f in members if not f.up}
     )
@@ -122,7 +124,9 @@ def start_members(health: Health, ids: Set[int] | None = None) -> Ways:
 
     Nothing listens at their client ports, which are those of the configuration.
     """
-    topology, names, others = health.topology, list[str](), list[tuple[str, str]]()
+    topology = health.topology
+    names = list[str]()
+    others = list[tuple[str, str]]()
     for server in topology.live.servers if topology.live is not None else ():
         facts = topology.member(server.id)
         if facts is None or "inventory" not in facts.known_as or (ids is not None and server.id not in ids):

@@ -66,7 +66,9 @@ _OF_ALL = frozenset({StepKind.FREEZE, StepKind.ALONE, StepKind.ELECT, StepKind.C
 _OF_ALL |= {StepKind.STOP, StepKind.REWRITE, StepKind.REUNITE, StepKind.VERIFY}
 
 
-CURRENT, CORRECTED, FORMER = "current", "corrected", "former"
+CURRENT = "current"
+CORRECTED = "corrected"
+FORMER = "former"
 """Values of `Step.layout`."""
 
 
@@ -166,7 +168,8 @@ class Step(msgspec.Struct, frozen=True):
                 on = ", ".join(self.hosts) if len(self.hosts) < 4 else f"{len(self.hosts)} hosts"
                 return f"install {self.release} on {on}"
             case StepKind.RESTART:
-                first, new = "hand over leadership, " * self.hands_over, ", ".join(self.files)
+                first = "hand over leadership, " * self.hands_over
+                new = ", ".join(self.files)
                 settings = ", ".join(s for s in self.settings if s in CHANGING)
                 other = " and ".join(filter(None, (self.release, settings or (f"new {new}" if new else ""))))
                 other += " by its former unit" * (self.layout == FORMER)

@@ -69,7 +69,8 @@ class Timing:
     """The limits that are in force at each step of a plan. A server that the plan starts has its new limit from then on."""
 
     def __init__(self, size: DataSize, plan: Plan, topology: Topology, starts: Sequence[NextStart]) -> None:
-        self._size, self._plan = size, plan
+        self._size = size
+        self._plan = plan
         self._present = {topology.member_id(facts): present_init_limit(facts) for facts in topology.members}
         self._new = {start.host: limit for start in starts if (limit := init_limit_in(start.settings))}
 

@@ -24,7 +24,8 @@ def may_rest_before(plan: Plan, number: int) -> bool:
     """Whether a run may stop for long before step `number`, if all steps before it are done."""
     if number <= 1:
         return True
-    before, step = plan.steps[number - 2], plan.steps[number - 1]
+    before = plan.steps[number - 2]
+    step = plan.steps[number - 1]
     if any(s.kind is StepKind.FLAG for s in plan.steps[: number - 1]):
         return False
     return step.server != before.server or step.kind in WAITS
@@ -78,7 +79,8 @@ def too_late(plan: Plan, number: int, *, now: float, until: float, measured: Map
     """
     if not may_rest_before(plan, number):
         return ""
-    needed, left = takes_s(plan, number, measured), until - now
+    needed = takes_s(plan, number, measured)
+    left = until - now
     if needed <= left:
         return ""
     steps = until_rest(plan, number)

@@ -179,7 +179,8 @@ def _try_all(
             continue
         if not left:
             return a, b
-        group, n = groups[at], len(groups[at])
+        group = groups[at]
+        n = len(groups[at])
         ways = []
         for k in range(n + 1):
             sum_up = brought
@@ -287,5 +288,6 @@ def fits(x: QuorumTest, y: QuorumTest, a: int, b: int, left: int) -> bool:
     """
     need_a = x.quorum - (a & x.voters).bit_count()
     need_b = y.quorum - (b & y.voters).bit_count()
-    only_a, only_b = (left & x.voters & ~y.voters).bit_count(), (left & y.voters & ~x.voters).bit_count()
+    only_a = (left & x.voters & ~y.voters).bit_count()
+    only_b = (left & y.voters & ~x.voters).bit_count()
     return max(0, need_a - only_a) + max(0, need_b - only_b) <= (left & x.voters & y.voters).bit_count()

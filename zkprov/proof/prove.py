@@ -105,7 +105,8 @@ def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
     if unread and not any(s.lists or s.supposed for s in case.servers):
         return Proof(Verdict.UNKNOWN, None, "no configuration could be read from any server", unread, len(case.servers))
     witness: Witness | None = None
-    verdict, reason = Verdict.SAFE, ""
+    verdict = Verdict.SAFE
+    reason = ""
     try:
         # first with all assumptions: a state that is safe even then, the usual case, needs only one
         # search
@@ -120,7 +121,8 @@ def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
         if witness and witness.assumed:
             reason = f"the files of {', '.join(witness.assumed)} were not read"
     except OutOfBudget as spent:
-        verdict, reason = Verdict.UNKNOWN, f"the search reached its limit ({spent}) after {budget.spent} steps"
+        verdict = Verdict.UNKNOWN
+        reason = f"the search reached its limit ({spent}) after {budget.spent} steps"
     assumed = witness.assumed if witness else ()
     fetch = tuple(s.to_fetch() for s in case.servers if s.name in assumed)
     return Proof(verdict, witness, reason, fetch, len(case.servers), len(case.lists), budget.spent, not budget.ended)

@@ -81,7 +81,8 @@ class Search:
         # a hard division must not delay the easy ones: each gets a few steps first, and more only
         # if nothing was found
         for patience in (60, 1000, 2**62):
-            self._patience, self._gave_up = patience, False
+            self._patience = patience
+            self._gave_up = False
             sides = self._find()
             if sides or not self._gave_up:
                 return sides
@@ -148,7 +149,8 @@ class Search:
 
     def _narrow(self, node: _Node) -> tuple[_Node, tuple[int, int]] | None:
         """Apply all consequences until nothing changes; None for a contradiction."""
-        out, into = list(node.out), node.into
+        out = list(node.out)
+        into = node.into
         while True:
             fit = []
             for side in (0, 1):
@@ -191,16 +193,20 @@ class Search:
             out |= lost
 
     def _shares(self, mine: int, theirs: int) -> Shares:
-        first, second, common = self._ids(mine & ~theirs), self._ids(theirs & ~mine), mine & theirs
+        first = self._ids(mine & ~theirs)
+        second = self._ids(theirs & ~mine)
+        common = mine & theirs
         ids = self._ids(common)
         # if two servers have one id, each side can have one of them
         twice = union(self._ids(t) for t in self._twins if (t & common).bit_count() > 1)
-        a, b = first | twice | ids & second, second | twice | ids & first
+        a = first | twice | ids & second
+        b = second | twice | ids & first
         return Shares((a, b), ids & ~a & ~b)
 
     def _can_share(self, mine: int, theirs: int, shares: Shares) -> bool:
         """Whether each side can have a quorum of one configuration, `mine` and `theirs`."""
-        x, y = self.lists[mine.bit_length() - 1], self.lists[theirs.bit_length() - 1]
+        x = self.lists[mine.bit_length() - 1]
+        y = self.lists[theirs.bit_length() - 1]
         if x.majority and y.majority:
             return fits(x, y, shares.free[0], shares.free[1], shares.contested)
         key = (mine, theirs, shares)
@@ -246,9 +252,11 @@ class Search:
         Tests all possible followers of any leader together, or each pair of leaders if there are
         few.
         """
-        first, second = _largest(first), _largest(second)
+        first = _largest(first)
+        second = _largest(second)
         if len(first) * len(second) > FEW:
-            first, second = [union(first)], [union(second)]
+            first = [union(first)]
+            second = [union(second)]
         return any(not self._cannot_share(*node.into, self._shares(a, b)) for a in first for b in second)
 
     def _settle(self, node: _Node, mine: int, theirs: int) -> tuple[int, int] | None:
@@ -261,7 +269,8 @@ class Search:
             return None
         pairs = sorted(((a, b) for a in first for b in second), key=lambda p: -p[0].bit_count() - p[1].bit_count())
         if len(pairs) > self._patience:
-            pairs, self._gave_up = pairs[: self._patience], True
+            pairs = pairs[: self._patience]
+            self._gave_up = True
         for a, b in pairs:
             sides = self._share(node, a, b)
             if sides is None:
@@ -307,7 +316,8 @@ class Search:
             return None
         if ids is None:
             return None
-        a, b = mine & ~theirs, theirs & ~mine
+        a = mine & ~theirs
+        b = theirs & ~mine
         for i, actor in enumerate(self.actors):
             one = 1 << i
             if not one & mine & theirs:

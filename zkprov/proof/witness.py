@@ -77,7 +77,8 @@ class Witness(msgspec.Struct, frozen=True):
         """One line a side: `{1,2}    can elect zk2 with config {1,2,3}         zk1/zoo.cfg:9, zk2/zoo.cfg:9`."""
         who = [format_ids(side.ids) for side in self.sides]
         what = [str(side) for side in self.sides]
-        first, second = max(map(len, who)), max(map(len, what))
+        first = max(map(len, who))
+        second = max(map(len, what))
         return [
             f"{w:<{first}}  {e:<{second}}  {', '.join(s.source_text() for s in side.servers)}"
             for w, e, side in zip(who, what, self.sides, strict=True)
@@ -163,10 +164,12 @@ class ProofCase:
 
     def _choice(self, option: Option, oracle: bool) -> ElectionChoice:
         number, voters = self._compile(option.list.members, oracle)
-        needs, knows = 1 << number, voters
+        needs = 1 << number
+        knows = voters
         if option.list.next is not None:
             number, more = self._compile(option.list.next, oracle)
-            needs, knows = needs | 1 << number, knows | more
+            needs = needs | 1 << number
+            knows = knows | more
         return ElectionChoice(needs, knows, voters)
 
     def actors(self, assume: bool) -> list[Voter]:
@@ -185,14 +188,16 @@ class ProofCase:
         second = self._least(sides[1], assume, budget)
         first = self._with_like(first, ~second.group, assume)
         second = self._with_like(second, ~first.group, assume)
-        one, two = self._side(first), self._side(second)
+        one = self._side(first)
+        two = self._side(second)
         return Witness(*sorted((one, two), key=lambda side: sorted(side.ids)))
 
     def _least(self, group: int, assume: bool, budget: Budget) -> _Election:
         election = self._elect(group, assume)
         if election is None:
             raise AssertionError("the search named a set that cannot elect by the rule")
-        ranks, under = list(How), election.under
+        ranks = list(How)
+        under = election.under
         with contextlib.suppress(OutOfBudget):
             for position in sorted(under, key=lambda p: (-ranks.index(under[p].how), -self.servers[p].id)):
                 budget.spend()
@@ -258,13 +263,16 @@ class ProofCase:
     def _side(self, election: _Election) -> Side:
         standings = []
         for position, option in sorted(election.under.items(), key=lambda item: (self.servers[item[0]].id, item[0])):
-            server, seen = self.servers[position], option.list
-            members, following = seen.members, seen.next
+            server = self.servers[position]
+            seen = option.list
+            members = seen.members
+            following = seen.next
             more = (str(following), following.version_hex, seen.next_source) if following else ()
             standings.append(
                 Standing(server.name, server.id, str(members), members.version_hex, seen.source, option.how, *more)
             )
-        leader, option = self.servers[election.leader], election.under[election.leader]
+        leader = self.servers[election.leader]
+        option = election.under[election.leader]
         alone = len(standings) == 1 and self._oracle(leader, option) and len(option.list.members.voters) == 2
         under = f"{option.list}{BY_ORACLE}" if alone else str(option.list)
         return Side(leader.id, leader.name, under, tuple(standings))

@@ -189,7 +189,8 @@ def save(
     `most`: bytes of the source. `zeros`: how many to append. `like`: a folder that gives the copy its owner and permissions; without it,
     only we can read the copy.
     """
-    digest, size = hashlib.sha256(), 0
+    digest = hashlib.sha256()
+    size = 0
     owner, mode = ((like.st_uid, like.st_gid), like.st_mode & 0o666) if like else (None, 0o600)
     with opened(source) as file, create_file(os.path.join(target, path), owner, mode) as out:
         while most is None or size < most:
@@ -294,7 +295,8 @@ def restore(p: Dict[str, Any]) -> Dict[str, Any]:
         write_file(accepted, str(p["epoch"]).encode(), like.st_mode & 0o666, (like.st_uid, like.st_gid))
     # data_dir comes last: without its version-2, a server takes its disk for an empty one
     for folder in folders:
-        unfinished, there = os.path.join(folder, UNFINISHED), os.path.join(folder, "version-2")
+        unfinished = os.path.join(folder, UNFINISHED)
+        there = os.path.join(folder, "version-2")
         sync_folder(unfinished)
         if is_folder(there):
             remove_folder(there)
@@ -354,7 +356,8 @@ def damaged(p: Dict[str, Any]) -> List[str]:
     for entry in whole(p)["files"]:
         path = os.path.join(folder_of_backup(p), checked(entry["path"]))
         try:
-            digest, size = hashlib.sha256(), 0
+            digest = hashlib.sha256()
+            size = 0
             with opened(path) as file:
                 for piece in iter(lambda: file.read(CHUNK), b""):
                     digest.update(piece)

@@ -24,7 +24,8 @@ SNAPSHOT = re.compile(r"snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?")
 COMPRESSED = (".gz", ".snappy")
 LOG = re.compile(r"log\.([0-9a-f]{1,16})")
 SEAL = b"\0\0\0\1/"  # the end of a snapshot that was finished
-LOG_HEADER, RECORD = struct.Struct(">4siq"), struct.Struct(">qi")
+LOG_HEADER = struct.Struct(">4siq")
+RECORD = struct.Struct(">qi")
 TXN = struct.Struct(">qiq")  # session, cxid, zxid: how each transaction begins
 TIME = struct.Struct(">q")  # in ms since 1970, after those
 TIME_END = RECORD.size + TXN.size + TIME.size
@@ -99,7 +100,8 @@ def portable_name(name: str) -> str:
 def free_name(name: str, taken: Dict[str, str]) -> str:
     """The name of a file in the backup. It ends with a number if another file has the same name."""
     wanted = portable_name(name)
-    found, number = wanted, 1
+    found = wanted
+    number = 1
     while found in taken:
         number += 1
         found = f"{wanted}.{number}"
@@ -317,7 +319,10 @@ def records(log: str) -> Iterator[Tuple[int, bytes]]:
 # --- to which ensemble the data belongs
 
 LASTING = ("/zkprov/ensemble", "/cluster/id")
-CREATE, CREATE2, DELETE, MULTI = 1, 15, 2, 14
+CREATE = 1
+CREATE2 = 15
+DELETE = 2
+MULTI = 14
 
 
 class JuteReader:
@@ -400,7 +405,9 @@ def read_transaction(file: BinaryIO, known: Dict[str, Tuple[int, int]]) -> None:
     """Updates `known` (see `read_snapshot`) with what one transaction creates or deletes."""
     read = JuteReader(file)
     read.take(12)
-    zxid, when, kind = read.number("q"), read.number("q"), read.number("i")
+    zxid = read.number("q")
+    when = read.number("q")
+    kind = read.number("i")
     changes = [(kind, read)]
     if kind == MULTI:
         changes = []

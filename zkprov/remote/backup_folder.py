@@ -108,7 +108,8 @@ def sealed(p: Dict[str, Any], target: str) -> Optional[Dict[str, Any]]:
 
 def is_of_another(p: Dict[str, Any], found: Dict[str, Any]) -> bool:
     """Whether the manifest `found` belongs to another server, whose backups are in the same folder."""
-    here, there = p.get("host"), found.get("host")
+    here = p.get("host")
+    there = found.get("host")
     if here and there and here != there:
         return True
     return not is_same_place(found.get("config_dir", p["config_dir"]), p["config_dir"])

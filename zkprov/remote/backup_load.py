@@ -79,11 +79,13 @@ def copy_data(p: Dict[str, Any], folder: str, data: List[Dict[str, Any]], once: 
     target = os.path.join(folder, "data", "version-2")
     make_folder(os.path.dirname(target), 0o700, owner)
     make_folder(target, 0o700, owner)
-    last, repeated = 0, 0
+    last = 0
+    repeated = 0
     with locked(p["dir"]):
         for entry in data:
             name = os.path.basename(entry["path"])
-            source, copy = os.path.join(p["dir"], p["name"], "data", "version-2", name), os.path.join(target, name)
+            source = os.path.join(p["dir"], p["name"], "data", "version-2", name)
+            copy = os.path.join(target, name)
             if once and name.startswith("log."):
                 last, count = copy_without_repeated(source, copy, last, owner)
                 repeated += count
@@ -109,7 +111,8 @@ def start_and_ask(p: Dict[str, Any], folder: str) -> Dict[str, Any]:
 @contextlib.contextmanager
 def scratch(backups: str) -> Any:
     """A temporary folder next to that of the backups, which the server's user can enter. Also removes those of interrupted tests."""
-    parent, prefix = os.path.dirname(backups), os.path.basename(backups) + ".verify-"
+    parent = os.path.dirname(backups)
+    prefix = os.path.basename(backups) + ".verify-"
     for name in list_folder(parent):
         if name.startswith(prefix):
             with contextlib.suppress(OSError), open_file(os.path.join(parent, name, "lock")) as lock:
@@ -142,7 +145,8 @@ def account(p: Dict[str, Any]) -> Optional[Tuple[int, int]]:
 
 
 def ask_new_server(p: Dict[str, Any], folder: str) -> Dict[str, Any]:
-    client, admin = free_port(), free_port()
+    client = free_port()
+    admin = free_port()
     settings = {
         "tickTime": TICK_MS,
         "dataDir": os.path.join(folder, "data"),

@@ -56,7 +56,8 @@ def note(control: str, run: str, attempt: int, server: int) -> bool:
     """Records that the run is about to order a reboot. Returns False if the host has rebooted since an earlier record."""
     with control_locked(control):
         check_fence(control, run, attempt)
-        before, now = ordered(control), boot()
+        before = ordered(control)
+        now = boot()
         if before is not None and before[:2] == (run, server):
             return before[2] == now
         write(os.path.join(control, "reboot"), f"{run} {server} {now}".encode())

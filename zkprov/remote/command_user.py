@@ -32,7 +32,8 @@ class ServerFiles(object):
     """What the inventory says about a server. zoo.cfg is not asked for the folders, because the server can change it."""
 
     def __init__(self, zoo_cfg: str, user: str, data_folders: "Sequence[str]") -> None:
-        self.zoo_cfg, self.user = zoo_cfg, user
+        self.zoo_cfg = zoo_cfg
+        self.user = user
         self.data_folders = [folder for folder in data_folders if folder]
 
 
@@ -51,7 +52,8 @@ def as_right_user(words: "List[str]", server: ServerFiles) -> "List[str]":
     changeable = first_changeable(files, possible_users(server))
     if not scripts and not changeable:
         return words
-    user, runuser = last_user(server), program_on_host("runuser")
+    user = last_user(server)
+    runuser = program_on_host("runuser")
     if user != "root" and runuser:
         return [runuser, "-u", user, "--", *words]
     if user != "root":
@@ -91,7 +93,8 @@ def programs_of(words: "List[str]", folder: str = "") -> "Iterator[str]":
         words = words[1:]
     if not words:
         return
-    name, rest = os.path.basename(words[0]), words[1:]
+    name = os.path.basename(words[0])
+    rest = words[1:]
     program = program_on_host(words[0], folder)
     if program:
         yield program
@@ -166,9 +169,11 @@ def steps_to(path: str) -> "Iterator[os.stat_result]":
     """Each folder and link on the way to a file, and the file itself, as far as they exist."""
     path = os.path.abspath(path)
     for _ in range(MOST_LINKS):
-        at, parts = "/", path.split("/")[1:]
+        at = "/"
+        parts = path.split("/")[1:]
         for number, part in enumerate(parts, 1):
-            above, at = at, os.path.join(at, part)
+            above = at
+            at = os.path.join(at, part)
             try:
                 found = os.lstat(at)
             except OSError:

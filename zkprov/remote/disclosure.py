@@ -177,7 +177,8 @@ def public_url(url: str) -> str:
 def public_text(text: str) -> str:
     """A line of a log, a command or the message of another program, as it may be quoted."""
     text = _URL_IN_TEXT.sub(lambda found: _url_in_sentence(found.group()), text)
-    parts, done = [], 0
+    parts = []
+    done = 0
     for found in _NAME_IN_TEXT.finditer(text):
         name, separator = found.groups()
         # as in `/run/secrets: Permission denied`

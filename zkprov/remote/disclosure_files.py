@@ -40,7 +40,8 @@ def masked_lines(text: str, mask: "Callable[[str], str]" = hide) -> str:
     A hidden part reaches to the end of its line, whatever its quotes. A line that ends in a backslash continues in the
     next.
     """
-    lines, continues_hidden = [], False
+    lines = []
+    continues_hidden = False
     for line in text.splitlines(True):
         written = line.rstrip("\r\n")
         is_comment = written.lstrip().startswith(("#", ";"))
@@ -118,7 +119,8 @@ def _hidden_in_word(word: str) -> "Optional[int]":
 
 def masked_markup(text: str, mask: "Callable[[str], str]" = hide) -> str:
     """logback.xml. The texts of unknown elements and the values of unknown attributes are hidden."""
-    parts, element = [], ""
+    parts = []
+    element = ""
     for found in _MARKUP_PART.finditer(text):
         part = found.group()
         if found.group("comment"):

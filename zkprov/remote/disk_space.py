@@ -53,7 +53,8 @@ def unwritten(folder: "str", now: "float") -> "tuple[str, str, float] | None":
 
 def failure(text: "bytes", now: "float") -> "tuple[str, float] | None":
     text = text[max(0, text.rfind(BEGINS)) :]
-    end, last = len(text), age(text, now)
+    end = len(text)
+    last = age(text, now)
     for _ in range(32):
         at = max(text.rfind(words, 0, end) for words in NO_ROOM)
         if at < 0:

@@ -27,7 +27,8 @@ FAILURE_KINDS = [
 """Kind → its words in an entry with the stack trace. The first that matches counts."""
 EXHAUSTED = ("threads", "memory", "disk-space", "open-files")
 """Kinds that cause all kinds of other errors after them."""
-LOG_MAGIC, LOG_HEADER_BYTES = b"ZKLG", 16
+LOG_MAGIC = b"ZKLG"
+LOG_HEADER_BYTES = 16
 LOG_CHUNK_BYTES = 1024 * 1024
 
 

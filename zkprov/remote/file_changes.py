@@ -162,7 +162,8 @@ class PrivateFolder(object):
 
     def __init__(self, parent: "Path", prefix: str) -> None:
         self.place = os.path.join(decoded(Place(parent).path), prefix + os.urandom(8).hex())
-        self.descriptor, self.path = -1, ""
+        self.descriptor = -1
+        self.path = ""
 
     def __enter__(self) -> "PrivateFolder":
         make_folder(self.place)

@@ -13,7 +13,8 @@ if "." in __name__:
 MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
 # A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
-HEAD, RECORD = 16, struct.Struct(">qiqiqqi")
+HEAD = 16
+RECORD = struct.Struct(">qiqiqqi")
 SNAPSHOT_END = b"\0\0\0\1/"
 
 
@@ -114,7 +115,8 @@ def last_zxid(path: "bytes") -> "int | None":
                 file.seek(at + 12 + length)
                 if file.read(1) != b"B":
                     return last
-                last, at = zxid, at + 12 + length + 1
+                last = zxid
+                at = at + 12 + length + 1
     except (OSError, ValueError):
         pass
     return None

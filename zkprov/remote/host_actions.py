@@ -50,7 +50,8 @@ if "." in __name__:
 
 def disable(control: str, unit: str) -> bool:
     """Keeps the unit from starting, with a marker file that it checks. Returns whether anything changed."""
-    marker, changed = os.path.join(control, "disabled"), False
+    marker = os.path.join(control, "disabled")
+    changed = False
     if not os.path.exists(marker):
         os.makedirs(control, mode=0o700, exist_ok=True)
         write(marker, b"")
@@ -88,13 +89,18 @@ FENCED = frozenset(
 
 def act(a: "Dict[str, Any]") -> "Any":
     """Does what `a["act"]` names. Its other arguments are in `a` too."""
-    kind, control, folders, run = a["act"], a.get("control", ""), a.get("folders", []), a.get("run", "")
-    zoo_cfg, unit = a.get("zoo_cfg", ""), a.get("unit", "")
+    kind = a["act"]
+    control = a.get("control", "")
+    folders = a.get("folders", [])
+    run = a.get("run", "")
+    zoo_cfg = a.get("zoo_cfg", "")
+    unit = a.get("unit", "")
     kept = os.path.join(control, "before-" + run)
     expect_server(a.get("user", ""), a.get("data_folders", []))
     if kind in FENCED:
         check_fence(control, run, a["attempt"])
-    written, zoo_cfg = zoo_cfg, own_zoo_cfg(control, zoo_cfg_in_use(a))
+    written = zoo_cfg
+    zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(a))
     files = a.get("files", {})
     if written != zoo_cfg and written in files:
         # paths, or path → text

@@ -53,7 +53,8 @@ def wait_for(process: "Any") -> "dict[str, Any] | None":
     if isinstance(process, OSError):
         return {"problem": process.strerror}
     pid, descriptor, until = process
-    said, status = b"", None
+    said = b""
+    status = None
     waiter = select.poll()
     waiter.register(descriptor, select.POLLIN)
     # this waits for the process itself, because its children may keep its output open for ever

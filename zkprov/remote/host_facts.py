@@ -93,7 +93,8 @@ def look_at(
 
     Returns dataDir and dataLogDir of zoo.cfg.
     """
-    config, left = wanted["config"], [BUDGET]
+    config = wanted["config"]
+    left = [BUDGET]
     settings = {}  # type: dict[str, str]
 
     def add(path: "str") -> "dict[str, Any]":
@@ -226,7 +227,8 @@ def running_servers(
         if here:
             server["flags"] = flags([one for word in words[1:] for one in as_started(word, pid, server["since"])])
             server["bytes_read"] = bytes_read(pid)
-            given, real = full_path(pid, argument), encoded(real_path(zoo_cfg))
+            given = full_path(pid, argument)
+            real = encoded(real_path(zoo_cfg))
             # ZooKeeper writes next to the path that it was given, which may be a link
             places = {os.path.dirname(path) for path in (given, real) if path.startswith(b"/")}
             answers = {may_write(pid, folder) for folder in places}

@@ -251,7 +251,8 @@ def check_movable(source: str, target: str, is_mount: "Callable[[str], bool]") -
 
 
 def conflict(source: str, target: str) -> Problem:
-    text, remedy = "both {} and {} exist", "check which one is needed, then move {} elsewhere"
+    text = "both {} and {} exist"
+    remedy = "check which one is needed, then move {} elsewhere"
     return Problem("unhealthy", text.format(source, target), remedy.format(target))
 
 

@@ -72,7 +72,8 @@ def releases_in(install_dir: "str") -> "list[str]":
 
 
 def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
-    most, files = wanted["max_bytes"], {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
+    most = wanted["max_bytes"]
+    files = {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
     return {
         "files": {name: content(path, most) for name, path in files.items()},
         "unit": unit(wanted["unit"], most),

@@ -74,7 +74,9 @@ def blocks(text: "str") -> "tuple[str, list[str], str]":
         if line.startswith("-----BEGIN ") and line.endswith("-----"):
             if label is not None:
                 damage.append("line %d: a block that does not end" % begun)
-            label, body, begun = line[11:-5], [], number
+            label = line[11:-5]
+            body = []
+            begun = number
         elif line.startswith("-----END "):
             if label is None or line != "-----END %s-----" % label:
                 damage.append("line %d: the end of a block that did not begin" % number)
@@ -128,7 +130,9 @@ def element(der: "bytes", at: "int") -> "tuple[int, int, int] | None":
     """(tag, begin, end) of the DER value at `at`; None if it is incomplete."""
     if at + 2 > len(der):
         return None
-    tag, length, begin = der[at], der[at + 1], at + 2
+    tag = der[at]
+    length = der[at + 1]
+    begin = at + 2
     if length & 0x80:
         count = length & 0x7F
         if not 1 <= count <= 4 or begin + count > len(der):

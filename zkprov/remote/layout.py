@@ -55,8 +55,10 @@ NOTED = "layout.next"
 
 def look_at_layout(a: Dict[str, Any]) -> Dict[str, Any]:
     """The fields of `zkprov.model.host.layout.Layout`. Changes nothing."""
-    known, pid = layout_record(a["control"]), running_server(a)
-    dropped, linked = is_there(drop_in_path(a["unit"])), is_linked(a)
+    known = layout_record(a["control"])
+    pid = running_server(a)
+    dropped = is_there(drop_in_path(a["unit"]))
+    linked = is_linked(a)
     places = former_places(a["unit"], 0, {}) if dropped else {}
     found: Dict[str, Any] = {
         "switches": starts_current(a["install_dir"], a["unit"]),
@@ -113,7 +115,8 @@ def new_record(a: Dict[str, Any], pid: int) -> Dict[str, Any]:
     check_plain_file(os.path.realpath(a["zoo_cfg"]))
     places = former_places(a["unit"], 0 if adopted else pid, known.get("places", {}))
     folder = folder_for_zoo_cfg(a, pid)
-    process, zoo_cfg = os.stat("/proc/%d" % pid) if pid else None, status_of(a["zoo_cfg"])
+    process = os.stat("/proc/%d" % pid) if pid else None
+    zoo_cfg = status_of(a["zoo_cfg"])
     rights = [zoo_cfg.st_uid, zoo_cfg.st_gid, stat.S_IMODE(zoo_cfg.st_mode)]
     return {
         "release": known.get("release") or a.get("release", ""),
@@ -154,7 +157,8 @@ def is_in_place(a: Dict[str, Any], start: Dict[str, Any], pid: int) -> bool:
 
 def runs_current(a: Dict[str, Any], pid: int) -> bool:
     """Whether the server has opened a jar in `current`."""
-    folder, descriptors = a["install_dir"] + "/current/lib/", "/proc/%d/fd/" % pid
+    folder = a["install_dir"] + "/current/lib/"
+    descriptors = "/proc/%d/fd/" % pid
     # inside the unit, a jar may have another path
     jars = {identity_of(folder + name) for name in jars_in_folder(folder)} - {None}
     return any(identity_of(descriptors + name) in jars for name in os.listdir(descriptors))
@@ -171,7 +175,8 @@ def identity_of(path: str) -> Optional[Tuple[int, int]]:
 
 def note_layout(a: Dict[str, Any]) -> bool:
     """Records how the unit must change, before its server is stopped. An earlier attempt may have stopped it already."""
-    pid, known = running_server(a), layout_record(a["control"])
+    pid = running_server(a)
+    known = layout_record(a["control"])
     noted = record_in(os.path.join(a["control"], NOTED))
     adopted = is_there(drop_in_path(a["unit"]))
     if known.get("run") == a["run"] and adopted:
@@ -214,7 +219,8 @@ def take_layout(a: Dict[str, Any]) -> None:
 
 def write_start(a: Dict[str, Any], record: Dict[str, Any]) -> None:
     """Writes the drop-in of a record, and the files that it needs."""
-    own, drop_in = start_folder(a["unit"]), drop_in_path(a["unit"])
+    own = start_folder(a["unit"])
+    drop_in = drop_in_path(a["unit"])
     if "start" in record:
         files = start_files(record["start"])
         make_folders(own + "/former", 0o755)
@@ -238,7 +244,8 @@ def environment_word(value: str) -> str:
 
 def confirm_layout(a: Dict[str, Any]) -> None:
     """Raises `Problem` unless the server has started as `take_layout` meant it."""
-    pid, folder = running_server(a), layout_record(a["control"]).get("folder")
+    pid = running_server(a)
+    folder = layout_record(a["control"]).get("folder")
     remedy = f"see how it starts the server: systemctl cat {shlex.quote(a['unit'])}"
     if not pid:
         raise Problem("unhealthy", f"{a['unit']}.service has not started a server on {a['zoo_cfg']}", remedy)

@@ -47,10 +47,12 @@ def return_zoo_cfg(control: str, zoo_cfg: str, known: "Dict[str, Any]", live: st
     """
     if not os.path.islink(zoo_cfg):
         return
-    folder, rights = known["folder"], known["rights"]
+    folder = known["folder"]
+    rights = known["rights"]
     with open_file(folder + "/zoo.cfg") as file:
         content = read_whole(file)
-    owner, mode = (rights[0], known["owner"][1]), 0o640
+    owner = (rights[0], known["owner"][1])
+    mode = 0o640
     # the server's user can write this file, and must not choose another name in a folder from which root may run programs
     pointer = re.search(rb"(?m)^[ \t]*dynamicConfigFile[ \t]*[=:](.*)$", content)
     named = os.fsdecode(pointer.group(1).strip(b" \t")) if pointer else ""
@@ -69,7 +71,8 @@ def return_zoo_cfg(control: str, zoo_cfg: str, known: "Dict[str, Any]", live: st
     elif not pointer:
         with open_file(os.path.join(control, "zoo.cfg")) as file:
             content = read_whole(file)
-        owner, mode = (rights[0], rights[1]), rights[2]
+        owner = (rights[0], rights[1])
+        mode = rights[2]
     write_file(zoo_cfg, content, mode, owner)
 
 
@@ -77,7 +80,8 @@ def undo_second_move(control: str, zoo_cfg: str, known: "Dict[str, Any]") -> Non
     """Restores both files as they were before `move_zoo_cfg` took the file that another program had put in the place of the link."""
     if not os.path.islink(zoo_cfg):
         return
-    replaced, rights = os.path.join(control, "zoo.cfg.replaced"), known["rights"]
+    replaced = os.path.join(control, "zoo.cfg.replaced")
+    rights = known["rights"]
     if is_there(replaced):
         with open_file(replaced) as file:
             write_file(known["folder"] + "/zoo.cfg", read_whole(file), 0o640, (known["owner"][0], known["owner"][1]))

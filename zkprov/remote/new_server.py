@@ -55,7 +55,8 @@ def content_of(path: str) -> "bytes | None":
 
 def shown(path: str, content: "bytes | None") -> str:
     """For a diff: the file with only its harmless values. A properties file loses its comments."""
-    name, text = os.path.basename(path), (content or b"").decode(errors="replace")
+    name = os.path.basename(path)
+    text = (content or b"").decode(errors="replace")
     if name in PRIVATE and content:
         return HIDDEN + "\n"
     if name == "myid":
@@ -81,7 +82,8 @@ def new_zoo_cfg(p: "dict[str, Any]") -> str:
     named = str(p.get("zoo_cfg") or usual)
     if named == usual or (unit_state(p["unit"]).get("LoadState") == "loaded" and not foreign(p["unit"])):
         return usual
-    uid, folder = pwd.getpwnam(p["user"]).pw_uid, os.path.dirname(named)
+    uid = pwd.getpwnam(p["user"]).pw_uid
+    folder = os.path.dirname(named)
     if uid and not allows(status_of(folder), uid, user_groups(uid), 2):
         remedy = "remove zkprov_config_file and zkprov_unit for this host, so that zkprov installs its own unit"
         raise Problem("unhealthy", f"the user {p['user']} cannot write next to {named}", remedy)
@@ -172,7 +174,8 @@ def write_new_files(p: "dict[str, Any]", check: bool) -> "dict[str, Any]":
             systemctl("daemon-reload")
         known = laid_before(p["control"])
         for path in other:
-            there, name = before[path], os.path.basename(path)
+            there = before[path]
+            name = os.path.basename(path)
             if (
                 (name in KEPT or path == named)
                 and there is not None

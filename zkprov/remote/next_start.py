@@ -96,7 +96,8 @@ class StartSurvey(object):
         return start
 
     def has_usable_unit(self, unit: str) -> bool:
-        name, fragment = service_name(unit), fragment_of(unit)
+        name = service_name(unit)
+        fragment = fragment_of(unit)
         shared = why_not_stopped(unit, self.pid)
         if shared:
             self.obstacle("starter", shared)
@@ -122,7 +123,8 @@ class StartSurvey(object):
                 start.needs += missing
                 self.facts["outdated_drop_in"] = True
             if starts_current(install_dir, unit):
-                start.classpath, start.complete = [install_dir + "/current/lib/*"], True
+                start.classpath = [install_dir + "/current/lib/*"]
+                start.complete = True
             else:
                 self.facts["outdated_drop_in"] = True
         elif self.settings != own_settings:

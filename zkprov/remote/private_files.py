@@ -69,7 +69,8 @@ def close(kept: str, places: List[str], keys: List[str], data: List[str], user: 
         if descriptor is None:
             continue
         found = os.fstat(descriptor)
-        group, mode = found.st_gid, stat.S_IMODE(found.st_mode)
+        group = found.st_gid
+        mode = stat.S_IMODE(found.st_mode)
         if mode & OTHERS:
             uid, gid = server_of(data, user)
             if path in places:

@@ -18,7 +18,9 @@ class Problem(Exception):
     def __init__(self, kind: str, text: str, remedy: str = "") -> None:
         text = public_text(text)
         super().__init__(text)
-        self.kind, self.text, self.remedy = kind, text, remedy
+        self.kind = kind
+        self.text = text
+        self.remedy = remedy
 
     def as_failure(self) -> "Dict[str, Any]":
         """The arguments with which an Ansible module fails: `msg` for people, the rest for zkprov."""

@@ -11,7 +11,8 @@ if "." in __name__:
 
 def act_on_releases(a: Dict[str, Any]) -> Any:
     """Does what `a["act"]` names: `releases`, `current`, `has_release` or `switch`."""
-    kind, install_dir = a["act"], a["install_dir"]
+    kind = a["act"]
+    install_dir = a["install_dir"]
     expect_server(a["user"], a["data_folders"])
     zoo_cfg = own_zoo_cfg(a["control"], zoo_cfg_in_use(a))
     if kind in ("has_release", "switch"):

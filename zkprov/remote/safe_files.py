@@ -75,7 +75,8 @@ class Place(object):
 
     def resolve(self) -> bytes:
         self.folder = os.open(b"/" if self.path.startswith(b"/") else b".", OPEN_FOLDER)
-        left, links = parts_of(self.path), 0
+        left = parts_of(self.path)
+        links = 0
         while left:
             if self.foreign:
                 self.foreign.check(os.fstat(self.folder), stat.S_IFDIR)
@@ -128,7 +129,9 @@ class ForeignLink(object):
     """A link that another user made. `made`: its status. `refused`: the error if it leads to a folder."""
 
     def __init__(self, made: os.stat_result, target: bytes, refused: Refused) -> None:
-        self.made, self.target, self.refused = made, target, refused
+        self.made = made
+        self.target = target
+        self.refused = refused
         # not the group of the link, which may come from its folder
         self.groups = user_groups(made.st_uid)
 
@@ -287,14 +290,17 @@ def may_read(path: "Path", owner: os.stat_result) -> bool:
     """Whether `owner` may read this file. It is the owner of a file that names this one, and root must not read more for them."""
     if is_trusted(owner):
         return True
-    groups, at, wanted = groups_of(owner), os.path.realpath(Place(path).path), 4
+    groups = groups_of(owner)
+    at = os.path.realpath(Place(path).path)
+    wanted = 4
     while True:
         found = status_of(at)
         if not allows(found, owner.st_uid, groups, wanted):
             return False
         if at == b"/":
             return True
-        at, wanted = os.path.dirname(at), 1
+        at = os.path.dirname(at)
+        wanted = 1
 
 
 def allows(found: os.stat_result, uid: int, groups: "List[int]", wanted: int) -> bool:

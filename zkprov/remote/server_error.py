@@ -13,7 +13,8 @@ if "." in __name__:
     from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
     from .safe_files import list_folder, open_file, status_of
 
-FILES, TAIL = 4, 256 * 1024
+FILES = 4
+TAIL = 256 * 1024
 JOURNAL_S = 5.0
 MOST = 240
 ENTRY = re.compile(
@@ -59,7 +60,9 @@ class LoggedError:
     """
 
     def __init__(self, rank: int, said: str, entry: str, is_dated: bool) -> None:
-        self.rank, self.said, self.is_dated = rank, said, is_dated
+        self.rank = rank
+        self.said = said
+        self.is_dated = is_dated
         self.kind = failure_kind(entry)
         self.while_loading = bool(LOADS.search(entry))
         self.files = []  # type: List[str]
@@ -158,7 +161,8 @@ def cause_in(text: str, within_s: float) -> Optional[LoggedError]:
 
 def error_of(lines: List[str], is_dated: bool) -> Optional[LoggedError]:
     """The error in the lines of an entry; None if it has none, or one that healthy servers log too."""
-    first, entry = ENTRY.match(lines[0]), "\n".join(lines)
+    first = ENTRY.match(lines[0])
+    entry = "\n".join(lines)
     thrown = [line for line in lines[1:] if EXCEPTION.fullmatch(line)]
     rank, said = judged(first[1], first[2], thrown) if first else judged("", "", [lines[0], *thrown])
     error = LoggedError(rank, said, entry, is_dated)
@@ -166,7 +170,8 @@ def error_of(lines: List[str], is_dated: bool) -> Optional[LoggedError]:
         # the message around it only says what the server was doing then
         line = next(line for line in lines if failure_kind(line) == error.kind)
         cause = EXCEPTION.fullmatch(line)
-        error.rank, error.said = 9, ": ".join(filter(None, cause.groups())) if cause else said or line
+        error.rank = 9
+        error.said = ": ".join(filter(None, cause.groups())) if cause else said or line
     elif error.kind == "too-large" and CLIENT_THREAD.search(lines[0]):
         return None
     elif error.kind and rank:

@@ -21,7 +21,8 @@ if "." in __name__:
     from .safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
     from .start_paths import drop_in_path, links_folder, links_unit_path, start_folder
 
-DISK, NOTE = ".zkprov-disk", ".zkprov-data"
+DISK = ".zkprov-disk"
+NOTE = ".zkprov-data"
 MARK = re.compile("[0-9a-f]{16}")
 POINTER = re.compile(rb"^[ \t]*dynamicConfigFile[ \t]*[=:].*$", re.MULTILINE)
 
@@ -190,12 +191,14 @@ def mark_disk(
     It can be repeated after a crash. `folders`: dataDir and dataLogDir. `write`: writes a whole file. `spared`: errors to ignore when
     `version-2` gets its copy of the mark.
     """
-    data_dir, versions = folders[0], [os.path.join(f, "version-2") for f in dict.fromkeys(folders)]
+    data_dir = folders[0]
+    versions = [os.path.join(f, "version-2") for f in dict.fromkeys(folders)]
     mark = mark_in(os.path.join(data_dir, DISK))
     noted = bool(mark) and mark_in(os.path.join(data_dir, NOTE)) == mark
     data = any(holds_data(f) for f in folders)
     if not mark or (noted and not (data and all(mark_in(os.path.join(v, COPY)) == mark for v in versions))):
-        mark, noted = os.urandom(8).hex(), False
+        mark = os.urandom(8).hex()
+        noted = False
         write(os.path.join(data_dir, DISK), f"{mark}\n".encode())
     if not noted and data and all(is_folder(v) for v in versions):
         with contextlib.suppress(*spared):

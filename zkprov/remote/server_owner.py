@@ -90,9 +90,11 @@ def writer_of(program: str) -> "Tuple[int, int] | None":
     """uid and gid of another user that could replace a program, or a folder or link in its path. None if only root or we can."""
     path = os.path.abspath(program)
     for _ in range(MOST_LINKS):
-        at, parts = "/", path.split("/")[1:]
+        at = "/"
+        parts = path.split("/")[1:]
         for number, part in enumerate(parts, 1):
-            above, at = at, os.path.join(at, part)
+            above = at
+            at = os.path.join(at, part)
             found = os.lstat(at)
             if not is_trusted(found):
                 return found.st_uid, found.st_gid

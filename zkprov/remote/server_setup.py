@@ -67,7 +67,8 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     running = [(pid, words, argument, ports(pid)) for pid, _, words, argument in server_commands()]
     absent = not any(os.path.exists(path) for path in wanted["zoo_cfgs"])
     alone = wanted["alone"] and absent and len(running) == 1
-    found, others = [], []
+    found = []
+    others = []
     for pid, words, argument, listening in running:
         same = [path for path in wanted["zoo_cfgs"] if is_zoo_cfg(pid, argument, path)]
         try:
@@ -113,7 +114,8 @@ def server(pid: "int", words: "list[bytes]", argument: "bytes") -> "dict[str, An
     settings = properties(text or "")
     members, unread = dynamic_file(pid, settings.get("dynamicConfigFile", ""), owner)
     data = within(pid, settings.get("dataDir", ""))
-    variables, unit = variables_of_process(pid), unit_of_server(pid)
+    variables = variables_of_process(pid)
+    unit = unit_of_server(pid)
     classpath = classpath_entries(written_classpath(words, variables), within(pid, "."))
     own_unit = unit["name"][: -len(".service")] if unit["own"] else ""
     install_dir = install_dir_of_unit(own_unit) if own_unit else ""

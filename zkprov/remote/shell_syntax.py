@@ -89,7 +89,8 @@ def shell_tokens(text: str) -> "List[str]":
             return tokens
         operator = OPERATOR.match(text, at)
         end = operator.end() if operator else end_of_word(text, at)
-        token, at = text[at:end], end
+        token = text[at:end]
+        at = end
         if tokens and tokens[-1] in ("<<", "<<-"):
             document_ends.append(token.strip("'\"\\"))
         tokens.append(token)

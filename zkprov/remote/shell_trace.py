@@ -108,7 +108,8 @@ class ShellTrace(object):
         for node, branch in zip(nodes, branches):
             self.follow(node, branch)
         going_on = [branch for branch in branches if not branch.ended] or branches
-        scope.values, scope.ended = going_on[0].values, going_on[0].ended
+        scope.values = going_on[0].values
+        scope.ended = going_on[0].ended
         for branch in going_on:
             scope.exported |= branch.exported
             for name in {name for name, _ in scope.values.items() ^ branch.values.items()}:
@@ -204,7 +205,8 @@ class ShellTrace(object):
                 scope.exported.add(name)
 
     def run(self, scope: "Scope", fields: "List[str]") -> "Optional[bool]":
-        name, arguments = fields[0], fields[1:]
+        name = fields[0]
+        arguments = fields[1:]
         if name in ("[", "test"):
             return scope.test(arguments[:-1] if name == "[" else arguments)
         if name in ("true", ":", "false"):
@@ -299,7 +301,8 @@ class ShellTrace(object):
         if wrapper == "start-stop-daemon":
             arguments = command_of_daemon(arguments)
         for at, word in enumerate(arguments):
-            found, name = ASSIGNMENT.match(word), os.path.basename(word)
+            found = ASSIGNMENT.match(word)
+            name = os.path.basename(word)
             is_option_value = at > 0 and arguments[at - 1] in ("-s", "--shell")
             if wrapper in CHANGE_USER and " " in word and not word.startswith("-"):
                 self.run_text(scope, word, ["sh"])
@@ -351,7 +354,8 @@ def real_or_unknown(path: str) -> str:
 
 def output_of(text: str, outer: "Scope") -> str:
     """The value of `$(text)`, for the few commands with which scripts find their own folder and Java."""
-    scope, nodes = outer.copy(), list(parse_script(text)[1])
+    scope = outer.copy()
+    nodes = list(parse_script(text)[1])
     while nodes:
         node = nodes.pop(0)
         if node[0] == "and":
@@ -365,7 +369,8 @@ def output_of(text: str, outer: "Scope") -> str:
 
 
 def printed_by(scope: "Scope", fields: "List[str]") -> str:
-    name, last = os.path.basename(fields[0]), fields[-1]
+    name = os.path.basename(fields[0])
+    last = fields[-1]
     if name == "cygpath":
         # scripts call it only on Windows
         return last

@@ -88,24 +88,31 @@ class Scope(object):
 
     def expand(self, word: str, split: bool = False, quoted: bool = False) -> str:
         """The word without quotes and with its expansions. `split`: blanks in unquoted expansions separate fields."""
-        text, at = "", 0
+        text = ""
+        at = 0
         while at < len(word):
-            literal, variable = LITERAL.match(word, at), VARIABLE.match(word, at)
+            literal = LITERAL.match(word, at)
+            variable = VARIABLE.match(word, at)
             opener = "'" if word[at] == "'" and not quoted else opener_at(word, at)
             if literal:
-                piece, end = literal.group(), literal.end()
+                piece = literal.group()
+                end = literal.end()
             elif variable:
-                piece, end = self.value(variable.group(1)) or "", variable.end()
+                piece = self.value(variable.group(1)) or ""
+                end = variable.end()
             elif opener:
                 end = end_of_quote(word, at, opener)
                 piece = self.enclosed(opener, word[at + len(opener) : end - 1])
             elif word[at] == "\\" and (not quoted or word[at + 1 : at + 2] in '"$`\\\n'):
-                piece, end = word[at + 1 : at + 2].strip("\n"), at + 2
+                piece = word[at + 1 : at + 2].strip("\n")
+                end = at + 2
             else:
-                piece, end = word[at], at + 1
+                piece = word[at]
+                end = at + 1
             if split and word[at] in "$`":
                 piece = re.sub(r"\s+", FIELD_BREAK, piece)
-            text, at = text + piece, end
+            text = text + piece
+            at = end
             if len(text) > LONGEST_VALUE:
                 raise ScriptTooHard("a value is too long")
         return text

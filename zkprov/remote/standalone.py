@@ -60,7 +60,8 @@ def write_myid(data_dir: str, server: int, run: str) -> None:
 
 def restore_myid(data_dir: str, server: int, run: str) -> None:
     """Undoes `write_myid`."""
-    path, former = data_dir + "/myid", former_myid(data_dir, run)
+    path = data_dir + "/myid"
+    former = former_myid(data_dir, run)
     if is_there(former):
         move(former, path)
     elif text_in(path) == str(server):

@@ -17,7 +17,9 @@ if "." in __name__:
     from .safe_files import Refused, allows, open_file, user_groups
     from .zoo_cfg import settings_in
 
-MAY_READ, MAY_ENTER, MAY_CHANGE = os.R_OK, os.X_OK, os.W_OK
+MAY_READ = os.R_OK
+MAY_ENTER = os.X_OK
+MAY_CHANGE = os.W_OK
 
 
 def account_of_process(pid: int) -> "Account":

@@ -5,7 +5,8 @@ import sys
 USUAL = (2888, 3888)
 """The default ports between servers."""
 MOST_PEERS = 256
-LISTENS, ESTABLISHED = "0A", "01"
+LISTENS = "0A"
+ESTABLISHED = "01"
 
 
 def readable(address: "str") -> "str":

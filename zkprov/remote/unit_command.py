@@ -88,7 +88,8 @@ def common_start(calls: "List[Tuple[List[str], Dict[str, str]]]") -> JavaStart:
     if any((other.java, other.java_path) != (first.java, first.java_path) for other in starts):
         first.java = first.java_path = ""
     if any(other.classpath != first.classpath for other in starts):
-        first.classpath, first.complete = [], False
+        first.classpath = []
+        first.complete = False
     first.needs = [path for path in first.needs if all(path in other.needs for other in starts)]
     return first
 

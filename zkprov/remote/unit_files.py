@@ -51,7 +51,8 @@ def drop_ins_of(unit: str) -> "List[str]":
 
 def logical_lines(text: str) -> "List[str]":
     """The lines of a unit file without comments. A line that ends with a backslash is joined with the next one."""
-    lines, begun = [], ""
+    lines = []
+    begun = ""
     for line in text.lstrip("\ufeff").replace("\r\n", "\n").replace("\r", "\n").split("\n"):
         if line.lstrip().startswith(("#", ";")):
             continue

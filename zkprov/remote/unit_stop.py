@@ -35,7 +35,9 @@ def stop_unit(
     The unit is not left as failed, because monitoring would report it. `may_stop` gets the running servers. It is called just before
     the stop, and may wait; if it returns False, nothing is stopped.
     """
-    name, running, state = unit + ".service", servers(zoo_cfg), unit_state(unit)
+    name = unit + ".service"
+    running = servers(zoo_cfg)
+    state = unit_state(unit)
     active = state.get("ActiveState", "inactive") not in ENDED
     if not active and not may_stop(running):
         return False

@@ -15,7 +15,8 @@ def zoo_cfg_in_use(arguments: "Dict[str, Any]") -> str:
 
     They differ with `zkprov_config_file`. If zkprov replaces that server, the file is moved aside, and zkprov's unit reads the other one.
     """
-    named, folder = arguments.get("zoo_cfg", ""), arguments.get("config_dir", "")
+    named = arguments.get("zoo_cfg", "")
+    folder = arguments.get("config_dir", "")
     return str(folder + "/zoo.cfg" if folder and not os.path.exists(named) else named)
 
 
@@ -51,7 +52,8 @@ def properties(text: str) -> "Dict[str, str]":
 def unescaped(text: str) -> str:
     if "\\" not in text:
         return text
-    out, i = "", 0
+    out = ""
+    i = 0
     while i < len(text):
         char = text[i]
         if char == "\\" and i + 1 < len(text):

@@ -33,7 +33,8 @@ class RunActivity:
         self.activity = Activity("", phase, now)
         self._step = self.activity
         self._host = ""
-        self._kind, self._taken_at = "", now
+        self._kind = ""
+        self._taken_at = now
         self._phase = phase
 
     def take(self, event: Event, now: float) -> None:
@@ -42,7 +43,9 @@ class RunActivity:
             return
         self.activity = activity
         if event.kind != "play":
-            self._kind, self._taken_at, self._phase = event.kind, now, activity.phase
+            self._kind = event.kind
+            self._taken_at = now
+            self._phase = activity.phase
 
     def _after(self, event: Event, now: float) -> Activity | None:
         """The activity from this event on; None if it stays the same."""
@@ -86,7 +89,8 @@ class RunActivity:
 
     def _progress(self, event: Event, now: float) -> Activity:
         said = event.evidence
-        host, phase = text(said, "host"), text(said, "phase")
+        host = text(said, "host")
+        phase = text(said, "phase")
         return Activity(
             self._step.title,
             phase if host in ("", self._host) else f"{host}: {phase}",
@@ -114,6 +118,7 @@ class RunActivity:
         whole_s = max(left_s, duration(said, "of_s") or 0.0)
         began = now - (whole_s - left_s)
         if "of_s" not in said and self._kind == event.kind:
-            began, whole_s = self.activity.began, now - self.activity.began + left_s
+            began = self.activity.began
+            whole_s = now - self.activity.began + left_s
         phase = COUNTDOWNS[event.kind].format_map(said)
         return Activity(self._step.title, phase, began, whole_s, timed=event.kind in TIMED)

@@ -96,7 +96,8 @@ def _cases(read: Reader, failure: Failure | None) -> tuple[Case, ...]:
     pending = max((number for number, tried in last.items() if tried.ending is not Ending.DONE), default=None)
     found = []
     for number in sorted({*read.titles, *last}):
-        name, tried = f"{number} {read.titles.get(number, 'step')}", last.get(number)
+        name = f"{number} {read.titles.get(number, 'step')}"
+        tried = last.get(number)
         if tried is not None and tried.ending is Ending.DONE:
             found.append(Case(name, Outcome.PASSED, tried.said, tried.took_s, tried.pause_s or 0.0, None, number))
         elif tried is not None and number == pending and failure is not None:
@@ -137,7 +138,8 @@ class Account:
         self._lines.append(line)
 
     def planned(self, plan: Plan) -> None:
-        self.plan, self.ensemble = plan, plan.ensemble
+        self.plan = plan
+        self.ensemble = plan.ensemble
 
     def refused(self, refused: Refusal) -> None:
         following = tuple(f"{command}  {what}".strip() for command, what in refused.next)
@@ -146,7 +148,9 @@ class Account:
 
     def judged(self, document: StatusDocument) -> None:
         head = document.ensemble
-        self.ensemble, self.gates, self._verdict = head.name, tuple(document.gates), f"{head.verdict}: {head.headline}"
+        self.ensemble = head.name
+        self.gates = tuple(document.gates)
+        self._verdict = f"{head.verdict}: {head.headline}"
         self.failure = Failure(str(head.verdict), self._verdict, (), tuple(document.next))
 
     def fleet(self, inventory: str, ends: Sequence[tuple[str, int, str, tuple[str, ...]]]) -> None:
@@ -210,7 +214,9 @@ class Account:
     @property
     def suites(self) -> tuple[Suite, ...]:
         """At least one suite. If the command failed, there is a failed case."""
-        name, last, found = f"{self.command} {self.ensemble}".strip(), next(reversed(self._runs), ""), list[Suite]()
+        name = f"{self.command} {self.ensemble}".strip()
+        last = next(reversed(self._runs), "")
+        found = list[Suite]()
         for run, read in self._runs.items():
             if cases := _cases(read, self.failed if run == last else None):
                 undone = (f"{h.kind}: {h.what}" for h in read.happenings if h.kind in ("undo", "mend"))

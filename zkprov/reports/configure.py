@@ -36,7 +36,8 @@ def drift_document(drift: Drift, size: DataSize | None = None, warnings: Sequenc
 
 
 def show(document: DriftDocument, *, diff: bool = False) -> None:
-    drift, out = document.drift, console()
+    drift = document.drift
+    out = console()
     head = f"{drift.ensemble}  " + ("hosts differ from the inventory and the templates" if drift.differs else "")
     if not drift.differs:
         head += "no drift seen" if drift.unread or drift.refused else "no drift"

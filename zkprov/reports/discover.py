@@ -63,7 +63,8 @@ def found_servers(members: Sequence[Member]) -> tuple[FoundServer, ...]:
 def _found(member: Member) -> FoundServer:
     setup = member.setup
     own = member.line.id if member.line else setup.my_id if setup else None
-    port, release = for_clients(member).get("client_port"), running_release(member)
+    port = for_clients(member).get("client_port")
+    release = running_release(member)
     if setup is None:
         return FoundServer(member.name, own, port, release=release)
     script = "" if setup.unit else setup.script
@@ -89,7 +90,8 @@ def new_document(
 
 def show(document: DiscoverDocument, *, err: bool = False) -> None:
     """Print what was found. `err`: on stderr, because the inventory itself is on stdout."""
-    out, servers = console(err=err), document.servers
+    out = console(err=err)
+    servers = document.servers
     compared = document.inventory is None
     head = f"{document.ensemble}: {len(servers)} server{'s' * (len(servers) != 1)}"
     if not compared:
@@ -122,7 +124,8 @@ def _started_by(server: FoundServer) -> str:
 
 
 def _show_wrong(document: DiscoverDocument, *, err: bool) -> None:
-    out, rows = console(err=err), list(_merged(document))
+    out = console(err=err)
+    rows = list(_merged(document))
     count = len(rows) + len(document.unlisted)
     paragraph(out, f"{document.file}: {count} wrong value{'s' * (count != 1)} for {document.ensemble}", style="bold")
     out.print()

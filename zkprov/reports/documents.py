@@ -162,8 +162,10 @@ def as_json(document: object) -> str:
 
 def status_document(health: Health, trees: Compared | None = None, here: RunsHere | None = None) -> StatusDocument:
     """Everything that `status` reports. The text for people has nothing that is not in here."""
-    topology, survey = health.topology, health.topology.survey
-    live, ledger = topology.live, ledger_of(survey)
+    topology = health.topology
+    survey = health.topology.survey
+    live = topology.live
+    ledger = ledger_of(survey)
     ours = [x for x in health.leaders if not x.stranger]
     answered = sum(f.up for f in survey.servers)
     shown = [f for f in survey.servers if not _idle(f, health)]
@@ -213,7 +215,8 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
 
 
 def _incident(found: Incident) -> IncidentRow:
-    sides, evidence = [_side(s) for s in found.sides], [str(e) for e in found.evidence]
+    sides = [_side(s) for s in found.sides]
+    evidence = [str(e) for e in found.evidence]
     return IncidentRow(found.shape, found.sentence, sides, evidence, list(found.next), found.foreign, found.weak)
 
 
@@ -248,7 +251,8 @@ def _histories(health: Health) -> dict[str, list[str]]:
 
 
 def gate_row(gate: GateResult) -> GateRow:
-    evidence, sources = [str(e) for e in (*gate.evidence, *gate.warnings)], list(gate.sources)
+    evidence = [str(e) for e in (*gate.evidence, *gate.warnings)]
+    sources = list(gate.sources)
     warnings = [str(warning) for warning in gate.warnings]
     return GateRow(
         gate.gate, gate.verdict, gate.required, gate.unsafe, gate.summary, evidence, sources, gate.remedy, warnings

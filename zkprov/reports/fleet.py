@@ -143,7 +143,8 @@ def _cells(row: SeenRow) -> list[str]:
         return [row.ensemble, ERROR, *["-"] * 5]
     leaders = ", ".join(str(i) for i in row.leaders) or "-"
     spare = tolerated(row.spare) if row.spare >= 0 else missing_quorum(row.quorum)
-    releases, config = ", ".join(row.releases) or "-", row.config_version or "-"
+    releases = ", ".join(row.releases) or "-"
+    config = row.config_version or "-"
     members = f"{row.members_answered} of {known}" if (known := row.voters + row.observers) else "unknown"
     return [row.ensemble, row.verdict, leaders, members, spare, releases, config]
 

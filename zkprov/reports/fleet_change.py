@@ -74,7 +74,8 @@ def rows_of(
     begun = {end.ensemble for end in ends}
     for end in (*ends, *(EnsembleResult(n, NOT_BEGUN) for n in names if n not in begun)):
         of = planned.get(end.ensemble, Planned(end.ensemble, 0))
-        headline, following = end.headline or of.headline, end.next or of.next
+        headline = end.headline or of.headline
+        following = end.next or of.next
         code: int | None = end.code
         if end.code == NOT_BEGUN:
             code = of.code if dry else None
@@ -140,7 +141,8 @@ def show_ends(document: FleetChangeDocument) -> None:
     out.print()
     rows = []
     for row in document.ensembles:
-        code, took = "-" if row.exit_code is None else row.exit_code, f"{row.took_s:.1f} s" if row.took_s else "-"
+        code = "-" if row.exit_code is None else row.exit_code
+        took = f"{row.took_s:.1f} s" if row.took_s else "-"
         why = "" if row.outcome in ("done", "nothing to do", NOT_BEGUN_WORD) else row.headline
         rows.append([row.ensemble, row.outcome, code, took, row.run or "-", why])
     counts = Counter(row.outcome for row in document.ensembles)

@@ -95,9 +95,11 @@ def summary(account: Account) -> str:
 def _steps(account: Account, cases: Sequence[Case]) -> str:
     """The table of steps. It has the plan's columns if the plan is known."""
     known = {s.number: s for s in account.plan.steps} if account.plan else {}
-    tolerates, rows = account.plan is not None and has_tolerance(account.plan), []
+    tolerates = account.plan is not None and has_tolerance(account.plan)
+    rows = []
     for case in cases:
-        step, title = known.get(case.number), case.name.partition(" ")[2]
+        step = known.get(case.number)
+        title = case.name.partition(" ")[2]
         planned = [str(step.after), step.proof, tolerated(step.spare_after)] if step else [""] * 3
         planned = planned if tolerates else planned[:2]
         ended = case.failure.kind if case.failure else case.said

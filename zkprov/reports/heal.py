@@ -19,7 +19,8 @@ VOTERS = "servers"
 
 def show_sides(survey: HealSurvey) -> None:
     """Print the sides, before the operator chooses which one is kept."""
-    out, proposal = console(), survey.proposal
+    out = console()
+    proposal = survey.proposal
     out.print(f"{len(survey.sides)} sides, which differ in their {survey.told_by}", style="bold")
     heads = [f"side {s.name}" for s in survey.sides]
     _table(out, heads, [s.servers for s in survey.sides], [s.leader for s in survey.sides], proposal.evidence)

@@ -71,7 +71,8 @@ class Changes:
         state = _State(head.overall, tuple(str(i.shape) for i in document.incidents))
         before = self._last_sent
         if state == (before or ALL_WELL):
-            self._last_sent, self._since = state, None
+            self._last_sent = state
+            self._since = None
             return None
         # during an outage, the state may alternate, such as between a lost and an unreachable quorum
         if self._since is None or not state.is_like(self._since[0]):
@@ -79,7 +80,8 @@ class Changes:
         is_new_danger = head.verdict is Condition.UNSAFE and (before is None or not state.is_like(before))
         if not is_new_danger and now_s - self._since[1] < SHAKY_S:
             return None
-        self._last_sent, self._since = state, None
+        self._last_sent = state
+        self._since = None
         return Notification(
             why="verdict",
             ensemble=head.name,
@@ -133,7 +135,8 @@ def metrics(document: StatusDocument, time_s: float) -> bytes:
     """
     from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
-    head, registry = document.ensemble, CollectorRegistry()
+    head = document.ensemble
+    registry = CollectorRegistry()
 
     def gauge(name: str, what: str, value: float, **labels: str) -> None:
         known = gauges.get(name)
@@ -164,7 +167,8 @@ def metrics(document: StatusDocument, time_s: float) -> bytes:
     gauge("servers_beside", "Servers outside the ensemble that claim to be part of it.", len(head.rogues))
     for server in document.servers:
         if server.zxid is not None:
-            what, server_id = "The last transaction of a server; the epoch is its upper half.", server.id
+            what = "The last transaction of a server; the epoch is its upper half."
+            server_id = server.id
             labels = {"server": server.name, "id": "" if server_id is None else str(server_id)}
             gauge("server_zxid", what, int(server.zxid, 16), **labels)
     gauge("look_timestamp_seconds", "When the survey began, in seconds since 1970.", time_s)

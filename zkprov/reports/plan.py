@@ -74,7 +74,8 @@ def data_text(size: DataSize) -> str:
     """The size of the data, and the estimated times if they matter."""
     if sync_s(size) < NOTICEABLE_S:
         return str(size)
-    write, sync = short_duration(write_s(size)), short_duration(sync_s(size))
+    write = short_duration(write_s(size))
+    sync = short_duration(sync_s(size))
     return f"{size}; a snapshot takes about {write} to write, and {sync} to copy to another server"
 
 
@@ -115,7 +116,8 @@ def _grouped(made: Plan) -> list[tuple[str, str]]:
         made.steps, key=lambda s: s.title.replace(s.host, "") if s.kind is StepKind.FENCE else s.number
     ):
         alike = list(group)
-        first, last = alike[0], alike[-1]
+        first = alike[0]
+        last = alike[-1]
         numbers = str(first.number) if first is last else f"{first.number}-{last.number}"
         hosts = ", ".join(s.host for s in alike)
         rows.append((numbers, made.title_of(first) if first is last else first.title.replace(first.host, hosts, 1)))
@@ -153,5 +155,6 @@ def brokers_know(plan: Plan) -> Iterator[str]:
             for step, (before, count) in zip(plan.steps, pairwise(counts), strict=True)
             if count != before
         ]
-        verb, members = "knows" if len(names) == 1 else "know", "member" if now == 1 else "members"
+        verb = "knows" if len(names) == 1 else "know"
+        members = "member" if now == 1 else "members"
         yield f"{', '.join(names)} {verb} {now} {members}; " + (", ".join(changes) or "no step changes that")

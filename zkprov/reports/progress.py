@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
 STEP = 14
 """Columns for the name of a step."""
-TOOK, PAUSE = 8, 11
+TOOK = 8
+PAUSE = 11
 
 
 class Progress(LiveLine):

@@ -79,7 +79,8 @@ def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
 
 def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], list[str]]:
     """What the operator must repair before `resume`, and what the operator may have to repair."""
-    topology, leader = health.topology, health.gate("one leader")
+    topology = health.topology
+    leader = health.gate("one leader")
     if leader.stops and not here.repairs:
         ways = [f"{command}  {what}".strip() for command, what in ways_to_quorum(topology)]
         return ways or list(filter(None, [leader.remedy])), []

@@ -134,7 +134,8 @@ def differences_document(
     for one in found:
         counts[one.side.value] += 1
         if not limit or len(rows) < limit:
-            path, stats = one.path.decode(errors="backslashreplace"), (*_stat(one.here), *_stat(one.there))
+            path = one.path.decode(errors="backslashreplace")
+            stats = (*_stat(one.here), *_stat(one.there))
             rows.append(DifferenceRow(path, one.side, list(one.what), *stats))
     total, (here, there) = counts.total(), (f"{zxid:#x}" for zxid in zxids)
     more = total - len(rows)
@@ -249,7 +250,8 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
     lines([f"{document.origin.ensemble}: {'; '.join(parts)}"])
     if document.stopped:
         paragraph(console(), document.stopped, "stopped  ")
-    file, following = document.file, list[str]()
+    file = document.file
+    following = list[str]()
     if document.dry_run and document.fates.get(Fate.REPLAYED.value):
         replay = shell_command("zkprov salvage apply {}" + " --only {}" * len(only), file, *only)
         following.append(f"{replay}{target}  replays them")

@@ -42,7 +42,8 @@ class ServerRow(msgspec.Struct, frozen=True):
 
 def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     topology = health.topology
-    srvr, zab = facts.srvr.value, facts.zabstate.value
+    srvr = facts.srvr.value
+    zab = facts.zabstate.value
     member_id = topology.member_id(facts)
     mode = str(srvr.mode) if srvr else None
     if mode is None and facts.mntr.value:

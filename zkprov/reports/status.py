@@ -39,8 +39,10 @@ def show_status(document: StatusDocument, *, gates: bool = False, out: Console |
     """Print the verdict, the servers, and what is wrong or unknown. `gates`: with the result of every gate."""
     from rich.text import Text
 
-    out, head = out or console(), document.ensemble
-    name, verdict = printable(head.name), str(head.verdict)
+    out = out or console()
+    head = document.ensemble
+    name = printable(head.name)
+    verdict = str(head.verdict)
     first, *more = wrapped(head.headline, out.width, f"{name}  {verdict.upper()}  ", "  ")
     line = Text(first)
     line.stylize("bold", 0, len(name))
@@ -146,12 +148,14 @@ def _answers(document: StatusDocument) -> str:
     """How many servers answer: members first, because other known hosts may be empty."""
     head = document.ensemble
     members = [s for s in document.servers if s.id in head.members and s.role in MEMBERS]
-    up, others = sum(map(answered, members)), sum(answered(s) for s in document.servers if s not in members)
+    up = sum(map(answered, members))
+    others = sum(answered(s) for s in document.servers if s not in members)
     silent = head.asked - head.answered - sum(s.client is not None and not answered(s) for s in members)
     if not members or up + others != head.answered or silent < 0:
         return f"{head.answered} of {counted(head.asked, 'known server')} answer{'s' * (head.asked == 1)}"
     # with a wrong port in the inventory, a member has two rows
-    answering, all_members = {s.id for s in members if answered(s)}, {s.id for s in members}
+    answering = {s.id for s in members if answered(s)}
+    all_members = {s.id for s in members}
     answers = [f"{len(answering)} of {counted(len(all_members), 'member')} answer"]
     if others:
         answers.append(f"{counted(others, 'other server')} answer{'s' * (others == 1)}")

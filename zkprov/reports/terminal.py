@@ -21,7 +21,8 @@ class Guarded:
     """Whether anything was written."""
 
     def __init__(self, original: TextIO, made: Callable[[str], str] = harmless) -> None:
-        self.original, self._made = original, made
+        self.original = original
+        self._made = made
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.original, name)
@@ -48,7 +49,9 @@ class GuardedBytes:
     """Like `Guarded`, for the stream of bytes below `original`."""
 
     def __init__(self, original: TextIO, made: Callable[[str], str]) -> None:
-        self._buffer, self._encoding, self._made = original.buffer, original.encoding or "utf-8", made
+        self._buffer = original.buffer
+        self._encoding = original.encoding or "utf-8"
+        self._made = made
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._buffer, name)

@@ -58,7 +58,8 @@ def console(*, err: bool = False) -> Console:
 
     stream = sys.stderr if err else sys.stdout
     live = stream.isatty()
-    file, width = cast("IO[str]", coloured(stream) if live else stream), None if live else LOG_WIDTH
+    file = cast("IO[str]", coloured(stream) if live else stream)
+    width = None if live else LOG_WIDTH
     return Screen(file=file, markup=False, highlight=False, emoji=False, soft_wrap=False, width=width)
 
 
@@ -129,7 +130,8 @@ def _widths(rows: Sequence[Sequence[str]], width: int) -> list[int]:
     columns = list(zip(*rows, strict=True))
     widths = [max(map(cell_len, column)) for column in columns]
     words = [max(cell_len(word) for cell in column for word in (cell.split() or [""])) for column in columns]
-    last, every = len(columns) - 1, range(len(columns))
+    last = len(columns) - 1
+    every = range(len(columns))
     long = [n for n in every if n == last or widths[n] > SHORT]
     for lowest, numbers in (
         ([max(LEAST, word) for word in words], [last]),
@@ -208,7 +210,8 @@ def show_unconfirmed(found: RunDocument, why: str) -> None:
     """Print a run from the ledger, with everything that it would do, before the
     operator is asked to confirm it.
     """
-    out, plan = console(err=True), found.plan
+    out = console(err=True)
+    plan = found.plan
     lines = [
         f"Run {found.run} {why}. Any client of the ensemble may have written it.",
         f"  {plan.kind} on {plan.ensemble}, by {found.who}, at step {found.head} of {len(plan.steps)}",
@@ -230,7 +233,8 @@ def lines(text: Iterable[str]) -> None:
 def show_result(ended: Result) -> None:
     """Print how a run ended, what is in place now, and what to do next."""
     out = console(err=ended.exit_code != 0)
-    headline, members = ended.headline, ended.stands.partition("{")[2]
+    headline = ended.headline
+    members = ended.stands.partition("{")[2]
     if ended.exit_code == 0 and ended.longest_pause_s:
         headline = f"{headline.rstrip('.')}. Longest write pause: {ended.longest_pause_s * 1000:.0f} ms."
     paragraph(out, headline, "", "  ", style="bold" if ended.exit_code else "green")

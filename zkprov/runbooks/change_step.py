@@ -37,11 +37,13 @@ class Changes:
     """The changes in one run of a runbook. Their plans are in `folder`, each under its id."""
 
     def __init__(self, runner: RunbookRunner, folder: Path) -> None:
-        self._runner, self._folder = runner, folder
+        self._runner = runner
+        self._folder = folder
 
     def plan(self, step: Step, number: int, *, kind: str) -> StepOutcome:
         """Make the plan, store it, and add it to the record."""
-        runner, verb = self._runner, self._runner.verbs[kind]
+        runner = self._runner
+        verb = self._runner.verbs[kind]
         values = {k: v for k, v in step.values.items() if k != "kind"}
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         part = self._folder / f".{os.getpid()}.plan.json"
@@ -102,7 +104,8 @@ class Changes:
         self, step: Step, plan: str, window: OpenWindow | None, since: float
     ) -> StepOutcome | WaitForWindow | None:
         """One attempt. None means that another one is necessary."""
-        runner, run = self._runner, self._run(plan)
+        runner = self._runner
+        run = self._run(plan)
         if run is not None and run.state is RunState.UNDONE and (run.ended or since) < since:
             run = None
         if run is not None and run.state not in OPEN_STATES:
@@ -112,7 +115,8 @@ class Changes:
         if why := self._too_late(plan, run, window):
             return WaitForWindow(why)
         ended = runner.child(self._words(step, plan, run, window))
-        resumed, run = run is not None, self._run(plan)
+        resumed = run is not None
+        run = self._run(plan)
         if ended.exit_code == 0 and run is not None and run.state is not RunState.DONE:
             said = f"run {plan} was ended by another operator or command: {run.state}"
             return StepOutcome(Outcome.FAILED, 4, said, 4)
@@ -135,7 +139,8 @@ class Changes:
             self._runner.say(f"   {label}  {text}")
 
     def _words(self, step: Step, plan: str, run: Run | None, window: OpenWindow | None) -> list[str]:
-        runner, sources = self._runner, source_options(step)
+        runner = self._runner
+        sources = source_options(step)
         until = ["--until", rfc3339(window.closes.timestamp())] if window is not None else []
         if run is not None:
             return ["resume", *runner.target, "--output", "json", *sources, *until, "--run", plan]

@@ -81,7 +81,10 @@ def runbook(text: Text, verbs: Mapping[str, Verb], now: datetime, given: Mapping
 
 class _Reader:
     def __init__(self, text: Text, verbs: Mapping[str, Verb], now: datetime, given: Mapping[str, str]) -> None:
-        self._text, self._verbs, self._now, self._given = text, verbs, now, given
+        self._text = text
+        self._verbs = verbs
+        self._now = now
+        self._given = given
         self._schema = schema.runbook_schema(verbs)
         self._wrong: list[BadInput] = []
         self._parameters: dict[str, str] = {}
@@ -108,7 +111,8 @@ class _Reader:
             self._say("not the name of a group", ("ensemble",), "name a group of the inventory, or leave it out")
             ensemble = ""
         self._parameters = self._read_parameters(top.get("parameters"))
-        window, freezes = self._window(top.get("window")), self._freezes(top.get("freeze"))
+        window = self._window(top.get("window"))
+        freezes = self._freezes(top.get("freeze"))
         notify = self._notify(top["notify"], ("notify",)) if "notify" in top else None
         self._read_steps(top.get("steps"))
         if window is not None and not self._wrong:
@@ -268,7 +272,8 @@ class _Reader:
         given = self._mapping(said, path, schema.CONDITION)
         if given is None:
             return None
-        step, before = given.get("step"), [s.name for s in self._steps]
+        step = given.get("step")
+        before = [s.name for s in self._steps]
         if step not in before:
             what = f"{step!r} is not an earlier step"
             self._say(what, (*path, "step"), f"earlier steps: {', '.join(before) or 'none'}")
@@ -336,7 +341,8 @@ class _Reader:
 
     def _say(self, problem: str, path: tuple[str | int, ...], remedy: str) -> None:
         # without a blank after `webhook:`, the address is part of a key
-        problem, place = without_addresses(problem), without_addresses(self._text.place(*path))
+        problem = without_addresses(problem)
+        place = without_addresses(self._text.place(*path))
         self._wrong.append(BadInput(problem, place=place, remedy=remedy))
 
     def _mapping(self, said: Any, path: tuple[str | int, ...], of: schema.Schema) -> dict[str, Any] | None:

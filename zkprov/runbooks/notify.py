@@ -52,7 +52,9 @@ class Notifications:
     def __init__(
         self, journal: Journal | None, clock: Clock, stop: threading.Event, say: Callable[[str], None]
     ) -> None:
-        self._clock, self._stop, self._say = clock, stop, say
+        self._clock = clock
+        self._stop = stop
+        self._say = say
         self._stored = JournalOutbox(journal, self._warn) if journal else None
         self._sender = Sender(self._stored or Outbox(), clock, self._warn)
         self._has_told = False
@@ -121,7 +123,8 @@ def _owner(runbook: str, ensemble: str, inventory: str) -> str:
 SCHEDULED = "scheduled"
 REMIND_S = 20 * 3600.0
 """How long the same problem is not notified again: once a night, although a timer calls every five minutes."""
-HOUR_S, FIRST_S = 3600.0, 300.0
+HOUR_S = 3600.0
+FIRST_S = 300.0
 
 
 class AlreadyNotified(Exception):
@@ -157,7 +160,10 @@ class Scheduled:
     def __init__(
         self, file: Path, clock: Clock, say: Callable[[str], None], complete: Callable[[str], str] = str
     ) -> None:
-        self.file, self._clock, self._say, self._complete = file, clock, say, complete
+        self.file = file
+        self._clock = clock
+        self._say = say
+        self._complete = complete
         self.book: Runbook | None = None
         self.read: Inventory | None = None
 
@@ -166,15 +172,18 @@ class Scheduled:
 
     def note_start(self, records: Records) -> None:
         """Record the receiver, and that nothing kept the runbook from running."""
-        known, stored = self._update(ScheduledFile()), self._stored(records)
+        known = self._update(ScheduledFile())
+        stored = self._stored(records)
         if known != self._load(records) or stored.notify is not None:
             self._keep(records, known)
         self._notifications(records.journal).readdress(known.notify, known.runbook, known.ensemble, known.inventory)
 
     def notify_blocked(self, records: Records, wrong: Exception) -> bool:
         """Notify of `wrong`. Returns False if the same problem was notified recently."""
-        stored, now = self._load(records), self._clock.now()
-        known, said = self._update(stored), re.sub("[0-9]+", "#", str(wrong))
+        stored = self._load(records)
+        now = self._clock.now()
+        known = self._update(stored)
+        said = re.sub("[0-9]+", "#", str(wrong))
         if stored.said == said and now - stored.at < REMIND_S:
             return False
         if known.notify is None and known.sealed:
@@ -217,7 +226,8 @@ class Scheduled:
 
     def _update(self, stored: ScheduledFile) -> ScheduledFile:
         """The values from the file as it is now. If it cannot be read, the stored ones."""
-        book, read = self.book, self.read
+        book = self.book
+        read = self.read
         if book is None:
             return stored
         place = (read.ensemble, read.path) if read else (book.ensemble or stored.ensemble, stored.inventory)
@@ -230,7 +240,8 @@ class Scheduled:
     def _record(self, known: ScheduledFile, wrong: Exception) -> RunbookRecord:
         """The record of a run that never began."""
         steps = tuple(StepRecord(s.name, s.verb) for s in self.book.steps) if self.book else ()
-        now, code = self._clock.now(), int(getattr(wrong, "exit_code", 1))
+        now = self._clock.now()
+        code = int(getattr(wrong, "exit_code", 1))
         return RunbookRecord(
             secrets.token_hex(6), known.runbook, str(self.file), known.ensemble, known.inventory, "", operator_name(None),
             now, steps, State.FAILED, now, code, why=str(wrong),

@@ -52,7 +52,8 @@ class JournalOutbox(Outbox):
 
     def __init__(self, journal: Journal, warn: Callable[[str], None]) -> None:
         super().__init__()
-        self._journal, self._warn = journal, warn
+        self._journal = journal
+        self._warn = warn
         self._removed: set[str] = set()
         """Keys that must not be sent again, even if the journal could not delete them."""
 

@@ -13,7 +13,8 @@ from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import BadInput
 
 FORMAT = 1
-KIND, APPROVAL = "runbook", "approval"
+KIND = "runbook"
+APPROVAL = "approval"
 
 
 class State(StrEnum):

@@ -211,14 +211,16 @@ class RunbookRunner:
             # a scheduled runbook begins only once in each window
             self.record = record = msgspec.structs.replace(record, window=opens, windows=record.windows + 1)
         number = record.position
-        step, before = self.book.steps[number], record.steps[number]
+        step = self.book.steps[number]
+        before = record.steps[number]
         if step.when is not None and before.outcome is Outcome.PENDING and not step.when.holds(record):
             self.say(f"{number + 1:>2} {step.name}: skipped, because its condition is not met")
             self._save(record.with_step(number, outcome=Outcome.SKIPPED))
             return StepOutcome(Outcome.SKIPPED)
         divisible = self.verbs[step.verb].kind is Kind.CHANGE or step.verb in ("approve", "apply")
         if window is not None and not divisible:
-            takes, left = self.takes_s(step), (window.closes - self.now()).total_seconds()
+            takes = self.takes_s(step)
+            left = (window.closes - self.now()).total_seconds()
             if takes > left:
                 why = f"{step.name} takes {duration_text(takes)}, but only {duration_text(max(0.0, left))} remain"
                 return WaitForWindow(why)

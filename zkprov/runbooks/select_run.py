@@ -54,7 +54,9 @@ def choose_run(runner: RunbookRunner, file: Path, read: Inventory, call: Call) -
     Raises `BusyError` outside a window, `UnfinishedChange` instead of beginning a run that could change
     nothing, and `StaleError` if the steps have changed since an unfinished run began.
     """
-    book, records, now = runner.book, runner.records, runner.clock.now()
+    book = runner.book
+    records = runner.records
+    now = runner.clock.now()
     if call.scheduled:
         has_window(book)
     last = next(iter(records.of(book.name, read.ensemble, read.path)), None)
@@ -119,7 +121,8 @@ def _check_no_unfinished_change(runner: RunbookRunner, file: Path, failed: Runbo
         return
     if (changed := changed_since(runner, file, failed)) is not None:
         raise changed
-    at, plan = failed.shown_position, changes[0]
+    at = failed.shown_position
+    plan = changes[0]
     where = f"step {at} ({failed.steps[at - 1].name})"
     remedy = [
         f"fix the cause, then: {_run_command(runner, file, '--retry')}",
@@ -290,7 +293,8 @@ def schedule_steps(
     parts, and a part begins only if it ends before the window closes. Without `windows`, each
     step follows the last one at once.
     """
-    at, planned = now, list[PlannedStep]()
+    at = now
+    planned = list[PlannedStep]()
     if windows is None:
         for name, takes_s, _ in steps:
             planned.append(PlannedStep(name, 0, at, at + timedelta(seconds=takes_s)))

@@ -17,7 +17,8 @@ from zkprov.runbooks.receivers import WORDS, receiver_in
 Value = str | int | float | bool | list[Any]
 Problem = tuple[str, str, str]
 """(key, what is wrong, remedy)"""
-UNMEASURED_S, CHANGE_S = 10.0, 600.0
+UNMEASURED_S = 10.0
+CHANGE_S = 600.0
 DEFAULT_APPROVAL_S = 86400.0
 DEFAULT_PROBE_S = 60.0
 

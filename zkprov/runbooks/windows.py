@@ -78,7 +78,8 @@ def rule_of(window: Window, after: datetime | None = None) -> rrule | None:
         raise ValueError("it must be one RRULE, like FREQ=WEEKLY;BYDAY=SA")
     if int(parts.get("INTERVAL", 1)) < 1:
         raise ValueError("INTERVAL must be 1 or more")
-    start, step_s = window.start, STEADY.get(parts["FREQ"])
+    start = window.start
+    step_s = STEADY.get(parts["FREQ"])
     by = {k for k in parts if k.startswith("BY")}
     if step_s is not None and by:
         raise ValueError(f"FREQ={parts['FREQ']} allows only INTERVAL, COUNT and UNTIL")
@@ -103,7 +104,8 @@ def begins(window: Window, after: datetime) -> Iterator[datetime]:
     """When the window opens, from `after` on, in order and without repetitions, up to `HORIZON`."""
     zone = ZoneInfo(window.zone)
     # Start a day earlier. A rule uses local times, and when clocks change, their order is not that of the instants.
-    earliest, latest = after.astimezone(zone) - timedelta(days=1), after + HORIZON
+    earliest = after.astimezone(zone) - timedelta(days=1)
+    latest = after + HORIZON
     rule = rule_of(window, earliest)
     first = window.start.replace(tzinfo=zone)
     last: datetime | None = None
@@ -156,6 +158,7 @@ def overlap(window: Window) -> tuple[datetime, datetime] | None:
 
 
 def _frozen(freeze: Freeze, zone: str) -> tuple[datetime, datetime]:
-    days, midnight = (freeze.first, freeze.last + timedelta(days=1)), time(tzinfo=ZoneInfo(zone))
+    days = (freeze.first, freeze.last + timedelta(days=1))
+    midnight = time(tzinfo=ZoneInfo(zone))
     first, last = (datetime.combine(day, midnight).astimezone(UTC) for day in days)
     return first, last

@@ -44,7 +44,10 @@ class Text:
     """
 
     def __init__(self, name: str, value: Any, lines: dict[Path_, int], digest: str = "") -> None:
-        self.name, self.value, self._lines, self.digest = name, value, lines, digest
+        self.name = name
+        self.value = value
+        self._lines = lines
+        self.digest = digest
         self.with_blanks: Text | None = None
         """The other reading of a file with no-break spaces, in case this one is not a valid runbook."""
 

@@ -11,7 +11,8 @@ INT = struct.Struct(">i")
 
 def acl_of(vector: bytes) -> Acl:
     """Decode an ACL. Raises ValueError for damaged bytes."""
-    rights, at = [], 4
+    rights = []
+    at = 4
     try:
         count = INT.unpack_from(vector)[0]
         for _ in range(max(count, 0)):
@@ -28,7 +29,8 @@ def vector_of(acl: Acl) -> bytes:
     """Encode an ACL as ZooKeeper does."""
     parts = [INT.pack(len(acl))]
     for right in acl:
-        scheme, name = right.who.scheme.encode(), right.who.id.encode()
+        scheme = right.who.scheme.encode()
+        name = right.who.id.encode()
         parts += [INT.pack(right.perms), INT.pack(len(scheme)), scheme, INT.pack(len(name)), name]
     return b"".join(parts)
 

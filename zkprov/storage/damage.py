@@ -24,4 +24,5 @@ class DamagedData(ValueError):
 
     def __init__(self, what: str, offset: int = 0) -> None:
         super().__init__(what)
-        self.what, self.offset = what, offset
+        self.what = what
+        self.offset = offset

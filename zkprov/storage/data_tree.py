@@ -191,7 +191,8 @@ class Tree:
             self._remove(path, txn.zxid)
 
     def change(self, change: Change, zxid: int, time: int) -> None:
-        kind, path = change.kind, change.path
+        kind = change.kind
+        path = change.path
         if path == b"/":
             path = b""  # clients call the root `/`
         if kind == "set":

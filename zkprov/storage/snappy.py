@@ -58,11 +58,13 @@ def plain(block: bytes) -> bytes:
             at += length
             continue
         if tag & 3 == 1:
-            length, back = (tag >> 2 & 7) + 4, (tag >> 5) << 8 | block[at]
+            length = (tag >> 2 & 7) + 4
+            back = (tag >> 5) << 8 | block[at]
             at += 1
         else:
             width = 2 if tag & 3 == 2 else 4
-            length, back = (tag >> 2) + 1, int.from_bytes(block[at : at + width], "little")
+            length = (tag >> 2) + 1
+            back = int.from_bytes(block[at : at + width], "little")
             at += width
         if not 0 < back <= len(out) or len(out) > size:
             raise DamagedData("a Snappy block with a reference to before its beginning")

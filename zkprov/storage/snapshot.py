@@ -11,7 +11,8 @@ from zkprov.storage import snappy
 from zkprov.storage.damage import DamagedData
 
 FILE = struct.Struct(">4siq")
-INT, LONG = struct.Struct(">i"), struct.Struct(">q")
+INT = struct.Struct(">i")
+LONG = struct.Struct(">q")
 STAT = 68
 """Bytes of a znode after its data.
 
@@ -40,7 +41,8 @@ class Source:
         self.buffer = b""
         self.at = 0
         self.base = 0
-        self._sum, self._summed = 1, 0
+        self._sum = 1
+        self._summed = 0
 
     def need(self, count: int) -> int:
         """Position in `buffer` of the next `count` bytes. Raises `DamagedData` if there are fewer."""
@@ -48,7 +50,8 @@ class Source:
             if not 0 <= count <= MOST:
                 raise DamagedData(f"a length of {count} bytes", self.base + self.at)
             self._summed_up()
-            parts, have = [self.buffer[self.at :]], len(self.buffer) - self.at
+            parts = [self.buffer[self.at :]]
+            have = len(self.buffer) - self.at
             self.base += self.at
             while have < count:
                 more = self._chunk()
@@ -56,7 +59,9 @@ class Source:
                     raise DamagedData("cut off", self.base)
                 parts.append(more)
                 have += len(more)
-            self.buffer, self.at, self._summed = b"".join(parts), 0, 0
+            self.buffer = b"".join(parts)
+            self.at = 0
+            self._summed = 0
         return self.at
 
     def _summed_up(self) -> None:
@@ -142,7 +147,9 @@ class Snapshot:
 
     def nodes(self) -> Iterator[Node]:
         """Every znode, first the root with an empty path. Verifies the checksums at the end."""
-        source, unpack, long = self._source, INT.unpack_from, LONG.unpack_from
+        source = self._source
+        unpack = INT.unpack_from
+        long = LONG.unpack_from
         need = source.need
         while True:
             at = need(4)
@@ -169,7 +176,8 @@ class Snapshot:
         source = self._source
         self._seal()
         if not source.ended():
-            zxid, version = source.long(), source.number()
+            zxid = source.long()
+            version = source.number()
             if version < 2:
                 text = source.piece()
                 self.digest = (zxid, version, int(text, 16) if text else 0)
@@ -182,8 +190,10 @@ class Snapshot:
 
     def _seal(self) -> None:
         source = self._source
-        ours, at = source.checksum(), source.base + source.at
-        stored, mark = source.long(), source.piece()
+        ours = source.checksum()
+        at = source.base + source.at
+        stored = source.long()
+        mark = source.piece()
         if stored != ours or mark != b"/":
             raise DamagedData(f"its checksum is {ours:#x}, not {stored:#x}", at)
 
@@ -200,7 +210,8 @@ def plain_chunks(stream: BinaryIO, name: str) -> Callable[[], bytes]:
 
 class _Gunzip:
     def __init__(self, stream: BinaryIO) -> None:
-        self._stream, self._zip = stream, zlib.decompressobj(31)
+        self._stream = stream
+        self._zip = zlib.decompressobj(31)
         self._rest = b""
 
     def __call__(self) -> bytes:

@@ -13,7 +13,9 @@ from zkprov.storage.damage import DamagedData
 HEADER = struct.Struct(">qiqqi")
 OPEN = vector_of((Right(ANYONE, ALL),))
 """The ACL of nearly every znode: all rights for everyone."""
-INT, LONG, DIGEST = struct.Struct(">i"), struct.Struct(">q"), struct.Struct(">iq")
+INT = struct.Struct(">i")
+LONG = struct.Struct(">q")
+DIGEST = struct.Struct(">iq")
 _unpack_int = INT.unpack_from
 MOST_DEEP = 4
 """How deep multis may be nested. ZooKeeper writes none inside another."""
@@ -28,9 +30,20 @@ TTL_MARK = -(1 << 56)
 MOST_TTL = (1 << 40) - 1
 
 # ZooDefs.OpCode
-CREATE, DELETE, SET, SET_ACL, CHECK, MULTI = 1, 2, 5, 7, 13, 14
-CREATE2, RECONFIG, CREATE_CONTAINER, DELETE_CONTAINER, CREATE_TTL = 15, 16, 19, 20, 21
-CREATE_SESSION, CLOSE_SESSION, ERROR = -10, -11, -1
+CREATE = 1
+DELETE = 2
+SET = 5
+SET_ACL = 7
+CHECK = 13
+MULTI = 14
+CREATE2 = 15
+RECONFIG = 16
+CREATE_CONTAINER = 19
+DELETE_CONTAINER = 20
+CREATE_TTL = 21
+CREATE_SESSION = -10
+CLOSE_SESSION = -11
+ERROR = -1
 NAMES = {
     CREATE: "create", DELETE: "delete", SET: "set", SET_ACL: "acl", CHECK: "check", MULTI: "multi", CREATE2: "create",
     RECONFIG: "reconfig", CREATE_CONTAINER: "create", DELETE_CONTAINER: "delete", CREATE_TTL: "create",
@@ -140,9 +153,12 @@ def _record(b: bytes, at: int, end: int, kind: int, session: int, depth: int) ->
             # 3.3 wrote no cversion
             parent, at = (_int(b, at + 1, end), at + 5) if at + 5 <= end else (-1, at + 1)
         else:
-            parent, owner, at = _int(b, at, end), CONTAINER, at + 4
+            parent = _int(b, at, end)
+            owner = CONTAINER
+            at = at + 4
             if kind == CREATE_TTL:
-                owner, at = TTL_MARK | (LONG.unpack_from(b, at)[0] & MOST_TTL), at + 8
+                owner = TTL_MARK | (LONG.unpack_from(b, at)[0] & MOST_TTL)
+                at = at + 8
         return (Change("create", path, data, parent, acl, owner),), (), at
     if kind in (SET, RECONFIG):
         path, at = _text(b, at, end)
@@ -172,7 +188,8 @@ def _close(b: bytes, at: int, end: int) -> Parsed:
     # digest here
     if end - at < 4:
         return (), (), at
-    began, paths = at, []
+    began = at
+    paths = []
     count = _int(b, at, end)
     at += 4
     try:

@@ -60,7 +60,8 @@ def differences(here: Tree, there: Tree) -> Iterator[Difference]:
     found += [p for p in there if p not in here and not is_own_path(p)]
     found.sort()
     for path in found:
-        one, other = here.get(path), there.get(path)
+        one = here.get(path)
+        other = there.get(path)
         if one is None or other is None:
             yield Difference(path, Side.HERE if other is None else Side.THERE, (), one, other)
         elif what := differs(one, other):

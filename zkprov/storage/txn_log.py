@@ -37,7 +37,10 @@ def records(stream: BinaryIO, place: str, size: int, flawed: Callable[[Flaw], No
         flawed(Flaw(place, 0, "this is not a ZooKeeper transaction log"))
         return
     at = FILE.size
-    read, unpack, adler, most = stream.read, RECORD.unpack, zlib.adler32, min(size, MOST)
+    read = stream.read
+    unpack = RECORD.unpack
+    adler = zlib.adler32
+    most = min(size, MOST)
     while True:
         head = read(12)
         if len(head) < 12:

@@ -83,7 +83,8 @@ def run(
     except (OSError, ValueError) as wrong:
         logged.end(wrong)
         return ProgramResult(127, said=f"cannot be started: {getattr(wrong, 'strerror', None) or wrong}")
-    output, said = bytearray(), bytearray()
+    output = bytearray()
+    said = bytearray()
     readers = [
         threading.Thread(target=_read, args=(process.stdout, output, None), daemon=True),
         threading.Thread(
@@ -121,7 +122,9 @@ def _await(
     whole: bool,
     meanwhile: Callable[[], None],
 ) -> bool:
-    began, asked, late = time.monotonic(), None, False
+    began = time.monotonic()
+    asked = None
+    late = False
     while True:
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(POLL_S)

@@ -32,7 +32,8 @@ class SimulatedClient:
     """`auth`: the scheme and the credential with which it has authenticated."""
 
     def __init__(self, process: Process, endpoints: Sequence[HostPort], auth: tuple[str, str] | None = None) -> None:
-        self._process, self._auth = process, auth
+        self._process = process
+        self._auth = auth
         self.session = Session(process, endpoints)
         self.default_acl: Sequence[ACL] | None = None
 
@@ -169,7 +170,8 @@ class Transaction:
 
     def _carry_out(self, before: Tree, stamp: Stamp) -> tuple[Tree, list[Any]]:
         """As in kazoo, an error is not raised. The results say which change has caused it."""
-        tree, results = before, list[Any]()
+        tree = before
+        results = list[Any]()
         for number, (_, change) in enumerate(self._changes):
             try:
                 tree, result = change(tree, stamp)

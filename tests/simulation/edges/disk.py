@@ -23,7 +23,8 @@ from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import DataDirFacts, StoreFile
 
-FREE_BYTES, DISK_BYTES = 80 << 30, 100 << 30
+FREE_BYTES = 80 << 30
+DISK_BYTES = 100 << 30
 
 
 class MemoryFiles:

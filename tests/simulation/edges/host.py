@@ -24,11 +24,13 @@ class SimulatedHost:
     """Each act is one program on the machine: it happens completely or not at all."""
 
     def __init__(self, process: Process, host: InventoryHost) -> None:
-        self.host, self.name = host, host.name
+        self.host = host
+        self.name = host.name
         self.fence_file = f"{control_dir(host)}/run"
         self._world = process.world
         connection = HostConnection(process, host.name)
-        self._act, self._read = connection.act, connection.read
+        self._act = connection.act
+        self._read = connection.read
         self._run_hook = connection.run_hook
         self._holder = Holder()
         self._is_ready_to_stop = False
@@ -202,5 +204,6 @@ class SimulatedHost:
             raise NotImplementedError(f"the backup act {act} is not simulated")
         takes_s = PROGRAM_S
         if act == "copy" and given["data"]:
-            self._holder, takes_s = Holder(given["run"]), PLAYBOOK_S
+            self._holder = Holder(given["run"])
+            takes_s = PLAYBOOK_S
         return self._act(f"backup-{act}", partial(host_backups.CHANGING[act], **given), takes_s=takes_s)

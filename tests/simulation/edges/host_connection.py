@@ -36,7 +36,8 @@ class HostConnection:
     """
 
     def __init__(self, process: Process, name: str) -> None:
-        self._process, self._name = process, name
+        self._process = process
+        self._name = name
 
     def read(self, program: Callable[..., T], *arguments: object) -> T:
         """Runs a program that changes nothing."""

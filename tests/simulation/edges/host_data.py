@@ -58,7 +58,8 @@ def set_aside(machine: Machine, label: str) -> str:
 
 
 def mark_disk(machine: Machine, world: World) -> str:
-    host, files = machine.host, machine.files
+    host = machine.host
+    files = machine.files
     disk, note = (f"{host.data_dir}/{name}" for name in (disk_mark.DISK, disk_mark.NOTE))
     copies = [f"{folder}/version-2/{disk_mark.COPY}" for folder in (host.data_dir, host.data_log_dir)]
     mark = files.get(disk)
@@ -78,7 +79,8 @@ def last_logged(data: Data) -> int | None:
 
 def log_names(data: Data) -> tuple[int, ...]:
     """The zxids in the names of the logs, rising. A log begins after the snapshot, and another with each later epoch."""
-    snapshot, begins = data.snapshot or 0, []
+    snapshot = data.snapshot or 0
+    begins = []
     step: Transaction | None = data.last
     while step is not None and step.zxid > snapshot:
         epoch_begins = step.epoch << 32

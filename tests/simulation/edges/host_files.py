@@ -57,7 +57,8 @@ def read_zoo_cfg(machine: Machine) -> str:
 
 
 def edit_zoo_cfg(machine: Machine, world: World, holder: Holder, settings: Mapping[str, str]) -> bool:
-    path, before = machine.host.zoo_cfg, read_zoo_cfg(machine)
+    path = machine.host.zoo_cfg
+    before = read_zoo_cfg(machine)
     after = with_settings(before.encode(CHARSET), settings, path).decode(CHARSET)
     if after != before:
         _keep_and_write(machine, world, holder, {path: after})

@@ -32,7 +32,8 @@ def starts_current(machine: Machine) -> bool:
 
 def check_switchable(machine: Machine) -> None:
     if not starts_current(machine):
-        unit, folder = machine.host.unit, machine.host.install_dir
+        unit = machine.host.unit
+        folder = machine.host.install_dir
         text = f"{unit}.service does not start the release in {folder}/current, so zkprov cannot switch it"
         remedy = "correct zkprov_unit or zkprov_install_dir; otherwise zkprov adopt changes the unit"
         raise Problem("fixed", text, remedy)
@@ -122,7 +123,8 @@ def take_layout(machine: Machine, holder: Holder, release: str) -> None:
 
 def confirm_layout(machine: Machine, holder: Holder) -> None:
     check_fence(machine, holder)
-    host, server = machine.host, machine.server
+    host = machine.host
+    server = machine.server
     if server is None or server.release != linked_release(machine):
         remedy = f"see how it starts the server: systemctl cat {host.unit}"
         raise Problem("unhealthy", f"{host.unit}.service has not started {host.install_dir}/current", remedy)

@@ -50,8 +50,10 @@ def jvm(machine: Machine) -> Jvm:
 
 
 def capacity(machine: Machine) -> HostCapacity:
-    host, is_foreign = machine.host, has_foreign_unit(machine)
-    unit, in_file = machine.files.get(unit_path(host)), machine.files.get(place_of(host, "jvm_flags"))
+    host = machine.host
+    is_foreign = has_foreign_unit(machine)
+    unit = machine.files.get(unit_path(host))
+    in_file = machine.files.get(place_of(host, "jvm_flags"))
     return HostCapacity(
         running=machine.server.flags if machine.server else None,
         reads_file=machine.server is not None and "jvm_flags" in (unit or ""),
@@ -66,7 +68,8 @@ def capacity(machine: Machine) -> HostCapacity:
 
 def next_start(machine: Machine, change: StartChange) -> StartFacts:
     """`machine.start_fails` is a cause that zkprov cannot see before the start."""
-    host, server = machine.host, machine.server
+    host = machine.host
+    server = machine.server
     if unit_path(host) not in machine.files and not change.new_unit:
         return StartFacts((Obstacle(StartPart.STARTER, f"there is no unit {host.unit}.service"),))
     release = change.release or machine.release

@@ -42,7 +42,8 @@ def take(
     meanwhile: Callable[[str, float], None],
 ) -> HeldLock:
     """Raises like the real one."""
-    world, prefix = process.world, f"{process.random.getrandbits(128):032x}__lock__"
+    world = process.world
+    prefix = f"{process.random.getrandbits(128):032x}__lock__"
     deadline = world.now + wait_s
     while not stop.is_set():
         if world.now > deadline + PATIENCE_S:

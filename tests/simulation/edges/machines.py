@@ -45,7 +45,8 @@ class SimulatedMachines:
     last_opened = (0.0, 0.0)
 
     def __init__(self, process: Process) -> None:
-        self._process, self._world = process, process.world
+        self._process = process
+        self._world = process.world
 
     @property
     def connections(self) -> NoReturn:

@@ -39,7 +39,8 @@ class SimulatedServers:
     """The servers as one process reaches them. The world's clients write, but have no sessions and run no Kafka."""
 
     def __init__(self, process: Process) -> None:
-        self._process, self._world = process, process.world
+        self._process = process
+        self._world = process.world
         self._surveyor = Surveyor(process)
         self._keyrings: dict[SimulatedClient, Keyring] = {}
         """Each client that was connected, with its keyring."""
@@ -73,7 +74,8 @@ class SimulatedServers:
         return False
 
     def read_znode(self, at: HostPort, path: str, timeout_s: float) -> Fact[bytes]:
-        source, tree = f"{path}@{at}", self._tree_at(at, timeout_s)
+        source = f"{path}@{at}"
+        tree = self._tree_at(at, timeout_s)
         if tree.value is None:
             return Fact(source, tree.outcome)
         znode = tree.value.get(path)
@@ -90,7 +92,8 @@ class SimulatedServers:
     def _tree_at(self, at: HostPort, timeout_s: float) -> Fact[Tree]:
         """What a client reads there. A silent server takes the whole timeout."""
         self._process.check_alive()
-        machine, server = self._world.machine_at(at.host), self._world.server_at(at)
+        machine = self._world.machine_at(at.host)
+        server = self._world.server_at(at)
         if machine is None or not machine.answers or (server is not None and server.frozen):
             self._process.spend(timeout_s)
             return Fact(str(at), Outcome.TIMEOUT)

@@ -36,7 +36,9 @@ class Call:
     """
 
     def __init__(self, session: Session, read: Read | None = None, change: Change | Reconfig | None = None) -> None:
-        self._session, self.read, self.change = session, read, change
+        self._session = session
+        self.read = read
+        self.change = change
         self.reply: Reply | None = None
         self.zxid = 0
         self.is_answered = False
@@ -44,7 +46,9 @@ class Call:
         self.exception: Exception | None = None
 
     def answer(self, value: Any = None, exception: Exception | None = None) -> None:
-        self.is_answered, self.value, self.exception = True, value, exception
+        self.is_answered = True
+        self.value = value
+        self.exception = exception
 
     def ready(self) -> bool:
         self._session.process.check_alive()
@@ -53,7 +57,8 @@ class Call:
         return self.is_answered
 
     def wait(self, timeout: float | None = None) -> bool:
-        process, world = self._session.process, self._session.process.world
+        process = self._session.process
+        world = self._session.process.world
         end = world.now + (FOREVER_S if timeout is None else timeout)
         while not self.ready() and world.now < end:
             process.spend(max(0.0, min(world.next_event_at - world.now, LATEST_S)))
@@ -77,7 +82,8 @@ class Session:
     """
 
     def __init__(self, process: Process, endpoints: Sequence[HostPort]) -> None:
-        self.process, self._world = process, process.world
+        self.process = process
+        self._world = process.world
         self.endpoints = tuple(endpoints)
         self.id = 0
         self.server: Server | None = None
@@ -116,7 +122,8 @@ class Session:
 
     def drop(self) -> None:
         """Ends the connection. Changes that were sent may still be carried out."""
-        self.server, self._silent_since = None, inf
+        self.server = None
+        self._silent_since = inf
         self._fail_calls(ConnectionLoss)
 
     def close(self) -> None:
@@ -130,7 +137,8 @@ class Session:
     def _abandon(self) -> None:
         if self._is_closed:
             return
-        self._is_closed, self.server = True, None
+        self._is_closed = True
+        self.server = None
         self._world.cancel(self._retry)
         self._fail_calls(ConnectionClosedError)
         has_znodes = any(m.data and m.data.last.tree.has_znodes_of(self.id) for m in self._world.machines.values())
@@ -199,14 +207,16 @@ class Session:
             return
         server = self.process.random.choice(usable)
         if self._world.now >= self._expires_at:
-            self.id, self._expires_at = 0, inf
+            self.id = 0
+            self._expires_at = inf
             self._fail_calls(SessionExpiredError)
         if not self.id:
             # opening a session is a write
             if self._world.submit(server, _change_nothing).state is not ReplyState.DONE:
                 return
             self.id = self.process.random.getrandbits(62) + 1
-        self.server, self._term = server, server.term
+        self.server = server
+        self._term = server.term
 
     def _watch_expiry(self) -> None:
         """Only a leader expires sessions, and a new leader gives each of them its whole timeout again."""

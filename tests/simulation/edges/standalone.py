@@ -17,7 +17,8 @@ from zkprov.remote.server_files import POINTER
 
 class SimulatedStandalone:
     def __init__(self, process: Process, host: InventoryHost) -> None:
-        self._host, self._connection = host, HostConnection(process, host.name)
+        self._host = host
+        self._connection = HostConnection(process, host.name)
 
     def try_ports(self, *, on_all: bool) -> QuorumPorts:
         return self._connection.read(_try_ports, self._host, on_all)
@@ -41,7 +42,8 @@ def _try_ports(machine: Machine, host: InventoryHost, on_all: bool) -> QuorumPor
 
 def _write_myid(machine: Machine, holder: Holder, server: int) -> None:
     check_fence(machine, holder)
-    files, path = machine.files, f"{machine.host.data_dir}/myid"
+    files = machine.files
+    path = f"{machine.host.data_dir}/myid"
     if files.get(path, "").strip() == str(server):
         return
     if path in files:
@@ -51,7 +53,8 @@ def _write_myid(machine: Machine, holder: Holder, server: int) -> None:
 
 def _restore_myid(machine: Machine, holder: Holder, server: int) -> None:
     check_fence(machine, holder)
-    files, path = machine.files, f"{machine.host.data_dir}/myid"
+    files = machine.files
+    path = f"{machine.host.data_dir}/myid"
     former = files.pop(f"{path}.before-{holder.run}", None)
     if former is not None:
         files[path] = former
@@ -61,7 +64,8 @@ def _restore_myid(machine: Machine, holder: Holder, server: int) -> None:
 
 def _forget_dynamic_config(machine: Machine, holder: Holder) -> None:
     check_fence(machine, holder)
-    path, text = machine.host.zoo_cfg, read_zoo_cfg(machine)
+    path = machine.host.zoo_cfg
+    text = read_zoo_cfg(machine)
     named = scan_zoo_cfg(text, path).dynamic_config_file or ""
     machine.files[path] = POINTER.sub(b"", text.encode()).decode()
     machine.files.pop(next_path(machine), None)

@@ -42,7 +42,8 @@ class Surveyor:
     """Takes the surveys of one process. Like the real one, it keeps a session with each server between them."""
 
     def __init__(self, process: Process) -> None:
-        self._process, self._world = process, process.world
+        self._process = process
+        self._world = process.world
         self._sessions: dict[HostPort, tuple[Server, int]] = {}
 
     def survey(
@@ -57,7 +58,8 @@ class Surveyor:
     ) -> Survey:
         """All servers answer at the same moment. If one is silent, the survey then waits for its deadline."""
         self._process.check_alive()
-        began, asked = self._world.now, merge(targets)
+        began = self._world.now
+        asked = merge(targets)
         if discover:
             asked += self._named_members(asked)
         in_session = {t.client for t in asked if want_sessions and t.client and self.opens_session(t.client, keep=True)}
@@ -93,7 +95,8 @@ class Surveyor:
 
     def _named_members(self, asked: Sequence[Target]) -> list[Target]:
         """The members that a serving target names, and that are no targets themselves."""
-        known, named = {target.client for target in asked}, []
+        known = {target.client for target in asked}
+        named = []
         servers = (self._answering(target.client) for target in asked if target.client)
         configs = {server.config: server.id for server in servers if server is not None and server.serves}
         for config, by in configs.items():
@@ -241,7 +244,8 @@ def _admin_answers(server: Server) -> dict[str, Any]:
     digests = Digests({zxid: digest + server.data.divergence for zxid, digest in logged})
     if server.is_standalone:
         return {"zabstate": Outcome.NOT_SERVING, "leader": Outcome.ABSENT, "hash": digests}
-    leader, zxid = server.leader, _zxid(server)
+    leader = server.leader
+    zxid = _zxid(server)
     assert leader is not None
     is_voting = server.id in server.config.voters
     return {

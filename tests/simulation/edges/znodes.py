@@ -63,7 +63,8 @@ def _read_ledger(tree: Tree) -> Any:
 
 
 def _answer(reading: Coroutine[Any, Any, Any]) -> Any:
-    loop, outer = _EagerLoop(), asyncio._get_running_loop()
+    loop = _EagerLoop()
+    outer = asyncio._get_running_loop()
     asyncio._set_running_loop(loop)
     try:
         return loop.create_task(reading).result()

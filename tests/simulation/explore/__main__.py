@@ -78,7 +78,8 @@ def _scenarios(kinds: Iterable[str]) -> list[Scenario]:
 
 def _do(jobs: Iterable[Job], processes: int) -> Findings:
     """Reports each finding at once. Ctrl-C ends it early, with what was found so far."""
-    findings, reported_at = Findings(), time.monotonic()
+    findings = Findings()
+    reported_at = time.monotonic()
     with (
         Pool(processes, initializer=signal.signal, initargs=(signal.SIGINT, signal.SIG_IGN)) as pool,
         suppress(KeyboardInterrupt),

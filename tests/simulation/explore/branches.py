@@ -134,7 +134,8 @@ class _Trunk(CheckedPlayer):
     def _become(self, branch: Branch, pipe: int) -> Trigger:
         # a collection would write to each page of memory, which must then be copied
         gc.freeze()
-        self._own, self._due = (branch, pipe), {}
+        self._own = (branch, pipe)
+        self._due = {}
         self._script.actions += branch.rest
         return branch.trigger
 

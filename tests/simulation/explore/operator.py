@@ -39,7 +39,8 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
     done: list[str] = []
     tried: set[tuple[Words, object]] = set()
     skipped_in: set[object] = set()
-    advice, is_repaired = _advice(last) if stage.is_as_last_seen else [], False
+    advice = _advice(last) if stage.is_as_last_seen else []
+    is_repaired = False
     while len(done) < MOST_COMMANDS:
         is_fresh_cut = _has_fresh_cut(stage)
         stage.wait(READING_S)
@@ -65,7 +66,8 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             stage.cause(Fault("repair"))
             done.append("(repair)")
             following = next((words for words in advice[advice.index(None) :] if words), None)
-            advice, is_repaired = [following] if following in (("resume",), ("abort",)) else [], True
+            advice = [following] if following in (("resume",), ("abort",)) else []
+            is_repaired = True
             continue
 
         is_first = (
@@ -164,7 +166,8 @@ def _is_all_well(stage: CheckedStage) -> bool:
 
 def _state(stage: CheckedStage) -> object:
     """What a command must change to count as progress. Versions and times are not part of it."""
-    world, entries = stage.world, truth.ledger(stage.world)
+    world = stage.world
+    entries = truth.ledger(stage.world)
     machines = tuple(
         (bool(m.server), bool(m.server and m.server.serves), bool(m.data), bool(m.fence), m.disabled, m.release)
         for m in world.machines.values()

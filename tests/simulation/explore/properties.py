@@ -53,7 +53,8 @@ HARM = frozenset({Promise.ONE_QUORUM, Promise.NO_LOST_WRITE, Promise.QUORUM_KEPT
 class Violation(Exception):
     def __init__(self, promise: Promise, detail: str = "") -> None:
         super().__init__(f"{promise}: {detail}" if detail else str(promise))
-        self.promise, self.detail = promise, detail
+        self.promise = promise
+        self.detail = detail
 
 
 class Moment(NamedTuple):
@@ -140,12 +141,15 @@ class CheckedStage(SimulatedStage):
             and not truth.open_run(world)
             and not truth.fenced_members(world)
         )
-        faults_before, commands_before, config_before = len(self.faults), self.commands, live_config(world)
+        faults_before = len(self.faults)
+        commands_before = self.commands
+        config_before = live_config(world)
         self.commands += 1
         self._write_off(words)
         self.faults_seen = faults_before
         watcher = _Watcher(self, words, listener)
-        on_disks, ends = acknowledged_on_disks(world) if words[0] in REPAIRS else {}, tuple(world.acknowledged)
+        on_disks = acknowledged_on_disks(world) if words[0] in REPAIRS else {}
+        ends = tuple(world.acknowledged)
         outcome = super().run(words, operator, watcher)
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends)
@@ -186,7 +190,8 @@ class CheckedStage(SimulatedStage):
 
     def after_act(self, act: str) -> bool:
         """Returns whether all promises hold."""
-        before, after = self._before, self._now()
+        before = self._before
+        after = self._now()
         purpose = self._purpose[0] if self._purpose else ""
         self.newcomers.note(founders=purpose in REPAIRS)
         if self._violation is None and (promise := self._broken_by(act, purpose, before, after)):
@@ -241,7 +246,8 @@ class CheckedStage(SimulatedStage):
 
     def _check_result(self, outcome: Outcome, operator: Operator, before: Members | None, acts: list[str]) -> None:
         """The exit code and the result must say what is really the case."""
-        world, result = self.world, outcome.result
+        world = self.world
+        result = outcome.result
         config = live_config(world)
         if result is None:
             if outcome.exit_code in (2, 3, 5, 6) and acts and outcome.name not in ("resume", "abort", *REPAIRS):
@@ -308,7 +314,9 @@ class _Watcher:
     """Lets the stage judge each act before the scenario's triggers get their turn. `acts`: those that are no records."""
 
     def __init__(self, stage: CheckedStage, words: Sequence[str], listener: Listener) -> None:
-        self._stage, self._words, self._listener = stage, words, listener
+        self._stage = stage
+        self._words = words
+        self._listener = listener
         self.times = [*listener.times, LONGEST_S]
         self.acts: list[str] = []
         self.was_interrupted = False

@@ -41,7 +41,8 @@ PICKS = st.tuples(st.integers(0, 6), st.integers(0, 6))
 class BrokenPromise(AssertionError):
     def __init__(self, scenario: tuple[str, ...], text: str) -> None:
         super().__init__("\n".join(("", *scenario, "----", text)))
-        self.scenario, self.text = scenario, text
+        self.scenario = scenario
+        self.text = text
 
 
 class Sequences(RuleBasedStateMachine):
@@ -96,7 +97,8 @@ class Sequences(RuleBasedStateMachine):
 
     def _play(self, picks: tuple[int, int], *templates: str) -> None:
         assert self._player is not None
-        player, names = self._player, self._names(picks)
+        player = self._player
+        names = self._names(picks)
         self._lines += [template.format(**names) for template in templates]
         try:
             player.do(parse(self._lines).actions[-1])

@@ -103,6 +103,7 @@ class Newcomers:
 
     @property
     def machines(self) -> list[Machine]:
-        config, now = live_config(self._world), self._world.now
+        config = live_config(self._world)
+        now = self._world.now
         young = (self._world.machines[name] for name, (_, since) in self._since.items() if now - since < NEWCOMER_S)
         return [machine for machine in young if config is not None and machine.host.id in config.voters]

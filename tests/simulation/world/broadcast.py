@@ -39,7 +39,8 @@ def broadcast(world: World, leader: Server) -> bool:
     """Carries out all requests that reach the leader. Returns whether a configuration has changed."""
     links = [link for link in leader.links if link.is_synced and passes(world, link)]
     for server in (leader, *(link.learner for link in links)):
-        requests, server.waiting = server.waiting, []
+        requests = server.waiting
+        server.waiting = []
         for request in requests:
             _propose(world, leader, request)
     _send_proposals(world, leader, links)
@@ -72,9 +73,11 @@ def _has_present_quorum(leader: Server, ids: set[int]) -> bool:
 
 def _propose(world: World, leader: Server, request: Request) -> None:
     """A request that fails is a transaction too."""
-    last, reply = leader.data.last, request.reply
+    last = leader.data.last
+    reply = request.reply
     zxid = max(last.zxid, leader.data.current_epoch << 32) + request.writes
-    tree, config = last.tree, None
+    tree = last.tree
+    config = None
     try:
         if isinstance(request.change, Reconfig):
             config = next_config(leader, request.change).at_version(zxid)
@@ -109,7 +112,8 @@ def _send_commits(leader: Server, links: list[Link]) -> None:
 
 def _commit_config(world: World, leader: Server, config: Members) -> None:
     """If the leader loses its vote or its address, it designates a successor, and all servers follow that one."""
-    was, own = leader.config.get(leader.id), config.get(leader.id)
+    was = leader.config.get(leader.id)
+    own = config.get(leader.id)
     learners = [link.learner for link in leader.links if link.is_synced and passes(world, link)]
     activate_config(leader, config)
     for learner in learners:

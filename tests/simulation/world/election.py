@@ -81,7 +81,9 @@ def _vote(server: Server) -> tuple[int, int, bool, int]:
 def _begin_epoch(world: World, leader: Server, followers: list[Server]) -> None:
     epoch = max(server.data.accepted_epoch for server in (leader, *followers)) + 1
     leader.data.accepted_epoch = 0 if leader.is_standalone else epoch
-    leader.leads, leader.phase, leader.is_designated = True, Phase.SYNCING, False
+    leader.leads = True
+    leader.phase = Phase.SYNCING
+    leader.is_designated = False
     leader.reign = world.random.getrandbits(48) + 1
     leader.applied = leader.data.last
     for follower in followers:

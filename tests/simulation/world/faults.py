@@ -86,7 +86,9 @@ def back_up(machine: Machine) -> DiskImage:
 def restore(world: World, machine: Machine, image: DiskImage) -> None:
     """The whole machine is restored from a backup, and starts."""
     world.stop(machine)
-    machine.files, machine.data, machine.disabled = dict(image.files), copy(image.data), image.disabled
+    machine.files = dict(image.files)
+    machine.data = copy(image.data)
+    machine.disabled = image.disabled
     if machine.host.zoo_cfg in machine.files:
         start(world, machine)
 
@@ -188,7 +190,8 @@ def clone(world: World, machines: Sequence[Machine]) -> None:
     """The second machine gets a copy of the first one's disk, as from a snapshot of a virtual machine. It is not started."""
     original, other = machines
     world.stop(other)
-    other.files, other.data = dict(original.files), copy(original.data)
+    other.files = dict(original.files)
+    other.data = copy(original.data)
     world.react()
 
 
@@ -239,7 +242,8 @@ def new_setting(world: World) -> None:
 
 def overwrite(world: World, machine: Machine) -> None:
     """Another program writes a static zoo.cfg with the present members. The server keeps running."""
-    config, host = live_config(world), machine.host
+    config = live_config(world)
+    host = machine.host
     if config is not None and host.zoo_cfg in machine.files:
         files = as_static({"zoo.cfg": machine.files[host.zoo_cfg]}, config.at_version(0), host)
         machine.files[host.zoo_cfg] = files["zoo.cfg"]
@@ -258,7 +262,8 @@ def repair(world: World) -> None:
     world.mishap = None
     mend(world)
     for machine in world.machines.values():
-        machine.start_fails, machine.sync_s = False, SYNC_S
+        machine.start_fails = False
+        machine.sync_s = SYNC_S
         world.power_on(machine)
         thaw(world, machine)
     config = live_config(world)

@@ -20,7 +20,8 @@ DIFF_S = 0.03
 def look_for_leader(world: World, server: Server, within_s: float = ELECTION_S) -> None:
     """Ends the server's role. Its clients lose their connections."""
     end_role(server)
-    server.phase, server.until = Phase.LOOKING, world.now + within_s
+    server.phase = Phase.LOOKING
+    server.until = world.now + within_s
 
 
 def end_role(server: Server) -> None:
@@ -30,8 +31,12 @@ def end_role(server: Server) -> None:
         request.reply.end(ReplyState.LOST)
     for _, reply in server.pending:
         reply.end(ReplyState.LOST)
-    server.link, server.links, server.waiting, server.pending = None, [], [], []
-    server.leads, server.without_quorum_since = False, None
+    server.link = None
+    server.links = []
+    server.waiting = []
+    server.pending = []
+    server.leads = False
+    server.without_quorum_since = None
     server.term += 1
 
 
@@ -40,7 +45,8 @@ def connect(world: World, leader: Server, learner: Server) -> None:
     sync_s = learner.machine.sync_s if _needs_snapshot(leader, learner) else DIFF_S
     as_observer = learner.id in learner.config.observers
     learner.link = Link(leader, learner, as_observer, world.now + sync_s, world.now)
-    learner.phase, learner.is_designated = Phase.SYNCING, False
+    learner.phase = Phase.SYNCING
+    learner.is_designated = False
     learner.data.accepted_epoch = leader.data.accepted_epoch
     leader.links.append(learner.link)
 
@@ -112,7 +118,8 @@ def _has_ended(world: World, link: Link, seen_by: Server) -> bool:
 
 
 def _take_leaders_data(world: World, link: Link) -> None:
-    leader, learner = link.leader, link.learner
+    leader = link.leader
+    learner = link.learner
     data = learner.data
     if _needs_snapshot(leader, learner):
         data.divergence = leader.data.divergence

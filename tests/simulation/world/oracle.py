@@ -25,13 +25,17 @@ def _as_voter(machine: Machine) -> brute_force.Physical | None:
     """The server as it runs, and as it would start. None if it can do neither."""
     if machine.is_written_off and not machine.powered:
         return None
-    acts, has_vote = [], machine.data is not None and machine.data.may_vote
-    server_id, takes_over = 0, False
+    acts = []
+    has_vote = machine.data is not None and machine.data.may_vote
+    server_id = 0
+    takes_over = False
     if (server := machine.server) is not None:
-        server_id, takes_over = server.id, server.reconfig_enabled
+        server_id = server.id
+        takes_over = server.reconfig_enabled
         acts.append(_acts(server.id, server.config, server.proposed))
     if (found := _next_start(machine)) is not None:
-        server_id, takes_over = found.id, takes_over or found.settings.get("reconfigEnabled") == "true"
+        server_id = found.id
+        takes_over = takes_over or found.settings.get("reconfigEnabled") == "true"
         has_vote = has_vote or found.may_start_empty
         acts.append(_acts(found.id, found.config, found.proposed))
     if not acts:

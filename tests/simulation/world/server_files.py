@@ -36,7 +36,8 @@ def initialize_path(machine: Machine) -> str:
 
 def read_startup(machine: Machine) -> Startup:
     """Raises `DoesNotStart`."""
-    files, host = machine.files, machine.host
+    files = machine.files
+    host = machine.host
     if host.zoo_cfg not in files:
         raise DoesNotStart(f"{host.zoo_cfg} file is missing")
     try:
@@ -48,7 +49,8 @@ def read_startup(machine: Machine) -> Startup:
     my_id = files.get(f"{host.data_dir}/myid", "").strip()
     is_alone = len(config.voters) <= 1 and settings.get("standaloneEnabled", "true") == "true"
     if is_alone:
-        config, proposed = Members(()), None
+        config = Members(())
+        proposed = None
     elif not my_id.isdigit():
         raise DoesNotStart("myid file is missing")
     elif int(my_id) not in config.ids:
@@ -108,7 +110,8 @@ def activate_config(server: Server, config: Members) -> None:
         server.address = own.address
         server.client_port = own.client.port if own.client else server.client_port
 
-    files, zoo_cfg = server.machine.files, server.machine.host.zoo_cfg
+    files = server.machine.files
+    zoo_cfg = server.machine.host.zoo_cfg
     path = f"{zoo_cfg}.dynamic.{config.version_hex}"
     files[path] = _text(config.lines)
     if zoo_cfg in files:

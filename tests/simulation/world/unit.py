@@ -10,7 +10,8 @@ from zkprov.hosts.systemd_unit import render_unit
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.inventory.hosts import InventoryHost
 
-JAVA, JAVA_MAJOR = "/usr/bin/java", 17
+JAVA = "/usr/bin/java"
+JAVA_MAJOR = 17
 MEMORY_KB = 8 << 20
 SYSTEMD_VERSION = 252
 UNITS = "/etc/systemd/system"

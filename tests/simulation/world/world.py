@@ -222,7 +222,8 @@ class World:
             self.react()
 
     def _boot(self, machine: Machine) -> None:
-        machine.powered, machine.boots_at = True, None
+        machine.powered = True
+        machine.boots_at = None
         machine.boots += 1
         if not machine.disabled and machine.host.zoo_cfg in machine.files:
             self._launch(machine)

@@ -28,8 +28,11 @@ from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, first_
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, LeaderView, Mode, Outcome, Srvr, ZabState
 
-PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE
+PASS = Verdict.PASS
+FAIL = Verdict.FAIL
+UNKNOWN = Verdict.UNKNOWN
+LOOK = Purpose.LOOK
+CHANGE = Purpose.CHANGE
 CLIENT_PORT_ONLY = ("srvr", "config", "identity", "ledger")
 SESSIONS_ONLY = ("config", "identity", "ledger")
 

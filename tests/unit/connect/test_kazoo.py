@@ -46,7 +46,8 @@ def test_kazoo_calls_the_method_that_zkprov_overrides():
 
 def test_kazoo_tells_the_handler_the_name_of_the_host():
     """zkprov checks the certificate for that name. kazoo 2.10 passes only the address."""
-    client, given = KazooClient(), {}
+    client = KazooClient()
+    given = {}
 
     def create_connection(**options):
         given.update(options)
@@ -61,7 +62,8 @@ def test_kazoo_tells_the_handler_the_name_of_the_host():
 
 def private_names(source: str) -> set[str]:
     """Those that a module uses on an object, without defining them. A method that a subclass overrides counts as used."""
-    used, defined = set(), set()
+    used = set()
+    defined = set()
     extends_kazoo = re.search(r"(?m)^class \w+\((ConnectionHandler|KazooClient|Sequential\w+)\)", source)
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.Attribute):

@@ -23,7 +23,8 @@ from zkprov.model.security.sasl import Sasl
 
 __all__ = ["stubs"]
 PASSWORD = "marked-password"
-ONE, OTHER = HostPort("zk1", 2181), HostPort("zk2", 2181)
+ONE = HostPort("zk1", 2181)
+OTHER = HostPort("zk2", 2181)
 
 
 class Recorder:
@@ -63,7 +64,8 @@ class Recorder:
 def servers(stubs, monkeypatch):
     """A listed server, an unlisted one, and an ensemble with both kinds of credentials."""
     monkeypatch.setenv(SUPER_PASSWORD, PASSWORD)
-    listed, unlisted = Recorder(stubs), Recorder(stubs)
+    listed = Recorder(stubs)
+    unlisted = Recorder(stubs)
     with Ensemble.connected([listed.at], sasl=Sasl("zkprov", PASSWORD)) as ensemble:
         yield listed, unlisted, ensemble
 

@@ -119,7 +119,8 @@ def test_a_file_that_java_would_not_read(text: str) -> None:
 
 
 def test_equal_passwords_are_seen_to_be_equal_and_others_not() -> None:
-    one, other = Seal(b"k"), Seal(b"another")
+    one = Seal(b"k")
+    other = Seal(b"another")
     text = jaas.jaas(("zookeeper", CANARY), {})
     assert one.text(jaas.NAME, text) == one.text(jaas.NAME, text) != other.text(jaas.NAME, text)
     assert one.text(jaas.NAME, text) != one.text(jaas.NAME, jaas.jaas(("zookeeper", "b"), {}))
@@ -282,7 +283,8 @@ def test_sasl_credentials_come_from_the_options(tmp_path: Path, monkeypatch: pyt
 
 def test_what_is_rendered_is_judged() -> None:
     one = host(4, quorum_sasl=True, config_dir="/etc/zk")
-    release, live = Release(3, 9, 5), Members.of(server(1), server(2), server(4)).at_version(0)
+    release = Release(3, 9, 5)
+    live = Members.of(server(1), server(2), server(4)).at_version(0)
     files = render_host(one, live, release=release, server_id=4)
 
     def judged(given: dict[str, str]) -> list[str]:

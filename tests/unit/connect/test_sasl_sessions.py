@@ -25,7 +25,8 @@ from zkprov.observe.target import Target
 from zkprov.operations.configure.diff import Kind, WantedFiles, drift_of
 
 __all__ = ["stubs"]  # the fixture
-SASL, CANARY = 102, "c4nary"
+SASL = 102
+CANARY = "c4nary"
 CHALLENGE = b'realm="zk-sasl-md5",nonce="n",charset=utf-8,algorithm=md5-sess'
 
 
@@ -112,7 +113,8 @@ def test_a_session_that_acts_tells_it_at_once(stubs: Stubs, kind: str) -> None:
 
 
 def test_a_session_that_acts_is_stopped_while_it_waits(stubs: Stubs) -> None:
-    at, stop = stubs.listen(peer(SERVERS["says nothing"][0], [])), threading.Event()
+    at = stubs.listen(peer(SERVERS["says nothing"][0], []))
+    stop = threading.Event()
     with pytest.raises(NotHealthyError, match="no server opened a session"):
         connect([at], keyring_for(at), patience_s=0.3)
     stop.set()

@@ -30,7 +30,8 @@ def seen(host: InventoryHost) -> ServerFacts:
 @pytest.mark.parametrize("tunnel", [False, True], ids=["open ports", "ports behind SSH"])
 def test_the_first_survey_is_whole(tunnel: bool, keys: Keys, sshds: Make, stubs: Stubs, tmp_path: Path) -> None:
     sshd = sshds()
-    way, server = far_away(stubs, HostPort(HERE, sshd.port)), stubs.listen(says(SRVR))
+    way = far_away(stubs, HostPort(HERE, sshd.port))
+    server = stubs.listen(says(SRVR))
     with keys.known_hosts.open("a") as known:
         known.write(keys.known_hosts.read_text().replace(f":{sshd.port} ", f":{way.port} "))
     at = server if tunnel else far_away(stubs, server)

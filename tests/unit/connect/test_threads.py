@@ -11,7 +11,8 @@ from zkprov.connect.threads import CallQueue
 
 
 def test_one_after_the_other_in_one_thread() -> None:
-    order, threads = list[int](), set[int]()
+    order = list[int]()
+    threads = set[int]()
 
     def call(number: int) -> int:
         order.append(number)

@@ -31,7 +31,8 @@ from zkprov.observe.target import Target
 __all__ = ["connections", "keys", "sshds", "stubs"]
 
 HERE = "127.0.0.1"
-CLIENT, ADMIN = HostPort("10.0.0.1", 2181), HostPort("10.0.0.1", 8080)
+CLIENT = HostPort("10.0.0.1", 2181)
+ADMIN = HostPort("10.0.0.1", 8080)
 
 
 @pytest.mark.parametrize(
@@ -190,7 +191,8 @@ def test_each_of_many_at_once_gets_its_own_answer(
     keys: Keys, sshds: Make, connections: Connections, stubs: Stubs
 ) -> None:
     """paramiko keeps one reason of failure for a whole connection: the second of two that fail at once had none, or the other's."""
-    host, served = keys.host(sshds()), stubs.listen(deaf)
+    host = keys.host(sshds())
+    served = stubs.listen(deaf)
 
     def ask(number: int) -> str:
         try:

@@ -11,7 +11,8 @@ from kazoo.exceptions import ConnectionLoss
 from tests.pace import patient
 from zkprov.ensemble.lock import _is_first, take
 
-OURS, OTHERS = "0a1b__lock__", "9c8d__lock__"
+OURS = "0a1b__lock__"
+OTHERS = "9c8d__lock__"
 
 
 class WaitingLock:
@@ -33,7 +34,8 @@ class LockClient:
     """kazoo's client. `children`: the znodes of the lock; None if its server is down."""
 
     def __init__(self, children: list[str] | None) -> None:
-        self._children, self.lock = children, WaitingLock()
+        self._children = children
+        self.lock = WaitingLock()
 
     def Lock(self, path: str, who: str) -> WaitingLock:
         return self.lock

@@ -9,7 +9,8 @@ from zkprov.model.survey.facts import Fact, Outcome
 
 
 def test_a_host_is_read_again_after_a_while_and_after_a_restart() -> None:
-    now, read_at = 0.0, []
+    now = 0.0
+    read_at = []
 
     def read(_name: str) -> Fact[StartFacts]:
         read_at.append(now)

@@ -21,7 +21,8 @@ MEMBERS = "server.1=127.0.0.1:2888:3888;2181\n"
 
 @pytest.fixture
 def host(tmp_path):
-    shared, data = tmp_path / "kafka", str(tmp_path / "data")
+    shared = tmp_path / "kafka"
+    data = str(tmp_path / "data")
     files = {
         NAME: f"dataDir={data}\ndynamicConfigFile={shared}/{NAME}.dynamic.1\n",
         f"{NAME}.dynamic.1": MEMBERS,

@@ -42,7 +42,10 @@ class Asked:
     """In place of `Connections`; `disabled`: whether the host's server is to stay down. `refused`: an act that the host refuses."""
 
     def __init__(self, told: list[str], *, disabled: bool = False, refused: str = "") -> None:
-        self.disabled, self.refused, self.asked, self.told = disabled, refused, list[str](), told
+        self.disabled = disabled
+        self.refused = refused
+        self.asked = list[str]()
+        self.told = told
 
     def run(self, host: InventoryHost, program: str, arguments: Mapping[str, Any], **_: Any) -> Any:
         act = str(arguments["act"])
@@ -92,7 +95,8 @@ def test_one_that_is_to_stay_down_is_enabled_in_between(tmp_path: Path) -> None:
 @pytest.mark.parametrize("disabled", [True, False])
 def test_what_refuses_the_files_enables_nothing(tmp_path: Path, disabled: bool) -> None:
     """A retired server, say, whose data lies there: it must not come back."""
-    plays, first = Told(tmp_path), "configure" if disabled else "configure_and_start"
+    plays = Told(tmp_path)
+    first = "configure" if disabled else "configure_and_start"
     connections = Asked(plays.told, disabled=disabled, refused=first)
     with pytest.raises(NotHealthyError, match="data lies there"):
         bring_up(plays, connections)

@@ -121,7 +121,8 @@ def test_what_is_as_it_was_needs_no_disk_that_can_be_written(
 @pytest.mark.skipif(os.geteuid() != 0, reason="to give files away takes root")
 def test_a_file_that_is_replaced_stays_its_owner_s(either: Host, host: InventoryHost) -> None:
     """zkprov may be root, and the server somebody who must read it."""
-    nobody, folder = 65534, Path(host.config_dir)
+    nobody = 65534
+    folder = Path(host.config_dir)
     put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
     for path in (folder, folder / "zoo.cfg"):
         os.chown(path, nobody, nobody)
@@ -321,7 +322,8 @@ class TestClosed:
 
     @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
     def test_the_folder_that_the_server_writes_in_is_closed(self, tmp_path: Path) -> None:
-        folder, file = tmp_path / "conf", tmp_path / "conf" / "zoo.cfg"
+        folder = tmp_path / "conf"
+        file = tmp_path / "conf" / "zoo.cfg"
         put(str(folder), {"zoo.cfg": "tickTime=2000\n"})
         folder.chmod(0o755)
         file.chmod(0o644)

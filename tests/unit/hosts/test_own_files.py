@@ -17,7 +17,8 @@ RELEASED = {
 
 
 def test_the_digest_changes_with_each_file_but_hidden_ones(tmp_path: Path) -> None:
-    templates, playbooks = tmp_path / "templates", tmp_path / "playbooks"
+    templates = tmp_path / "templates"
+    playbooks = tmp_path / "playbooks"
     seen = [own_files_digest(templates, playbooks)]
     for name, text in (("templates/myid", "4"), ("templates/myid", "5"), ("playbooks/vars/a.yml", "a: 1")):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)

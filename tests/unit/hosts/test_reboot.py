@@ -43,7 +43,8 @@ def remote(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AnsibleHost:
 @pytest.fixture
 def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """In place of systemd's: what they were called with is in the file."""
-    said, folder = tmp_path / "called", tmp_path / "bin"
+    said = tmp_path / "called"
+    folder = tmp_path / "bin"
     folder.mkdir()
     (folder / "systemd-run").write_text(f'#!/bin/sh\necho "$@" >>{said}\n')
     (folder / "systemctl").write_text("#!/bin/sh\necho starting\nexit 1\n")

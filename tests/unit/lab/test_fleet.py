@@ -57,7 +57,8 @@ def running(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> set[str]:
 
 
 class Process:
-    pid, zoo_cfg = 1, ""
+    pid = 1
+    zoo_cfg = ""
 
 
 def run(*words: str) -> Result:

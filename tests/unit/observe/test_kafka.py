@@ -28,7 +28,9 @@ CONNECT = "zk1:2181,zk2:2181/kafka"
 VERSIONS = {2: 7, 3: 12, 17: 1, 18: 0, 32: 4, 36: 2}
 """Of each request that is asked, as Kafka 3.9 has them."""
 OF_CONTROLLER = {17: 1, 18: 0, 32: 4, 36: 2}
-DENIED, NOT_LEADER, INVALID_REQUEST = 31, 6, 42
+DENIED = 31
+NOT_LEADER = 6
+INVALID_REQUEST = 42
 MIGRATING = {"zookeeper.metadata.migration.enable": "true", "controller.quorum.voters": "30@c1:9093, 31@c2:9093"}
 
 
@@ -90,7 +92,8 @@ class Node:
         return DescribeConfigsResponse(results=[self._settings(r.resource_name) for r in request.resources])
 
     def _metadata(self, port: int):
-        node, topic = MetadataResponse.MetadataResponseBroker, MetadataResponse.MetadataResponseTopic
+        node = MetadataResponse.MetadataResponseBroker
+        topic = MetadataResponse.MetadataResponseTopic
         partitions = [
             topic.MetadataResponsePartition(partition_index=n, leader_id=leader, replica_nodes=[1, 2], isr_nodes=isr)
             for n, (leader, isr) in enumerate(zip(self.leaders, ([1, 2], [1], [2]), strict=False))
@@ -125,7 +128,9 @@ class Scram:
     """The server's side of SCRAM-SHA-256 (RFC 5802)."""
 
     def __init__(self, users: dict[str, str]) -> None:
-        self.users, self.done, self.first = users, False, ""
+        self.users = users
+        self.done = False
+        self.first = ""
 
     def answer(self, data: bytes):
         text = data[data.index(b"n,," if not self.first else b"c=biws") :].rstrip(b"\0").decode()

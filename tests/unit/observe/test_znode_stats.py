@@ -20,7 +20,8 @@ def frame(body: bytes, error: int = 0, xid: int = BATCH_XID) -> bytes:
 
 def replies_in(stream: bytes, questions: int, piece: int) -> list[Reply]:
     async def ask() -> list[Reply]:
-        session, reader = BatchSession(HostPort("zk1", 2181), 10), asyncio.StreamReader()
+        session = BatchSession(HostPort("zk1", 2181), 10)
+        reader = asyncio.StreamReader()
         session._writer = Mock()
         asked = asyncio.create_task(session.ask_all([b""] * questions))
         receiving = asyncio.create_task(session._receive(reader, 10))

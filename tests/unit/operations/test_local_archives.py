@@ -16,7 +16,8 @@ from zkprov.operations import local_archives
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import Step, StepKind
 
-RIGHT, WRONG = hashlib.sha512(b"jars").hexdigest(), "0" * 128
+RIGHT = hashlib.sha512(b"jars").hexdigest()
+WRONG = "0" * 128
 BASE = plan().base
 INSTALL = Step(1, StepKind.LAY_OUT, 0, "", BASE, BASE, 0, hosts=("zk1",), release="3.8.6")
 START = Step(1, StepKind.START, 1, "zk1", BASE, BASE, 0)

@@ -65,7 +65,8 @@ def test_a_host_where_a_server_runs_on_other_files_is_no_bare_one() -> None:
 
 
 def test_each_folder_with_data_is_to_be_moved() -> None:
-    made, there = healthy(3).spare("zk5"), host(5, data_log_dir="/srv/txn")
+    made = healthy(3).spare("zk5")
+    there = host(5, data_log_dir="/srv/txn")
     made = made.having("zk5", disk=Disk(None, {}, has_data=True, active=False))
     plan = plan_add(made.health(Purpose.CHANGE), inventory(9, zk5=there), AddRequest(PROVENANCE, Options(), (there,)))
     assert isinstance(plan, Refusal)
@@ -193,7 +194,8 @@ def test_a_joiner_of_another_release_is_refused_before_it_is_laid() -> None:
 
 @pytest.mark.parametrize("listed", ["3.8.0", None])
 def test_a_joiner_gets_the_release_of_the_members(listed: str | None) -> None:
-    made, source = healthy(3).spare("zk4"), ReleaseSource(archive="/new.tar.gz")
+    made = healthy(3).spare("zk4")
+    source = ReleaseSource(archive="/new.tar.gz")
     joiner = InventoryHost("zk4", "10.0.0.4", release=listed, archive="/old.tar.gz", releases={"3.9.5": source})
     request = AddRequest(PROVENANCE, Options(role=Role.OBSERVER), (joiner,))
     assert isinstance(plan_add(made.health(Purpose.CHANGE), inventory(9, zk4=joiner), request), Plan)

@@ -111,7 +111,8 @@ def test_brokers_of_the_other_side_are_named_after_a_split() -> None:
 
 
 def test_brokers_that_know_too_few_members_fail_the_check() -> None:
-    five, hosts = healthy(5).live, inventory(9).hosts
+    five = healthy(5).live
+    hosts = inventory(9).hosts
     left = five.without(1).without(2)
     assert brokers_know_members([cluster("123", "345")], [five], hosts).verdict is Verdict.PASS
     gate = brokers_know_members([cluster("123", "345")], [five, left], hosts)
@@ -148,7 +149,8 @@ def migrating(*known: str | None, mode: Mode = Mode.MIGRATING) -> KafkaCluster:
     ],
 )
 def test_kraft_controllers_must_keep_two_members(mode, known, exit_code: int, evidence: str, check_stops: bool) -> None:
-    plan, kafka = removing(1), migrating(*known, mode=mode)
+    plan = removing(1)
+    kafka = migrating(*known, mode=mode)
     judged = with_brokers(plan, [kafka], inventory(9))
     if exit_code:
         assert isinstance(judged, Refusal) and judged.exit_code == exit_code

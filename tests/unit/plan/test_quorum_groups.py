@@ -44,7 +44,8 @@ def as_oracle(of: Members) -> List:
 
 def may_fail(of: Members, up: set[int]) -> int:
     """By trying: how many of `up` may fail, whichever they are; −1 for no quorum now."""
-    oracle, up = as_oracle(of), up & of.voters
+    oracle = as_oracle(of)
+    up = up & of.voters
     if not is_quorum(up, oracle):
         return -1
     gone = (n for n in range(len(up) + 1) if any(not is_quorum(up - set(c), oracle) for c in combinations(up, n)))
@@ -136,7 +137,8 @@ class TestTheRules:
         assume(leaver in live.voters and len(live.voters) > 1)
         up = (up & live.voters) | {leaver} if serves else (up & live.voters) - {leaver}
         after = live.without(leaver)
-        now, then = may_fail(live, up), may_fail(after, up - {leaver})
+        now = may_fail(live, up)
+        then = may_fail(after, up - {leaver})
         holds = then >= 0 and then >= (min(now, 1) if serves else now)
         assert (removal_margin(live, after, up, leaver, up=serves) is None) == holds
 
@@ -156,10 +158,12 @@ class TestTheRules:
         self, live: Members, group: int, weight: int, comes: bool
     ) -> None:
         """R1, one vote coming or going, any weight: by trying all ways to part the servers in two."""
-        longer, joiner = live.with_server(server(9), Seat(group, weight)), server(9)
+        longer = live.with_server(server(9), Seat(group, weight))
+        joiner = server(9)
         made = ensemble(live if comes else longer, max(live.voters))
         before, after = (made.live, longer) if comes else (made.live, live.at_version(made.live.version))
-        everyone, two = longer.voters, (as_oracle(before), as_oracle(after))
+        everyone = longer.voters
+        two = (as_oracle(before), as_oracle(after))
         parted = (set(c) for n in range(len(everyone) + 1) for c in combinations(everyone, n))
         apart = any(is_quorum(a, x) and is_quorum(set(everyone - a), y) for a in parted for x in two for y in two)
         proved = prove_step(made.topology, before, after, joiner)

@@ -41,7 +41,8 @@ def test_the_wait_for_sessions_of_16_hours_has_a_limit_and_names_the_setting():
 
 
 def test_a_system_that_cannot_be_watched_is_not_called_watched():
-    closed, down = state(unread={"/rs": "not allowed to read it"}), state(lasting={"/live_nodes": (1, 1)})
+    closed = state(unread={"/rs": "not allowed to read it"})
+    down = state(lasting={"/live_nodes": (1, 1)})
     plan = with_watching(PLAN, look({}, (system("hbase"), closed), (system("solr"), down)), ["flink: switched off"])
     assert plan.watched == ()
     assert plan.unchecked == (

@@ -93,7 +93,8 @@ def test_entry_about_the_host_of_a_member_does_not_remove_that_member() -> None:
 
 
 def test_entry_does_not_replace_the_check_of_a_members_disk() -> None:
-    topology, hosts = ensemble(LIVE, 2).health().topology, inventory(4).hosts
+    topology = ensemble(LIVE, 2).health().topology
+    hosts = inventory(4).hosts
     entry = Retired(9, "zk1", None, 1, "/var/lib/zookeeper.retired-9-ab12cd", LEFT_BEHIND)
     assert not was_checked_before(topology, entry, hosts[0])
     assert was_checked_before(topology, entry, hosts[3])

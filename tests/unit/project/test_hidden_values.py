@@ -34,7 +34,8 @@ from zkprov.operations.discover.plan import wrong_values
 from zkprov.operations.discover.request import USUAL
 from zkprov.operations.discover.values import Given
 
-PIN, CANARY = "vendor.pin", "c4nary"
+PIN = "vendor.pin"
+CANARY = "c4nary"
 POINTER = {"dynamicConfigFile": "/etc/zookeeper/zoo.cfg.dynamic.1"}
 
 
@@ -137,8 +138,10 @@ def test_discover_names_hidden_settings_as_kept() -> None:
 
 
 def test_the_digest_of_zoo_cfg_follows_hidden_values_and_is_no_plain_hash() -> None:
-    survey, changed = survey_with("a", "a", "a"), survey_with("b", "a", "a")
-    now, later = digests(topology_of(survey)), digests(topology_of(changed))
+    survey = survey_with("a", "a", "a")
+    changed = survey_with("b", "a", "a")
+    now = digests(topology_of(survey))
+    later = digests(topology_of(changed))
     assert now[1] != later[1] and now[2] == later[2]
     as_before = msgspec.json.encode((sorted({**POINTER, PIN: "a"}.items()), "None"))
     former = {1: hashlib.sha256(as_before).hexdigest()[:16]}
@@ -160,7 +163,8 @@ def inventory_with(**variables: object) -> Inventory:
     ],
 )
 def test_the_stored_digest_of_an_inventory_follows_hidden_values_and_is_no_plain_hash(variables) -> None:
-    one, other = inventory_with(**variables("a")), inventory_with(**variables("b"))
+    one = inventory_with(**variables("a"))
+    other = inventory_with(**variables("b"))
     assert one.stored_digest != one.digest
     assert one.has_digest(one.stored_digest) and one.has_digest(one.digest)
     assert not one.has_digest(other.stored_digest)

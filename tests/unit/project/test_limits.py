@@ -99,7 +99,8 @@ def unlimited_reads(node: ast.AST) -> Iterator[tuple[int, str]]:
     if isinstance(node, ast.With) and re.match(r"open\(f?'/proc/", ast.unparse(node.items[0].context_expr)):
         return
     if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
-        owner, method = ast.unparse(node.func.value), node.func.attr
+        owner = ast.unparse(node.func.value)
+        method = node.func.attr
         without_size = method in WHOLE_WITHOUT_SIZE and not node.args and not NOT_FILES.fullmatch(owner)
         if without_size or (method in WHOLE_FILE and owner != "limited_read"):
             yield node.lineno, method

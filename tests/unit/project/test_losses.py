@@ -23,7 +23,9 @@ class Queue:
     """Holds the records. The answer to the first delete of each is lost, before or after it was carried out."""
 
     def __init__(self, records: dict[str, int], carried_out: bool) -> None:
-        self.records, self._carried_out, self._asked = records, carried_out, set[str]()
+        self.records = records
+        self._carried_out = carried_out
+        self._asked = set[str]()
 
     def get_children(self, _folder: str) -> list[str]:
         return list(self.records)
@@ -74,7 +76,8 @@ class Orders:
     """Creates the znode, but its first answer is lost."""
 
     def __init__(self, connected: bool) -> None:
-        self.connected, self.znodes = connected, dict[str, bytes]()
+        self.connected = connected
+        self.znodes = dict[str, bytes]()
 
     def create(self, path: str, data: bytes) -> None:
         if path in self.znodes:
@@ -88,7 +91,8 @@ def test_the_example_on_the_page_repeats_without_harm_and_gives_up_in_the_end() 
     assert example
     page: dict[str, Any] = {}
     exec(example[1].replace("deadline=60", "deadline=0.3"), page)
-    there, gone = Orders(connected=True), Orders(connected=False)
+    there = Orders(connected=True)
+    gone = Orders(connected=False)
     page["save"](there, 7, b"one")
     assert there.znodes == {"/orders/7": b"one"}
     with pytest.raises(RetryFailedError):

@@ -32,7 +32,8 @@ from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.runbooks import yaml_reader
 from zkprov.runbooks.document import runbook
 
-SAMPLE, WHOLE = 60, 3000
+SAMPLE = 60
+WHOLE = 3000
 MOST_BYTES = 80 << 20
 """Of memory for one input of some kB. A reader may reserve 64 MB for a file, and use what the file has."""
 BITS = [

@@ -244,7 +244,8 @@ def test_continued_lines_are_joined_as_the_library_joins_them(text: str) -> None
 def test_the_difference_of_long_files_shows_both() -> None:
     before = [str(n) for n in range(limits.DIFF_LINES.most + 1)]
     after = ["new", *before[1:]]
-    removed, added = [f"-{line}" for line in before], [f"+{line}" for line in after]
+    removed = [f"-{line}" for line in before]
+    added = [f"+{line}" for line in after]
     assert line_diff(before, after, "a", "b") == ["--- a", "+++ b", "@@ -1,2001 +1,2001 @@", *removed, *added]
     assert line_diff(before, before, "a", "b") == []
 

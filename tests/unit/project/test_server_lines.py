@@ -85,7 +85,8 @@ class TestIds:
         assert isinstance(joining(made, id=server_id, settings=ttl), Refusal) is refused
         assert isinstance(joining(made, id=server_id), Joiner)
 
-        own, release = host(4, settings=ttl), Release.parse("3.9.5", place="test")
+        own = host(4, settings=ttl)
+        release = Release.parse("3.9.5", place="test")
         wish = Members.of(Server(server_id, own.server_addresses, client=own.client_part))
         files = render_host(own, wish, release=release, server_id=server_id)
         broken = check_rendered_files(files, wish=wish, server_id=server_id, host=own, release=release, joiner=False)

@@ -163,7 +163,8 @@ def test_finds_manual_formatting(code: str) -> None:
 def test_no_command_is_formatted_manually() -> None:
     found = set()
     for file in PACKAGE.rglob("*.py"):
-        name, code = str(file.relative_to(PACKAGE)), file.read_text()
+        name = str(file.relative_to(PACKAGE))
+        code = file.read_text()
         if not MENTIONED.search(code):
             continue
         for line, value in formatted_manually(code, is_remote=name.startswith("remote/")):

@@ -123,7 +123,8 @@ def worlds(draw: st.DrawFn) -> list[oracle.Physical]:
 
 def test_an_oracle_lets_one_of_two_voters_elect() -> None:
     """`QuorumOracleMaj`: measured on 3.9.5, two servers that cannot reach each other both lead."""
-    two, three = ObservedConfig(members({1, 2}), "zoo.cfg"), ObservedConfig(members({1, 2, 3}), "zoo.cfg")
+    two = ObservedConfig(members({1, 2}), "zoo.cfg")
+    three = ObservedConfig(members({1, 2, 3}), "zoo.cfg")
 
     def verdict(seen: ObservedConfig, *oracles: bool) -> Verdict:
         return prove([ServerUnderProof(f"zk{i}", i, (seen,), oracle=x) for i, x in enumerate(oracles, 1)]).verdict
@@ -219,8 +220,11 @@ def test_editing_lists_one_by_one_agrees_with_the_formula(data: st.DataObject) -
     """FACTS: some state on the way has two disjoint quorums exactly when max(0, q1−a) + max(0, q2−b) ≤ c."""
     before = data.draw(st.frozensets(st.integers(1, 6), min_size=1))
     after = data.draw(st.frozensets(st.integers(1, 6), min_size=1))
-    a, b, c = len(before - after), len(after - before), len(before & after)
-    q1, q2 = len(before) // 2 + 1, len(after) // 2 + 1
+    a = len(before - after)
+    b = len(after - before)
+    c = len(before & after)
+    q1 = len(before) // 2 + 1
+    q2 = len(after) // 2 + 1
     expected = max(0, q1 - a) + max(0, q2 - b) <= c
     both = before & after
     verdicts = {edited: prove(edits(before, after, edited)).verdict for edited in subsets(both)}
@@ -262,7 +266,8 @@ def both_lists(before: frozenset[int], after: frozenset[int]) -> list[ServerUnde
 
 
 def outage() -> list[ServerUnderProof]:
-    three, seven = members({1, 2, 3}), members(set(range(1, 8)))
+    three = members({1, 2, 3})
+    seven = members(set(range(1, 8)))
     return [
         ServerUnderProof(f"zk{i}", i, (ObservedConfig(three if i < 4 else seven, f"zk{i}/zoo.cfg:9"),))
         for i in range(1, 8)
@@ -293,7 +298,8 @@ def test_destroyed_is_under_none_and_unseen_under_any() -> None:
 
 
 def test_the_ledger_says_from_which_version_on_an_unseen_server_may_act() -> None:
-    old, new = members({1, 2, 3}, version=0x100000000), members({3, 4, 5}, version=0x100000009)
+    old = members({1, 2, 3}, version=0x100000000)
+    new = members({3, 4, 5}, version=0x100000009)
 
     def servers(confirmed: int) -> list[ServerUnderProof]:
         lists = {1: old, 3: new, 4: new, 5: new}
@@ -317,7 +323,8 @@ def test_out_of_steps_or_time_is_unknown_and_never_safe() -> None:
 def test_the_limit_ends_the_search_for_the_smallest_witness_too() -> None:
     """The second ensemble is proved by then: its witness names more servers than are needed."""
     n = 99
-    old, new = members(set(range(1, n // 2))), members(set(range(1, n + 1)))
+    old = members(set(range(1, n // 2)))
+    new = members(set(range(1, n + 1)))
     servers = [
         ServerUnderProof(f"zk{i}", i, (ObservedConfig(old if i < n // 2 else new, "zoo.cfg"),)) for i in range(1, n + 1)
     ]
@@ -350,7 +357,8 @@ def test_no_list_at_all_is_unknown() -> None:
 
 
 def test_a_next_that_is_not_newer_is_no_next() -> None:
-    newer, older = members({1}, version=5), members({1, 2}, version=5)
+    newer = members({1}, version=5)
+    older = members({1, 2}, version=5)
     assert ObservedConfig.of(newer, "a", older).next is None
     with pytest.raises(ValueError, match="newer"):
         ObservedConfig(newer, "a", older)

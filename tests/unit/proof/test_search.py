@@ -73,10 +73,12 @@ def test_few_servers_agree_with_the_brute_force(seed: int) -> None:
 def test_the_search_for_many_servers_is_exact_and_takes_few_steps(seed: int, most_steps: int, monkeypatch) -> None:
     """A proof that needs too many steps is unknown, and then stops a change."""
     monkeypatch.setattr(exhaustive, "FEW", 0)
-    rng, steps = Random(seed), 0
+    rng = Random(seed)
+    steps = 0
     for _ in range(EXAMPLES):
         servers = random_servers(rng, 7)
-        proof, case = prove_uncached(proof_servers(servers)), ProofCase(proof_servers(servers))
+        proof = prove_uncached(proof_servers(servers))
+        case = ProofCase(proof_servers(servers))
         assert proof.safe == (exhaustive.two_sets(case.actors(True), case.lists, Budget(10**6)) is None)
         if proof.witness:
             check_witness(proof.witness, servers)
@@ -132,7 +134,8 @@ def test_a_source_names_its_server_once(how: How, source: str, text: str) -> Non
 
 
 def test_a_next_may_be_pending_lost_or_committed_and_keeps_its_source() -> None:
-    old, new = members({1}, version=1), members({1, 2}, version=2)
+    old = members({1}, version=1)
+    new = members({1, 2}, version=2)
     pending = ObservedConfig.of(old, "dynamic", new)
     expected = [pending, ObservedConfig(old, "dynamic"), ObservedConfig(new, "dynamic.next")]
     assert all_configs([ServerUnderProof("zk1", 1, (pending,))]) == expected

@@ -41,7 +41,8 @@ def test_flags_of_a_unit_count_only_if_zkprov_wrote_it(tmp_path: Path) -> None:
 
 
 def test_notices_a_file_of_flags_that_is_newer_than_the_process(tmp_path: Path) -> None:
-    file, started = tmp_path / "jvm_flags", process_state(os.getpid())[1]
+    file = tmp_path / "jvm_flags"
+    started = process_state(os.getpid())[1]
     file.write_text("-Xmx2g\n")
     os.utime(file, (0, file.stat().st_mtime + 5))
     assert edited_since([f"@{file}"], started)

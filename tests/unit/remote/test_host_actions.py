@@ -94,7 +94,8 @@ def test_a_control_folder_that_cannot_be_made(remote: AnsibleHost, tmp_path: Pat
 
 def test_who_was_taken_over_neither_stops_nor_starts_here(host: InventoryHost) -> None:
     """(Over SSH the play looks for itself.) Also when the run that took it is over, and the host free."""
-    slept, later = LocalHost(host), LocalHost(host)
+    slept = LocalHost(host)
+    later = LocalHost(host)
     slept.fence("r1")
     later.fence("r1", 1)
     for act in (slept.start, lambda: slept.stop(1)):
@@ -112,7 +113,8 @@ def test_the_mark_tells_a_wiped_disk(either: Host, host: InventoryHost, mutate: 
     Path(host.data_dir).mkdir(parents=True)
     before = either.mark_disk()
     assert either.mark_disk() == before and len(before) == 16
-    data, logs = {"version-2/snapshot.0": "s", "myid": "1"}, {"version-2/log.1": "l"}
+    data = {"version-2/snapshot.0": "s", "myid": "1"}
+    logs = {"version-2/log.1": "l"}
     put(host.data_dir, data)
     put(host.data_log_dir, logs)
     assert either.mark_disk() == before
@@ -346,7 +348,8 @@ class Programs:
     """Counts the programs that run on the host."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.count, run = 0, Here.run
+        self.count = 0
+        run = Here.run
 
         def counted(here: Here, *arguments: object, **more: object) -> object:
             self.count += 1

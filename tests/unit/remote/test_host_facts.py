@@ -69,7 +69,8 @@ def without_active(fact: Fact[Disk]) -> Fact[Disk]:
 
 def same(tmp_path: Path, **changes: Any) -> RemoteLook:
     """The look, after a check that it says what a reading of the files says."""
-    here, one = Here(), host(tmp_path, **changes)
+    here = Here()
+    one = host(tmp_path, **changes)
     look = look_remote(here, one)
     assert without_active(look.disk) == read_host(one)
     assert here.rounds == 1

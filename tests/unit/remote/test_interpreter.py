@@ -67,7 +67,9 @@ class Told:
     """In place of `Connections`."""
 
     def __init__(self, python: str | None, own: str = "3.6") -> None:
-        self.python, self.own, self.asked = python, own, 0
+        self.python = python
+        self.own = own
+        self.asked = 0
 
     def run(self, _host: InventoryHost, _program: str, _arguments: Mapping[str, Any], **_: Any) -> Any:
         self.asked += 1

@@ -14,7 +14,9 @@ from zkprov.remote import moved_zoo_cfg
 @pytest.fixture
 def moved(tmp_path: Path) -> tuple[Path, Path, dict[str, Any], str]:
     """A static zoo.cfg after its move: the link, the folder, the record, and the control folder."""
-    zoo_cfg, folder, control = tmp_path / "conf/zoo.cfg", tmp_path / "own", tmp_path / "control"
+    zoo_cfg = tmp_path / "conf/zoo.cfg"
+    folder = tmp_path / "own"
+    control = tmp_path / "control"
     zoo_cfg.parent.mkdir()
     control.mkdir()
     zoo_cfg.write_text("# ours\nserver.1=zk1:2888:3888\n")

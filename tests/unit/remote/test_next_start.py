@@ -55,7 +55,8 @@ def files(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def server_port(host: Host) -> Iterator[int]:
     """A process with the command line of the server, which has its jar open and listens at this port."""
-    jar, zoo_cfg = host.root / "zk/lib/zookeeper-3.8.6.jar", host.root / "zk/conf/zoo.cfg"
+    jar = host.root / "zk/lib/zookeeper-3.8.6.jar"
+    zoo_cfg = host.root / "zk/conf/zoo.cfg"
     command = [sys.executable, "-c", HOLDS_JAR_AND_PORT, jar, MAIN, zoo_cfg]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         yield int(process.stdout.readline())

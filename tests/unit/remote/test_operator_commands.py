@@ -102,7 +102,8 @@ def test_a_link_to_the_script_and_java_itself_run_as_the_user(home: Path) -> Non
 
 @as_root
 def test_root_runs_no_supervisorctl_with_a_file_of_the_user(home: Path) -> None:
-    control, uid = [f"{home}/bin/control", "-c", f"{home}/conf/zoo.cfg"], (home / "data").stat().st_uid
+    control = [f"{home}/bin/control", "-c", f"{home}/conf/zoo.cfg"]
+    uid = (home / "data").stat().st_uid
     assert is_safe_to_run(control, uid)
     give(home / "conf")
     assert not is_safe_to_run(control, uid)

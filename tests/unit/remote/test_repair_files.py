@@ -30,7 +30,8 @@ def test_finds_transactions_across_logs(tmp_path: Path, end: bytes) -> None:
 
 
 def test_finds_the_highest_version_in_any_folder(tmp_path: Path) -> None:
-    zoo_cfg, moved = tmp_path / "zoo.cfg", tmp_path / "moved"
+    zoo_cfg = tmp_path / "zoo.cfg"
+    moved = tmp_path / "moved"
     folders = [str(tmp_path), str(moved), str(tmp_path / "missing")]
     zoo_cfg.touch()
     moved.mkdir()
@@ -53,7 +54,8 @@ def test_ignores_the_dynamic_files_of_another_server(tmp_path: Path, prefix: str
 
 
 def test_writes_no_dynamic_file_through_a_link(tmp_path: Path) -> None:
-    zoo_cfg, other = tmp_path / "zoo.cfg", tmp_path / "other"
+    zoo_cfg = tmp_path / "zoo.cfg"
+    other = tmp_path / "other"
     zoo_cfg.touch()
     other.write_text("kept")
     assert Path(write_dynamic_file(str(zoo_cfg), 0x1A, "lines")).name == "zoo.cfg.dynamic.1a"

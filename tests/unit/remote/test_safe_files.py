@@ -165,7 +165,8 @@ def test_the_id_may_be_a_link_to_a_file_that_everybody_may_read(
     host: InventoryHost, server: Server, another: AnotherUser, tmp_path: Path
 ) -> None:
     """Debian's package puts `myid` beside zoo.cfg, and a link of root's into the data folder, which is ZooKeeper's."""
-    its_id, link = tmp_path / "myid", server.data / "myid"
+    its_id = tmp_path / "myid"
+    link = server.data / "myid"
     (server.config / "zoo.cfg").write_text(f"dataDir={server.data}\ndataLogDir={server.logs}\nserver.1=zk1:2888:3888\n")
     its_id.write_text("1\n")
     link.unlink()
@@ -198,7 +199,9 @@ def test_the_id_may_be_a_link_of_zookeeper_s_user_to_a_file_that_it_can_read(
     def backup_of(name: str) -> Any:
         return backup.answer(backup_program(host, "copy", {"name": name, "data": False, "run": "r1"})[1])
 
-    real, by_name, link = common / "conf_example", common / "conf", server.data / "myid"
+    real = common / "conf_example"
+    by_name = common / "conf"
+    link = server.data / "myid"
     (server.config / "zoo.cfg").write_text(f"dataDir={server.data}\ndataLogDir={server.logs}\nserver.1=zk1:2888:3888\n")
     real.mkdir()
     by_name.symlink_to(real)

@@ -129,7 +129,8 @@ def test_what_the_loading_server_leaves_leads_nowhere(
 
 def test_a_program_that_another_user_could_replace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Root runs `java -version` with the rights of that user, wherever the user could come in."""
-    theirs, link = tmp_path / "theirs", tmp_path / "java"
+    theirs = tmp_path / "theirs"
+    link = tmp_path / "java"
     theirs.mkdir()
     (theirs / "java").symlink_to("/bin/sh")
     link.symlink_to("theirs/java")

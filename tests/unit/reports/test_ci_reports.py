@@ -50,7 +50,8 @@ def account(*events: Event, code: int = 0, known: bool = True, result: Result | 
         made(one)
     if result is not None:
         made.ended(result)
-    made.code, made.took_s = code, 3.5
+    made.code = code
+    made.took_s = 3.5
     return made
 
 

@@ -43,7 +43,8 @@ class TestChanges:
         assert back is not None and (back.was, back.verdict) == ("unsafe", "safe")
 
     def test_a_quorum_that_comes_and_goes_in_a_danger_is_not_told_each_time(self) -> None:
-        changes, held = Changes(), document(outage())
+        changes = Changes()
+        held = document(outage())
         lost = msgspec.structs.replace(held, ensemble=msgspec.structs.replace(held.ensemble, quorum=QuorumState.LOST))
         told = [changes.seen((held, lost)[second % 2], second) for second in range(30)]
         assert sum(one is not None for one in told) == 1

@@ -242,7 +242,9 @@ def test_parameters_that_are_given_and_those_that_are_not_there() -> None:
 
 
 def test_the_command_line_tells_every_file(tmp_path: Path) -> None:
-    bad, binary, huge = tmp_path / "bad.yml", tmp_path / "binary.yml", tmp_path / "huge.yml"
+    bad = tmp_path / "bad.yml"
+    binary = tmp_path / "binary.yml"
+    huge = tmp_path / "huge.yml"
     bad.write_text("runbook: r\nsteps: {}\n")
     binary.write_bytes(b"\xfd\xfe\x00" * 100)
     huge.write_text("a: " + "x" * 300_000)

@@ -58,7 +58,9 @@ class Hand:
 
 class Scene:
     def __init__(self, folder: Path) -> None:
-        self.folder, self.clock, self.stop = folder, Hand(), threading.Event()
+        self.folder = folder
+        self.clock = Hand()
+        self.stop = threading.Event()
         self.said: list[str] = []
         self.records = Records(Journal(folder / "journal.db"))
 

@@ -59,7 +59,8 @@ class TestTimeline:
 
     def test_a_host_that_reboots_is_one_part(self, tmp_path: Path) -> None:
         """After 20 minutes of a window of an hour, one reboot of up to 25 minutes fits, but not the half of another."""
-        now, wait = datetime.fromtimestamp(START, UTC), "wait: {for: 20m}"
+        now = datetime.fromtimestamp(START, UTC)
+        wait = "wait: {for: 20m}"
         how = "kind: restart, reboot: true, reboot-timeout: 25m"
         restart = f"{{name: patch, takes: 50m, restart: {{{how.removeprefix('kind: restart, ')}}}}}"
         planned = f"{{name: p, plan: {{{how}}}}}", wait, "{name: patch, takes: 50m, apply: {plan: p}}"

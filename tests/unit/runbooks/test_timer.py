@@ -46,7 +46,8 @@ class TestTimer:
         }
         for name, value in secrets.items():
             monkeypatch.setenv(name, value)
-        book, read = tmp_path / "r.yml", Inventory("kafka", "hosts", (), "")
+        book = tmp_path / "r.yml"
+        read = Inventory("kafka", "hosts", (), "")
         book.write_text(steps(PASS, top=WINDOW.replace(";COUNT=3", "")))
         monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: read)
         done = CliRunner().invoke(command, ["runbook", "schedule", str(book), "--print"])

@@ -109,7 +109,8 @@ def test_an_address_in_a_parameter_is_not_repeated_in_a_remedy(stand):
 
 
 def test_what_an_earlier_release_stored_is_still_used(stand, hook):
-    journal, to = stand.records.journal, {"command": [], "webhook": hook.url}
+    journal = stand.records.journal
+    to = {"command": [], "webhook": hook.url}
     body = '{"why":"ended", "of":"an earlier release"}'
     waiting = {"key": "1", "at": stand.clock.at, "to": to, "body": body, "owner": ""}
     journal.keep("notification", "1", json.dumps(waiting).encode())
@@ -239,7 +240,8 @@ def test_who_is_to_approve_is_notified(stand, hook):
     stand.go(text)
     asked, ended = hook.heard
     assert (asked["why"], ended["why"]) == ("approval", "ended") and "go waits for approval: sure?" in asked["headline"]
-    journal, file = stand.records.journal.path, Path("r.yml").absolute()
+    journal = stand.records.journal.path
+    file = Path("r.yml").absolute()
     assert asked["next"][0] == f"zkprov --journal {journal} runbook approve --run {asked['runbook']['id']} {file} go"
     summaries = [message_of(request.body).summary for request in hook.requests]
     assert [(s.level, s.opens) for s in summaries] == [(Level.WARNING, "approval"), (Level.FAILURE, "failed")]
@@ -284,7 +286,8 @@ class TestBlocked:
 
 def test_the_timer_notifies_of_an_inventory_that_cannot_be_read(tmp_path, hook, monkeypatch):
     hook.status = 200
-    book, journal = tmp_path / "r.yml", str(tmp_path / "journal.db")
+    book = tmp_path / "r.yml"
+    journal = str(tmp_path / "journal.db")
     book.write_text(steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n" + WINDOW.replace(";COUNT=3", "")))
     words = ["--journal", journal, "runbook", "run", str(book), "-i", str(tmp_path / "none.yml"), "--scheduled"]
     for _ in range(2):

@@ -291,8 +291,11 @@ class Leader:
         self.owner: dict[str, int] = {}
 
     def operation(self, session: int) -> tuple[int, bytes]:
-        rng, children, owner = self.rng, self.children, self.owner
-        kind, there = rng.randrange(7), [p for p in children if p]
+        rng = self.rng
+        children = self.children
+        owner = self.owner
+        kind = rng.randrange(7)
+        there = [p for p in children if p]
         if kind < 2 or not there:
             parent = rng.choice([p for p in children if p not in owner])
             path = f"{parent}/{rng.choice('abc')}"
@@ -324,7 +327,9 @@ class Leader:
 
 
 def grown(rng: random.Random, count: int) -> list[bytes]:
-    leader, bodies, sessions = Leader(rng), [], [0x100, 0x200]
+    leader = Leader(rng)
+    bodies = []
+    sessions = [0x100, 0x200]
     for n in range(1, count + 1):
         session = rng.choice(sessions)
         operation = leader.operation(session)
@@ -365,7 +370,8 @@ def test_a_tree_keeps_what_a_leader_would() -> None:
         zk.body(E1 + 6, zk.put("/", b"root", 1)),
     ]
     tree = applied(Tree.founded(), bodies)
-    a, root = tree.get(b"/a"), tree.get(b"")
+    a = tree.get(b"/a")
+    root = tree.get(b"")
     assert a and root and b"/a/b" not in tree and tree.ephemerals(9) == frozenset()
     assert (a.czxid, a.mzxid, a.pzxid, a.version, a.cversion, a.aversion, a.size) == (
         E1 + 1,

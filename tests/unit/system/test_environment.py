@@ -103,7 +103,8 @@ def test_a_server_gets_only_what_java_needs() -> None:
 @pytest.mark.slow
 def test_every_start_of_a_process_names_its_environment() -> None:
     """Programs under `remote` run on hosts, where no password of zkprov is in the environment."""
-    package, without = Path(zkprov.__file__).parent, []
+    package = Path(zkprov.__file__).parent
+    without = []
     for path in package.rglob("*.py"):
         if "remote" in path.parts:
             continue

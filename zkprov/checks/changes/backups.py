@@ -39,7 +39,8 @@ def data_source(
     voters = topology.live.voters if topology.live else frozenset()
 
     def rank(facts: ServerFacts) -> tuple[bool, bool, bool, bool, bool, int, int]:
-        server_id, named = topology.member_id(facts), facts.name == planned
+        server_id = topology.member_id(facts)
+        named = facts.name == planned
         zxid = facts.srvr.value.zxid if facts.srvr.value else 0
         whole = not lacks_snapshot(topology, facts.name)
         return whole, server_id not in leaving, not leads(facts), server_id in voters, named, zxid, -server_id
@@ -112,7 +113,8 @@ def _znodes(backup: Backup, loaded: LoadResult) -> Check:
 
 def _digests(backup: Backup, loaded: LoadResult) -> Check:
     """Compare with the server's own digests at the same zxids, and with those in the log (from 3.6)."""
-    note, digests = "", loaded.digests
+    note = ""
+    digests = loaded.digests
     if loaded.mismatches:
         if (why := _not_due_to_repeats(loaded)) is not None:
             return Check(

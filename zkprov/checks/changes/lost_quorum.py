@@ -94,7 +94,8 @@ def start_command(topology: Topology, ids: Iterable[int]) -> str:
 
 def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> tuple[Way, ...]:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
-    doubts, parts = doubts_about_data(topology), parts_of(topology)
+    doubts = doubts_about_data(topology)
+    parts = parts_of(topology)
     voters = topology.live.voters if topology.live else frozenset()
     ways = [("", f"make all data of {topology.names_of(doubts)} readable; mount a disk that is missing")]
     if away := ids_with(parts, Part.UNREAD, Part.UNFIT) & voters:
@@ -108,7 +109,8 @@ def ways_to_quorum(topology: Topology) -> tuple[Way, ...]:
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(f.disk.value for f in topology.members):
         return ()
-    parts, is_quorum = parts_of(topology), live.quorums.contains_quorum
+    parts = parts_of(topology)
+    is_quorum = live.quorums.contains_quorum
     startable = ids_with(parts, Part.STARTABLE)
     ready = startable | ids_with(parts, Part.WAITS)
     empty, unread, unfit = (ids_with(parts, part) & live.voters for part in (Part.EMPTY, Part.UNREAD, Part.UNFIT))

@@ -15,7 +15,8 @@ def what_changed(before: Health, now: Health) -> str:
     The rules of a step depend on the configuration, the leader and the voters in sync. An election
     changes the epoch, so it shows even if it was over before the second survey.
     """
-    was, live = before.topology.live, now.topology.live
+    was = before.topology.live
+    live = now.topology.live
     if was is None or live is None or not live.same_config(was):
         return f"the members are {live}, and were {was}"
     if (led := _leader_and_epoch(now)) != (leads := _leader_and_epoch(before)):

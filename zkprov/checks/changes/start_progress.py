@@ -55,7 +55,8 @@ class StartProgress:
             return False
         self.phase = phase
         if phase is not Phase.LOADING:
-            self.bytes_read, self._read_before = 0, None
+            self.bytes_read = 0
+            self._read_before = None
         return True
 
     def see_bytes(self, read_by_process: int | None) -> bool:
@@ -65,7 +66,8 @@ class StartProgress:
         if self._read_before is None:
             is_first_phase = self.phase in (Phase.STARTING, Phase.LOADING)
             self._read_before = 0 if is_first_phase else read_by_process
-        before, self.bytes_read = self.bytes_read, read_by_process - self._read_before
+        before = self.bytes_read
+        self.bytes_read = read_by_process - self._read_before
         if self.bytes_read - before < SOME_BYTES:
             return False
         if self.phase is Phase.JOINING:

@@ -116,7 +116,8 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
 
 def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
     """Whether all servers in `names` may be stopped at once."""
-    topology, live = health.topology, health.topology.live
+    topology = health.topology
+    live = health.topology.live
     leavers = tuple(member_named(topology, name) for name in names)
     if live is None:
         return Leave(leavers, (), "", -1, -1, (configuration_unknown(health),))
@@ -145,7 +146,8 @@ def with_next_starts(found: Leave, topology: Topology) -> Leave:
 
     The operator may start it in another way than zkprov, or with another release. So these are only notes.
     """
-    reasons, notes = list(found.reasons), list(found.notes)
+    reasons = list(found.reasons)
+    notes = list(found.notes)
     for leaver in (x for x in found.leavers if x.part != NO_MEMBER):
         verdict = surveyed_start(topology, leaver.name)
         fatal = verdict.without(StartPart.RELEASE, StartPart.STARTER) if leaver.up else StartVerdict()
@@ -170,7 +172,8 @@ def _answer(
 
 def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
     """Whether all members in `names` may be removed, one after the other."""
-    topology, live = health.topology, health.topology.live
+    topology = health.topology
+    live = health.topology.live
     leavers = tuple(member_named(topology, name) for name in names)
     if live is None:
         return Leave(leavers, (), "", -1, -1, (configuration_unknown(health),))
@@ -180,14 +183,16 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
     static = dynamic(topology, Purpose.LOOK)
     if static.verdict is Verdict.FAIL:
         reasons.append(Reason("R12", static.summary, tuple(map(str, static.evidence[:8]))))
-    before, present = live, here
+    before = live
+    present = here
     for leaver in in_removal_order(x for x in leavers if x.part != NO_MEMBER):
         server = before.get(leaver.id) if leaver.id is not None else None
         if server is None or reasons:
             break
         after = before.without(server.id)
         reasons += _removal(health, before, after, server, present, newcomers, up=leaver.up)
-        before, present = after, present - {server.id}
+        before = after
+        present = present - {server.id}
     notes = [f"{x.name} is not a member: there is nothing to remove" for x in leavers if x.part == NO_MEMBER]
     notes += [
         f"{x.name} is down: its disk can vote until you confirm that it is wiped or destroyed (zkprov retired attest)"
@@ -199,7 +204,8 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
 
 def voters_in_sync(health: Health) -> frozenset[int]:
     """The voters that serve, without those that the gate `synced` has found behind."""
-    gate, topology = health.gate("synced"), health.topology
+    gate = health.gate("synced")
+    topology = health.topology
     behind = {e.server for e in gate.evidence} if gate.verdict is Verdict.FAIL else set()
     late = {topology.member_id(f) for f in topology.members if f.name in behind}
     return serving_voters(topology) - late
@@ -215,17 +221,20 @@ def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
     if facts is not None and (facts.serving or facts.srvr.outcome is Outcome.REFUSED):
         return "it serves" if facts.serving else ""
     said = str(facts.srvr) if facts is not None else "it was not asked"
-    live, leader = topology.live, next((f for f in topology.members if leads(f)), None)
+    live = topology.live
+    leader = next((f for f in topology.members if leads(f)), None)
     counters = (leader.mntr.value if leader is not None else None) or {}
     served = 0
     if leaver.part == "observer":
-        count, like = number_in(counters, "zk_synced_observers"), live.observers if live else frozenset()
+        count = number_in(counters, "zk_synced_observers")
+        like = live.observers if live else frozenset()
         # with observerMasterPort, each follower counts the observers that it serves
         followers = (f.mntr.value or {} for f in topology.members if f is not leader)
         served = sum(number_in(mntr, "zk_synced_observers") or 0 for mntr in followers)
         count = None if count is None else count + served
     else:
-        count, like = number_in(counters, "zk_synced_followers"), live.voters if live else frozenset()
+        count = number_in(counters, "zk_synced_followers")
+        like = live.voters if live else frozenset()
         count = None if count is None else count - (number_in(counters, "zk_synced_non_voting_followers") or 0)
     if count is None:
         return f"{said}, and the leader does not report how many servers follow it"
@@ -248,13 +257,15 @@ def removal_margin(
     number of tolerated failures.
     """
     rest = here - {server_id}
-    now, then = tolerated_failures(before.quorums, here), tolerated_failures(after.quorums, rest)
+    now = tolerated_failures(before.quorums, here)
+    then = tolerated_failures(after.quorums, rest)
     least = min(now, 1) if up else now
     if after.quorums.contains_quorum(rest) and then >= least:
         return None
     state = f"members after that: {after}; {after.quorums.describe()}; in sync: {format_ids(rest)}"
     evidence = [state, f"tolerated failures: {max(now, 0)} now, {max(then, 0)} after that"]
-    who, seat = name or f"server {server_id}", before.seat(server_id)
+    who = name or f"server {server_id}"
+    seat = before.seat(server_id)
     if seat is not None and not any((s := after.seat(i)) and s.group == seat.group for i in after.voters):
         evidence.append(f"{who} is the last voter of group {seat.group}: first add another voter to that group")
     if after.quorums.contains_quorum(rest):
@@ -352,7 +363,8 @@ def _lists_without_quorum(topology: Topology, live: Members, here: Set[int], gon
 
 
 def _newer(facts: ServerFacts, live: Members) -> list[tuple[Members, str]]:
-    disk, own = facts.disk.value, own_list(facts)
+    disk = facts.disk.value
+    own = own_list(facts)
     found = [(own, f"the newer configuration of {facts.name}")] if own is not None else []
     if disk is not None:
         found += [

@@ -14,7 +14,8 @@ MOST_NAMED = 5
 
 def unknown_server(topology: Topology, name: str) -> BadInput:
     """The error for `name`. It names the members that the inventory lacks, because `name` may be one of them."""
-    what, place = f"no server {name!r}", topology.survey.ensemble
+    what = f"no server {name!r}"
+    place = topology.survey.ensemble
     missing = _not_in_inventory(topology)
     if not missing:
         return BadInput(what, place=place, remedy="zkprov status  shows the name and the id of each server")

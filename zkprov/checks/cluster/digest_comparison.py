@@ -43,7 +43,8 @@ class Comparison(msgspec.Struct, frozen=True):
 
 def compare_digests(one: ServerFacts, other: ServerFacts, earlier: Survey | None = None) -> Comparison | None:
     """Compares two servers; None if they have no digest in common. `earlier`: the previous survey."""
-    ours, theirs = logged_digests(one), logged_digests(other)
+    ours = logged_digests(one)
+    theirs = logged_digests(other)
     common = ours.keys() & theirs.keys()
     if not common:
         return None

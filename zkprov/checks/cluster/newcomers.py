@@ -161,7 +161,8 @@ def old_voters(topology: Topology, ledger: LedgerEntries) -> frozenset[int]:
     gone = {r.id for r in ledger.retired}
     found = set()
     for facts in topology.members:
-        server_id, history = topology.member_id(facts), facts.disk.value.history if facts.disk.value else History()
+        server_id = topology.member_id(facts)
+        history = facts.disk.value.history if facts.disk.value else History()
         files = (*history.snapshots, *history.logs)
         if server_id in ledger.absent.ids and server_id not in gone and files and min(files) < ledger.absent.zxid:
             found.add(server_id)

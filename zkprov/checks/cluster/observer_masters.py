@@ -69,7 +69,8 @@ def _may_be_related(observer: ServerFacts, other: ServerFacts) -> bool:
     """Whether nothing shows that they belong to two ensembles, which may use the same ids and epochs."""
     if two_histories(observer, other):
         return False
-    ours, theirs = own_list(observer), own_list(other)
+    ours = own_list(observer)
+    theirs = own_list(other)
     if ours is None or theirs is None or other.id is None:
         return True
     if other.id in ours.ids and other.id in theirs.ids:
@@ -80,5 +81,6 @@ def _may_be_related(observer: ServerFacts, other: ServerFacts) -> bool:
 
 def _in_earlier_epoch(observer: ServerFacts, master: ServerFacts) -> bool:
     """Whether the observer may still wait for a former leader, which follows another one by now."""
-    own, its = epoch_of(observer), epoch_of(master)
+    own = epoch_of(observer)
+    its = epoch_of(master)
     return own is not None and its is not None and own < its

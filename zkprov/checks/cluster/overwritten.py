@@ -39,7 +39,8 @@ def started_with_file(facts: ServerFacts) -> bool:
 
     If a static file has replaced zkprov's link, the server still reads the moved one, and its `conf` has a version.
     """
-    disk, by_conf = facts.disk.value, facts.conf.value.members if facts.conf.value else None
+    disk = facts.disk.value
+    by_conf = facts.conf.value.members if facts.conf.value else None
     if disk is None or disk.written_since is not False:
         return False
     return not (has_static_file(disk) and by_conf is not None and by_conf.version)

@@ -25,7 +25,9 @@ def is_hopeless(failure: ServerFailure) -> bool:
 
 def evidence_of(failure: ServerFailure, host: InventoryHost) -> tuple[str, ...]:
     """What the log says, and what that means if it is known."""
-    files, data, logs = ", ".join(failure.files), f"{host.data_dir}/version-2", f"{host.data_log_dir}/version-2"
+    files = ", ".join(failure.files)
+    data = f"{host.data_dir}/version-2"
+    logs = f"{host.data_log_dir}/version-2"
     meanings = {
         FailureKind.THREADS: "the host allows it no more threads",
         FailureKind.MEMORY: "it has too little memory for the data",
@@ -66,7 +68,8 @@ def remedy_for(failure: ServerFailure, host: InventoryHost, *, has_quorum: bool,
 
 def _corrections(failure: ServerFailure, host: InventoryHost) -> list[str]:
     """What corrects the failure and keeps the server's data."""
-    name, folders = host.name, list(dict.fromkeys((host.data_dir, host.data_log_dir)))
+    name = host.name
+    folders = list(dict.fromkeys((host.data_dir, host.data_log_dir)))
     if failure.kind is FailureKind.EMPTY_LOG:
         # ZooKeeper reads every file in version-2 whose name begins with `log.`
         logs = [path for path in failure.files if _is_transaction_log(path, host)]

@@ -23,7 +23,8 @@ def reported_list(facts: ServerFacts) -> Members | None:
     leader. `conf` is about the server itself. Measured on 3.9.5: restarted with five members, a
     server shows the three of its snapshot in the znode.
     """
-    there, own = facts.config.value, facts.conf.value.members if facts.conf.value else None
+    there = facts.config.value
+    own = facts.conf.value.members if facts.conf.value else None
     if there is not None and (static := _static_in_force(facts)) is not None:
         return static
     if there is not None and (there.version or own is None or own.version or not own.servers):
@@ -186,7 +187,8 @@ def two_histories(one: ServerFacts, other: ServerFacts) -> bool:
     A znode that is never deleted is created once. Any other may be deleted and recreated, and a
     server that lags behind shows the older creation. It cannot do so once it is past the newer one.
     """
-    left, right = one.identity.value, other.identity.value
+    left = one.identity.value
+    right = other.identity.value
     if left is None or right is None or left.path != right.path or left == right:
         return False
     if left.lasting or left.czxid == right.czxid:

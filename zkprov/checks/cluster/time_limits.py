@@ -28,7 +28,8 @@ It leaves time for the writes in between.
 """
 TIMES = 2
 """A survey may be this many times as old as its answers took."""
-TICK_S, SYNC_LIMIT = 2.0, 5
+TICK_S = 2.0
+SYNC_LIMIT = 5
 """ZooKeeper's defaults, if a server does not report its settings."""
 
 

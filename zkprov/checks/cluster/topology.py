@@ -272,7 +272,8 @@ class _Classifier:
     """A survey and its live configuration, used only here to find the standing of each server."""
 
     def __init__(self, survey: Survey, live: Members) -> None:
-        self.survey, self.live = survey, live
+        self.survey = survey
+        self.live = live
         at = [(f, member_at(live, f)) for f in survey.servers]
         self.holders = [f for f, m in at if m and f.identity.value]
         self.identities = {f.identity.value for f, m in at if m and f.identity.value}
@@ -282,7 +283,8 @@ class _Classifier:
         self.by_endpoint = {m.id: f for f, m in at if m and is_at(f, m)}
 
     def classify(self, facts: ServerFacts) -> tuple[ServerStanding, str]:
-        member, own = member_at(self.live, facts), own_list(facts)
+        member = member_at(self.live, facts)
+        own = own_list(facts)
         # the `myid` of a server that is down may be wrong; it is still the member that is expected there
         is_expected = member is not None and not facts.up and is_at(facts, member)
         if member is not None and (facts.id in (None, member.id) or is_expected):
@@ -357,7 +359,8 @@ class _Classifier:
         configuration and the live one are that one, or the one before. The gate `one leader`
         decides whether this lasts too long, or whether a quorum still follows it.
         """
-        own, identity = own_list(facts), facts.identity.value
+        own = own_list(facts)
+        identity = facts.identity.value
         if not leads(facts) or own is None or facts.id is None:
             return False
         if identity not in self.identities and facts.identity.outcome not in MOMENTARY:

@@ -35,7 +35,8 @@ def renewed(planned: Mapping[int, str], survey: Survey, converted_to: Members | 
 
 
 def _digest(disk: Disk) -> str:
-    whole, public = _whole(disk), _encoded(disk, disk.settings)
+    whole = _whole(disk)
+    public = _encoded(disk, disk.settings)
     return _plain_hash(whole) if whole == public else slow_digest(whole, public)[:DIGITS]
 
 

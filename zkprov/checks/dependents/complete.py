@@ -97,7 +97,9 @@ def _summary(system: SystemHealth) -> str:
 
 
 def _judge(dependent: Dependent, states: States, unanswered: list[Evidence]) -> SystemHealth:
-    failed, unknown, warnings = list[Evidence](), list(unanswered), list[Evidence]()
+    failed = list[Evidence]()
+    unknown = list(unanswered)
+    warnings = list[Evidence]()
     fullest = max(states.values(), key=lambda state: len(state.holders), default=DependentState())
     gaps = [Evidence("", gap) for gap in _unread_in(dependent, fullest)]
     expected = () if fullest.is_moving_out else dependent.expected

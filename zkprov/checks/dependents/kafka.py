@@ -30,7 +30,8 @@ def connect_parts(connect: str) -> tuple[tuple[tuple[str, int], ...], str]:
     for one in filter(None, (part.strip() for part in servers.split(","))):
         host, colon, port = one.rpartition(":")
         if not colon or one.endswith("]") or (":" in host and not host.startswith("[")):
-            host, port = one, ""
+            host = one
+            port = ""
         found.append((host.strip("[]").lower(), int(port) if port.isdecimal() else CLIENT_PORT))
     return tuple(found), (slash + path).rstrip("/")
 
@@ -138,7 +139,9 @@ def brokers_know_members(
     clusters: Iterable[KafkaCluster], configurations: Sequence[Members], hosts: Sequence[InventoryHost]
 ) -> GateResult:
     """Whether Kafka is healthy, and each broker knows enough members of every one of these configurations (R13)."""
-    failed, unknown, count = list[Evidence](), list[Evidence](), 0
+    failed = list[Evidence]()
+    unknown = list[Evidence]()
+    count = 0
     for cluster in clusters:
         unknown += [Evidence("", why) for why in unknown_brokers(cluster)]
         failed += [Evidence("", f"{cluster.name}: {what}") for what in disagreements(cluster)]
@@ -165,7 +168,9 @@ def controllers_know_members(
     """
     if not any(cluster.controllers or cluster.uses_kraft for cluster in clusters):
         return None
-    failed, unknown, count = list[Evidence](), list[Evidence](), 0
+    failed = list[Evidence]()
+    unknown = list[Evidence]()
+    count = 0
     for cluster in clusters:
         unknown += [Evidence("", why) for why in unknown_controllers(cluster)]
         connects = {str(c): c.facts.connect for c in cluster.controllers if c.facts and c.facts.connect}

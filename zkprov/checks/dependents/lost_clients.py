@@ -63,7 +63,8 @@ class Interval(msgspec.Struct, frozen=True):
     @property
     def expired(self) -> int | None:
         """How many sessions of clients have expired; None if the leader does not report that."""
-        before, now = self.before, self.now
+        before = self.before
+        now = self.now
         if now.leader not in now.expired:
             return None
         count = before.own_expired - now.own_expired
@@ -109,7 +110,8 @@ def undecided_s(interval: Interval) -> float:
 
     0 if there is no such member.
     """
-    before, timeouts = interval.before, list[float]()
+    before = interval.before
+    timeouts = list[float]()
     for system in _systems(interval) if interval.stopped else ():
         for session in (system.held_before.keys() & system.held_now.keys()) - interval.seen.keys():
             if session not in before.sessions and not before.lists_all:
@@ -128,7 +130,8 @@ def without_closed_sessions(losses: Sequence[Loss], interval: Interval, waited_s
 def _other_clients(interval: Interval) -> Iterator[Loss]:
     """Clients of a stopped server that hold no znode of a known system. A new session from its host counts as its return."""
     named = {session for _, state in interval.before.systems for session in state.holders}
-    replacements, missing = interval.new_sessions, list[Connected]()
+    replacements = interval.new_sessions
+    missing = list[Connected]()
     for session in interval.before.sessions.keys() - named:
         if (was := interval.left_behind(session)) and interval.can_see(session):
             replacements[was.kind] -= 1
@@ -137,7 +140,8 @@ def _other_clients(interval: Interval) -> Iterator[Loss]:
     if not missing:
         return
     sessions = "1 client session" if len(missing) == 1 else f"{len(missing)} client sessions"
-    servers, hosts = listed(sorted(c.server for c in missing)), listed(sorted(c.host for c in missing))
+    servers = listed(sorted(c.server for c in missing))
+    hosts = listed(sorted(c.host for c in missing))
     what = f"{sessions} of {servers} did not appear on another member, from {hosts}"
     why = f"sessions that expired meanwhile: {interval.expired}" if interval.expired else ""
     yield Loss(None, what, why, final_s=interval.before.expiry_s(max(c.timeout_s for c in missing)))
@@ -152,8 +156,12 @@ class _System:
     """One system in both looks."""
 
     def __init__(self, interval: Interval, dependent: Dependent, before: DependentState, now: DependentState) -> None:
-        self.interval, self.dependent, self.before, self.now = interval, dependent, before, now
-        self.held_before, self.held_now = before.holders, now.holders
+        self.interval = interval
+        self.dependent = dependent
+        self.before = before
+        self.now = now
+        self.held_before = before.holders
+        self.held_now = now.holders
         self._new_holders = {s: paths for s, paths in self.held_now.items() if s not in self.held_before}
         """Each of them can stand for one member that has returned."""
 
@@ -175,7 +183,8 @@ class _System:
             yield Loss(self.dependent, what, self.now.why_unread(paths[0]))
 
     def _loss_of(self, session: int, paths: Sequence[str]) -> Loss | None:
-        interval, was = self.interval, self.interval.before.sessions.get(session)
+        interval = self.interval
+        was = self.interval.before.sessions.get(session)
         had_no_server_before = was is None and interval.before.lists_all
         if session in interval.now.sessions or had_no_server_before:
             return None
@@ -224,7 +233,8 @@ class _System:
 
     def _leader_has_returned(self, session: int) -> bool:
         """For a leader that was not registered as a member too. A standby that took over does not count."""
-        interval, was = self.interval, self.interval.before.sessions.get(session)
+        interval = self.interval
+        was = self.interval.before.sessions.get(session)
         if self.dependent.paths.members:
             # its standbys were registered, so a new holder is none of them
             return self._new_holders.pop(next(iter(self._new_holders), 0), None) is not None
@@ -234,7 +244,8 @@ class _System:
     def _end_of(self, session: int) -> tuple[str, bool]:
         """How a session ended, in words, and whether it has expired for lack of a server."""
         interval = self.interval
-        expired, was = interval.expired, interval.before.sessions.get(session)
+        expired = interval.expired
+        was = interval.before.sessions.get(session)
         if was is not None and (session in interval.stranded or (expired and interval.left_behind(session))):
             return f"its session (from {was.host}) was on {was.server}, and expired", True
         if was is None and expired and interval.stopped:

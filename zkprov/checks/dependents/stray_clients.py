@@ -27,7 +27,8 @@ def clients_on_members(topology: Topology, look: ClientLook, excused: Set[int] =
     `excused`: ids of servers that the run has yet to stop
     """
     known = _sessions(look)
-    failed, unknown = [], []
+    failed = []
+    unknown = []
     for facts in topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE) if known else ():
         if facts.id in excused:
             continue

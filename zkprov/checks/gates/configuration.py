@@ -32,14 +32,16 @@ def same_config(topology: Topology, purpose: Purpose, excused: Set[int] = frozen
     For a status, disks are checked if they could be read. For a change, memory and disk of every
     member are required.
     """
-    live, asked = topology.live, members_to_check(topology, excused)
+    live = topology.live
+    asked = members_to_check(topology, excused)
     failed: list[Evidence] = []
     unknown: list[Evidence] = [] if live else [NO_LIST]
     for server, facts in asked:
         if facts is None or live is None:
             unknown.append(why_unknown(server, facts))
             continue
-        memory, disk = list_in_force(facts), facts.disk.value
+        memory = list_in_force(facts)
+        disk = facts.disk.value
         if memory is None and is_standalone(facts):
             failed.append(Evidence(facts.name, "has no configuration: it runs standalone"))
         elif memory is None and disk is not None and disk.written_since and predates_reconfig(facts):

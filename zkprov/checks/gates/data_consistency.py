@@ -91,7 +91,8 @@ def _allowed_distance(leader: ServerFacts, facts: ServerFacts, earlier: Survey |
 def _writes_per_s(leader: ServerFacts, earlier: Survey | None, survey: Survey) -> float:
     """The leader's transactions a second since the earlier survey; 0 if unknown."""
     before = earlier.by_name(leader.name) if earlier else None
-    past, head = zxid_of(before), zxid_of(leader)
+    past = zxid_of(before)
+    head = zxid_of(leader)
     if earlier is None or before is None or past is None or head is None or past >> 32 != head >> 32:
         return 0.0
     elapsed_s = (survey.began + leader.srvr.at) - (earlier.began + before.srvr.at)

@@ -28,7 +28,8 @@ FULL = 1 << 20
 
 One transaction may be as large (`jute.maxbuffer`), and the kernel allocates whole blocks.
 """
-SOON, SOON_OF = 1 << 30, 0.05
+SOON = 1 << 30
+SOON_OF = 0.05
 """Nearly full: less than 1 GiB free, or less than 5 % of a disk below 20 GiB.
 
 The next write may be a snapshot of the whole tree, seldom larger than 1 GB, and a log with 64 MB
@@ -103,7 +104,8 @@ def concerns_leader(one: FullDisk, leaders: Sequence[Leader]) -> bool:
 
 def repair_steps(one: FullDisk) -> tuple[str, ...]:
     """How to repair it: steps in order, as an operator types them."""
-    name, disk = one.facts.name, one.facts.disk.value
+    name = one.facts.name
+    disk = one.facts.disk.value
     measure = shell_command("df -h {}", one.where) if one.where else "df -h"
     space = f"disk space on {name} ({measure})"
     free = f"free {space}: move away files of other programs, and files in version-2 older than the 3 newest snapshots"

@@ -88,7 +88,8 @@ def joins_too_early(before: Members, after: Members, up: Set[int], joiner: int) 
     """
     if len(before.voters) == 1:
         return ""
-    now, then = tolerated_failures(before.quorums, up), tolerated_failures(after.quorums, {*up, joiner})
+    now = tolerated_failures(before.quorums, up)
+    then = tolerated_failures(after.quorums, {*up, joiner})
     if after.quorums.contains_quorum(up) and then >= min(now, 1):
         return ""
     text = (

@@ -111,7 +111,8 @@ def _same(facts: ServerFacts, other: ServerFacts) -> bool:
 
 def _leader(facts: ServerFacts, side: Iterable[ServerFacts], topology: Topology, earlier: Survey | None) -> Leader:
     """`side`: the server and its followers."""
-    own, followers = _list_of(facts, topology), frozenset(_id(f, topology) for f in side) - {-1}
+    own = _list_of(facts, topology)
+    followers = frozenset(_id(f, topology) for f in side) - {-1}
     ident = _id(facts, topology)
     alone = facts.srvr.value is not None and facts.srvr.value.mode is Mode.STANDALONE
     rivals = frozenset(
@@ -168,7 +169,8 @@ def _led_by(facts: ServerFacts, declared: list[ServerFacts], topology: Topology)
 
 
 def _fits_epoch(facts: ServerFacts, leader: ServerFacts, only: bool) -> bool:
-    mine, led = epoch_of(facts), epoch_of(leader)
+    mine = epoch_of(facts)
+    led = epoch_of(leader)
     if mine is None or led is None:
         return False
     # a follower shows the new epoch only with the first transaction in it
@@ -178,13 +180,16 @@ def _fits_epoch(facts: ServerFacts, leader: ServerFacts, only: bool) -> bool:
 
 def _may_follow(facts: ServerFacts, leader: ServerFacts, topology: Topology) -> bool:
     """Whether the server may follow this leader, because nothing contradicts it."""
-    one, other = facts.identity.value, leader.identity.value
+    one = facts.identity.value
+    other = leader.identity.value
     if one is not None and other is not None and one.path == other.path and one != other:
         return False
-    mine, led = own_list(facts), _list_of(leader, topology)
+    mine = own_list(facts)
+    led = _list_of(leader, topology)
     if mine is None or led is None or leader.id is None:
         return True
-    known, real = mine.get(leader.id), led.get(leader.id)
+    known = mine.get(leader.id)
+    real = led.get(leader.id)
     return known is None or real is None or bool(set(known.addresses) & set(real.addresses))
 
 

@@ -70,7 +70,8 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
 def _no_answer(server: Server, facts: ServerFacts | None) -> Evidence:
     if facts is None:
         return why_unknown(server, None)
-    found, port = why_unknown(server, facts, facts.srvr), _port_by_line(server, facts)
+    found = why_unknown(server, facts, facts.srvr)
+    port = _port_by_line(server, facts)
     if port is None:
         return found
     return Evidence(found.server, f"{found.what}; its client port in the configuration is {port} (zkprov_client_port)")
@@ -129,7 +130,8 @@ def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = 
         elif facts and facts.zabstate.outcome is Outcome.ANOTHERS:
             unknown.append(why_unknown(server, facts, facts.zabstate))
         elif facts and facts.srvr.value is not None and (in_force := list_in_force(facts)) is not None:
-            own, mode = in_force.get(server.id), facts.srvr.value.mode
+            own = in_force.get(server.id)
+            mode = facts.srvr.value.mode
             if own is None or own.role is not server.role:
                 failed.append(Evidence(facts.name, f"is no {server.role} in its own configuration"))
             elif (mode is Mode.OBSERVER) == server.votes:
@@ -169,7 +171,8 @@ def tolerates_failures(topology: Topology, purpose: Purpose, excused: Set[int] =
 
     Fewer is a weakness. Less than a quorum is a lost ensemble.
     """
-    live, up = topology.live, serving_voters(topology)
+    live = topology.live
+    up = serving_voters(topology)
     failed: list[Evidence] = []
     unknown = [] if live else [NO_LIST]
     now = tolerated_failures(live.quorums, up) if live else -1
@@ -331,7 +334,8 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
     held = [f.ledger.value for f in topology.members if f.ledger.value is not None]
     read = [ledger.open for ledger in held if ledger.open is not None]
     opened = sorted({path for paths in read for path in paths})
-    unknown, passed = list[Evidence](), "only identities with rights can write /zkprov"
+    unknown = list[Evidence]()
+    passed = "only identities with rights can write /zkprov"
     if not held:
         passed = "no ledger yet"
         if all(f.ledger.outcome is not Outcome.ABSENT for f in topology.members):

@@ -25,7 +25,8 @@ def next_start(topology: Topology, purpose: Purpose, excused: Set[int] = frozens
     Files that were not read are unknown here, and stop a change by the gate `same config`.
     """
     change = purpose is Purpose.CHANGE
-    found, remedies = list[Evidence](), list[str]()
+    found = list[Evidence]()
+    remedies = list[str]()
     unknown = [] if topology.live else [NO_LIST]
     asked = members_to_check(topology, excused)
     for server, facts in asked:

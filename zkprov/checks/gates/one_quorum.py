@@ -88,8 +88,10 @@ def prove_step(
     version = before.version
     if live is not None and not before.same_list(live):
         version = max(before.version, live.version + 1)
-    old, new = before.at_version(version), after.at_version(version + 1)
-    serving, servers = _serving(topology), servers_of(topology)
+    old = before.at_version(version)
+    new = after.at_version(version + 1)
+    serving = _serving(topology)
+    servers = servers_of(topology)
     if live is not None and not before.same_list(live):
         servers = state_after_step(servers, live, old, serving)
     servers = _present(servers, topology, old)
@@ -113,7 +115,8 @@ def prove_move(topology: Topology, before: Members, to: Server) -> tuple[tuple[s
     It stays the same server, so it is found by its id and not by its address. `before` is the live
     configuration.
     """
-    old, new = before, before.with_server(to).at_version(before.version + 1)
+    old = before
+    new = before.with_server(to).at_version(before.version + 1)
     servers = servers_of(topology)
     crash = prove.prove(state_within_step(servers, old, new))
     if crash.safe:

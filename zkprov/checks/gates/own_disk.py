@@ -101,7 +101,8 @@ def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str
     """What to type on the host `name`, and when. None if more than the id is wrong, or nothing is."""
     if disk is None or disk.my_id == server.id or not disk.has_data or disk.acting is None:
         return None
-    own, folder = disk.acting.members.get(server.id), disk.settings.get("dataDir")
+    own = disk.acting.members.get(server.id)
+    folder = disk.settings.get("dataDir")
     if disk.server_elsewhere or disk.data_elsewhere or own is None or not own.same_place(server) or not folder:
         return None
     command = shell_command("echo {} > {}", server.id, posixpath.join(folder, "myid"))

@@ -85,7 +85,9 @@ class _Expected(msgspec.Struct, frozen=True):
 
 
 def _violations(files: Mapping[str, str], expected: _Expected) -> Iterator[Violation]:
-    server_id, host, live = expected.server_id, expected.host, expected.live
+    server_id = expected.server_id
+    host = expected.host
+    live = expected.live
     own = expected.wish.get(server_id)
     if expected.joiner and (own is None or own.votes):
         yield Violation(
@@ -214,7 +216,8 @@ def _lists(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterat
 
 def _difference(wish: Members, found: Members) -> str:
     for server_id in sorted(wish.ids | found.ids):
-        wanted, given = wish.get(server_id), found.get(server_id)
+        wanted = wish.get(server_id)
+        given = found.get(server_id)
         if wanted is None or given is None or wanted.canonical != given.canonical:
             return f"server.{server_id} must be {wanted.value if wanted else 'absent'}, not {given.value if given else 'absent'}"
     return "groups or weights differ"

@@ -142,7 +142,8 @@ def _taken_ports(disk: Disk, listeners: Sequence[Listener]) -> Iterator[Obstacle
 
 def _places(disk: Disk) -> Iterator[tuple[str, str, int]]:
     """The purpose, the host and the port of each socket that the server opens, by its files."""
-    settings, everywhere = disk.effective, "::"
+    settings = disk.effective
+    everywhere = "::"
     line = disk.acting.members.get(disk.my_id) if disk.acting and disk.my_id is not None else None
     if line is not None:
         on_all = settings.get("quorumListenOnAllIPs", "").lower() == "true"

@@ -59,7 +59,8 @@ def lost_transactions(
 
 def _beyond(facts: ServerFacts, head: int, leader: Leader, was: ServerFacts | None = None) -> list[str]:
     """What the server's disk has and the leader has not reached, in words."""
-    disk, signs = facts.disk.value, []
+    disk = facts.disk.value
+    signs = []
     if disk is None or not (facts.name in leader.names or not facts.serving):
         return []
     if disk.acting is not None and disk.acting.members.version > head:
@@ -116,7 +117,8 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
         ):
             continue
         anew = [f for f in topology.members if f.name in leader.names and _younger(f, left.history)]
-        end, newest = left.history.end or 0, left.history.newest_s
+        end = left.history.end or 0
+        newest = left.history.newest_s
         ids = frozenset(topology.member_id(f) for f in anew) & topology.live.voters
         # the first log of a server that joined by a snapshot never begins before `end`
         over = bool(disk.history.logs) and disk.history.logs[0] <= end

@@ -37,7 +37,11 @@ from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared
 from zkprov.model.text.shell import shell_command
 
-LEADERS, ROGUE, ALONE, HISTORY, DIGESTS = "one leader", "no rogue", "no standalone", "same history", "digests"
+LEADERS = "one leader"
+ROGUE = "no rogue"
+ALONE = "no standalone"
+HISTORY = "same history"
+DIGESTS = "digests"
 MOST = 12
 """Most lines of evidence for one incident."""
 
@@ -135,7 +139,8 @@ def _full_disks(topology: Topology, leaders: Sequence[Leader], sides: Sequence[S
     """One incident for each member without disk space, first those that stop all writes."""
     found = []
     for one in members_with_full_disk(topology):
-        name, weak = one.facts.name, not concerns_leader(one, leaders)
+        name = one.facts.name
+        weak = not concerns_leader(one, leaders)
         if one.doubtful and not weak:
             continue  # it is only suspected
         if one.ended:
@@ -294,7 +299,8 @@ def _shape(topology: Topology, home: Side | None, other: Side) -> Shape:
     leader = topology.survey.by_name(other.leader)
     if leader is not None and leader.srvr.value and leader.srvr.value.mode is Mode.STANDALONE:
         return Shape.STANDALONE
-    live, own = topology.live, other.members
+    live = topology.live
+    own = other.members
     if home is not None and live is not None and live.version and own is not None:
         if 0 < own.version < live.version and other.identity is not None and other.identity == home.identity:
             return Shape.RESTORED_FOUNDERS

@@ -107,7 +107,8 @@ def _path(joiner: ServerFacts, before: Members, after: Members) -> str:
 
     Only a path begins with a slash.
     """
-    disk, name = joiner.disk.value, joiner.name
+    disk = joiner.disk.value
+    name = joiner.name
     if disk is None or disk.acting is None:
         return (
             f"{name}: its configuration could not be read ({joiner.disk if disk is None else '; '.join(disk.problems)})"

@@ -151,7 +151,8 @@ def possible_sides(facts: ServerFacts, sides: Sequence[Side]) -> tuple[Side, ...
 
 def _could_join(facts: ServerFacts, members: Members | None, epoch: int | None) -> bool:
     """Whether a server would follow a leader that has this configuration and epoch."""
-    own, disk = own_list(facts), facts.disk.value
+    own = own_list(facts)
+    disk = facts.disk.value
     if members is None or disk is None or own is None:
         return False
     accepted = disk.history.accepted

@@ -92,7 +92,8 @@ def pending_reconfig(topology: Topology, name: str) -> PendingReconfig | None:
     leader = topology.survey.by_name(name)
     if leader is None or not leads(leader) or leader.disk.value is None or topology.live is None:
         return None
-    waiting, before = leader.disk.value.next, topology.live
+    waiting = leader.disk.value.next
+    before = topology.live
     if waiting is None or not leader.disk.value.reconfig_enabled or waiting.members.version <= before.version:
         return None
     after = waiting.members

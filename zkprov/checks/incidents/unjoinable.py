@@ -104,10 +104,12 @@ def origin(topology: Topology, leader: Leader, alone: Sequence[Evidence]) -> Ori
     that the servers in `alone` went through. Otherwise the leader may be one of their own first
     servers, removed earlier.
     """
-    name, disk = leader.name, topology.survey.disk(leader.name)
+    name = leader.name
+    disk = topology.survey.disk(leader.name)
     if disk is None or not disk.history.snapshots or not disk.history.logs:
         return Origin(False, Evidence(name, "unknown where its data comes from: its files could not be read"))
-    snapshots, first = disk.history.snapshots, disk.history.logs[0]
+    snapshots = disk.history.snapshots
+    first = disk.history.logs[0]
     before = [z for z in snapshots if 0 < z < first]
     if before:
         what = f"joined with a snapshot of zxid {before[0]:#x}, before its first log ({first:#x}), so its data comes from another server"
@@ -124,7 +126,8 @@ def origin(topology: Topology, leader: Leader, alone: Sequence[Evidence]) -> Ori
 
 
 def _same_place(one: Members, other: Members, server_id: int) -> bool:
-    here, there = one.get(server_id), other.get(server_id)
+    here = one.get(server_id)
+    there = other.get(server_id)
     return here is not None and there is not None and here.same_place(there)
 
 

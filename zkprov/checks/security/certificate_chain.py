@@ -25,10 +25,12 @@ def leads_to(chain: Sequence[Certificate], trusted: Sequence[Certificate], now_s
 
     `now_s`: seconds since 1970. Without it, no certificate has expired.
     """
-    anchors, issuers = {t.sha256 for t in trusted}, {t.subject for t in trusted}
+    anchors = {t.sha256 for t in trusted}
+    issuers = {t.subject for t in trusted}
     if chain and chain[0].sha256 in anchors and chain[0].issuer in issuers:
         return True
-    reached, seen = list(chain[:1]), set[str]()
+    reached = list(chain[:1])
+    seen = set[str]()
     for _ in range(MAX_CHAIN):
         if any(_signed(c, t) for c in reached for t in trusted):
             return True

@@ -134,7 +134,8 @@ def _server_findings(servers: Sequence[ServerSecurity], now_s: float) -> Iterato
             server.addresses if any(s.wants_names for s in others) else None,
             server.new or any(s.compares_names for s in others),
         )
-        quorum, clients = server.stores.quorum_keys, server.stores.client_keys
+        quorum = server.stores.quorum_keys
+        clients = server.stores.client_keys
         if server.quorum:
             yield from _keys(server, quorum, "quorum_keys", now_s, asked)
             yield from _trust(server, server.stores.quorum_trust, "quorum_trust")
@@ -142,7 +143,8 @@ def _server_findings(servers: Sequence[ServerSecurity], now_s: float) -> Iterato
         # the server
         if server.clients and not (server.quorum and quorum and clients and clients.path == quorum.path):
             yield from _keys(server, clients, "client_keys", now_s, RequiredNames((), server.new))
-        trust, clients_trust = server.stores.quorum_trust, server.stores.client_trust
+        trust = server.stores.quorum_trust
+        clients_trust = server.stores.client_trust
         if server.clients and not (server.quorum and trust and clients_trust and clients_trust.path == trust.path):
             yield from _trust(server, clients_trust, "client_trust")
 
@@ -183,7 +185,8 @@ def _keys(
 
 
 def _dates(server: ServerSecurity, leaf: Certificate, path: str, now_s: float) -> Iterator[Finding]:
-    named, renew = _certificate_label(leaf, path), f"renew the certificate of {server.label}"
+    named = _certificate_label(leaf, path)
+    renew = f"renew the certificate of {server.label}"
     if now_s > leaf.not_after:
         yield Finding(server.label, f"{named} expired on {day(leaf.not_after)}", renew)
     elif now_s < leaf.not_before:
@@ -281,7 +284,8 @@ def _foreign(
 ) -> Iterator[Finding]:
     refuse = [s for s in servers if (server.label, s.label) in pairs]
     refused = [s for s in servers if (s.label, server.label) in pairs]
-    keys, trust = server.stores.quorum_keys, server.stores.quorum_trust
+    keys = server.stores.quorum_keys
+    trust = server.stores.quorum_trust
     if refuse and keys and keys.leaf:
         stores = [s.stores.quorum_trust for s in refuse]
         late = all(t and leads_to(keys.chain, t.certificates) for t in stores)

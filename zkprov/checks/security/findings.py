@@ -98,7 +98,8 @@ def findings_result(
     to_know: str,
 ) -> GateResult:
     """Like `gate_result`, by findings. A pass also says the warnings."""
-    failed, unknown = [f for f in found if f.fails], [f for f in found if f.fails is None]
+    failed = [f for f in found if f.fails]
+    unknown = [f for f in found if f.fails is None]
     warned = tuple(f.evidence for f in found if f.fails is False)
     result = gate_result(
         gate,
@@ -117,7 +118,8 @@ def secured_members(
     topology: Topology, excused: Set[int] = frozenset(), without: int | None = None
 ) -> tuple[list[ServerSecurity], list[Evidence]]:
     """The members by their disks and flags, and evidence for each member whose disk was not read."""
-    servers, unread = [], []
+    servers = []
+    unread = []
     for server, facts in members_to_check(topology):
         if server.id == without:
             continue

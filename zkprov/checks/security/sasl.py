@@ -108,7 +108,8 @@ def _fips(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
 
 def _hears(one: ServerSecurity, other: ServerSecurity) -> bool:
     """Whether `other` accepts `one` when that connects to it."""
-    says, asked = is_true(one.settings, LEARNER) and quorum_sasl(one.settings), quorum_sasl(other.settings)
+    says = is_true(one.settings, LEARNER) and quorum_sasl(one.settings)
+    asked = quorum_sasl(other.settings)
     return asked if says else not (asked and is_true(other.settings, SERVER))
 
 

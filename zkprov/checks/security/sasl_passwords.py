@@ -30,7 +30,8 @@ def sasl_passwords(joiner: str, to_come: str, there: Mapping[str, Fact[Installed
     """
     ours = _options(to_come) or {}
     odd: dict[str, list[str]] = defaultdict(list)
-    warned, alike = [], 0
+    warned = []
+    alike = 0
     for host, fact in there.items():
         text = fact.value.files.get(NAME) if fact.value else None
         theirs = _options(text) if text is not None else None
@@ -92,7 +93,8 @@ def _learner_login(options: Options) -> tuple[str, str]:
 
 
 def _clients(host: str, ours: Options, theirs: Options) -> Iterator[Evidence]:
-    mine, its = ours.get(SERVER, {}), theirs.get(SERVER, {})
+    mine = ours.get(SERVER, {})
+    its = theirs.get(SERVER, {})
     differ = sorted(k.removeprefix(USER) for k in mine.keys() | its.keys() if mine.get(k) != its.get(k))
     if differ:
         what = f"has other SASL users or passwords for clients: {listed(differ)}"

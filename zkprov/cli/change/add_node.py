@@ -14,7 +14,8 @@ def _make_plan(change: TypedChange) -> Made:
     from zkprov.operations.add_node.request import hosts_to_add, request_add, role_of
 
     ensemble, given = change
-    names, every = given["hosts"], given["all_missing"]
+    names = given["hosts"]
+    every = given["all_missing"]
     if bool(names) is every:
         raise click.UsageError("name the hosts to add, or use --all-missing" + (", not both" if every else ""))
     if every:

@@ -13,7 +13,10 @@ def _make_plan(change: TypedChange) -> Made:
     from zkprov.operations.replace_node.request import request_new_disk, request_replace
 
     ensemble, given = change
-    options, who, old, new = change.options(), given["made_by"], given["old"], given["new"]
+    options = change.options()
+    who = given["made_by"]
+    old = given["old"]
+    new = given["new"]
     if given["same_host"] is (new is not None):
         raise click.UsageError("name NEW, or use --same-host if OLD itself has a new disk")
     if new is None:

@@ -295,7 +295,8 @@ def history(
     if run is None:
         # one more than is shown, to know whether there are older ones
         most = limit or (None if output == "json" else SHOWN + 1)
-        kind, outcome = filters.pop("kind"), filters.pop("outcome")
+        kind = filters.pop("kind")
+        outcome = filters.pop("outcome")
         filters["kinds"] = KINDS[kind] if kind else ()
         if outcome in OPEN_STATES:
             # the journal has killed runs as running

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from zkprov.reports.ci_account import Account
 
 
-JUNIT, CURRENT = "zkprov.junit", "zkprov.reports"
+JUNIT = "zkprov.junit"
+CURRENT = "zkprov.reports"
 CUT_OFF_S = 0.4
 """Time limit for the reports of a command that a signal ends at once."""
 
@@ -75,7 +76,8 @@ class Reports:
         self.account: Account = Account(command)
         self._junit = junit
         self._github = os.environ.get("GITHUB_ACTIONS") == "true"
-        self._began, self._at = time.monotonic(), time.time()
+        self._began = time.monotonic()
+        self._at = time.time()
         self._once = threading.Lock()
         self._token = f"zkprov-{secrets.token_hex(16)}"
         if self._github:
@@ -87,7 +89,8 @@ class Reports:
         if not self._once.acquire(blocking=False):
             return
         account = self.account
-        account.code, account.took_s = code, time.monotonic() - self._began
+        account.code = code
+        account.took_s = time.monotonic() - self._began
         if self._github:
             from zkprov.reports.github import annotated
 

@@ -98,10 +98,12 @@ def _of_yaml(file: Path) -> Iterator[tuple[str, str, str]]:
 
 
 def _of_ini(file: Path) -> Iterator[tuple[str, str, str]]:
-    group, lists_hosts = "ungrouped", True
+    group = "ungrouped"
+    lists_hosts = True
     for line in _text_of(file).splitlines():
         if section := re.fullmatch(r"\s*\[([^\]:]+)(:\w+)?\]\s*", line):
-            group, lists_hosts = section[1], section[2] is None
+            group = section[1]
+            lists_hosts = section[2] is None
         elif lists_hosts and (host := _INI_HOST.match(line)):
             said = re.search(r"\bzkprov_id=(\d+)", line)
             yield group, host[1], said[1] if said else ""

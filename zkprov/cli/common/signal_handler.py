@@ -30,7 +30,9 @@ class SignalHandler:
     ) -> None:
         """`again`: the command that continues later. `first`: the last action before the process ends."""
         self.stop = stop or threading.Event()
-        self._gives_up, self._again, self._first = give_up, again, first
+        self._gives_up = give_up
+        self._again = again
+        self._first = first
         self.last_acts: list[Callable[[], None]] = []
         on_signal(self._caught)
 

@@ -188,9 +188,11 @@ def naming_origin(typed: str | None) -> Iterator[None]:
         if is_typed or not wrong.place or os.path.exists(wrong.place):  # noqa: PTH110 — Path raises for a long name
             raise
         if variable := os.environ.get("ZKPROV_INVENTORY"):
-            path, origin = variable, "ZKPROV_INVENTORY"
+            path = variable
+            origin = "ZKPROV_INVENTORY"
         else:
-            path, origin = configured_value(ctx, "inventory") or "", f"the configuration file {path_in_use(ctx)}"
+            path = configured_value(ctx, "inventory") or ""
+            origin = f"the configuration file {path_in_use(ctx)}"
         if wrong.place in sources_of(path):
             wrong.remedy = f"the path comes from {origin}; correct it there, or use -i"
         raise

@@ -39,7 +39,8 @@ def canary(ctx: click.Context, /, output: str, for_s: float | None, **given: Any
     with ensemble_of(given) as ensemble:
 
         def document(found: Watched) -> CanaryDocument:
-            pause_s, took_s = round(found.longest_pause_s, 3), round(found.took_s, 1)
+            pause_s = round(found.longest_pause_s, 3)
+            took_s = round(found.took_s, 1)
             return CanaryDocument(ensemble.inventory.ensemble, found.account, pause_s, took_s)
 
         folder = journal_path(ctx).parent / "canary"

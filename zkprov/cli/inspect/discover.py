@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from zkprov.operations.discover.request import Found
 
 GROUP = "zookeeper"
-STOPPED, RUNNING = "stopped", "running"
+STOPPED = "stopped"
+RUNNING = "running"
 NONE = "none"
 COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2:2181"
 
@@ -92,7 +93,9 @@ def _write(connect: Connect, given: dict[str, Any]) -> int:
     from zkprov.operations.discover.save import save_inventory
     from zkprov.reports.discover import new_document, show
 
-    access, out, overwrite = _access(given["ssh_user"], given["ssh_key"]), given["out"], given["overwrite"]
+    access = _access(given["ssh_user"], given["ssh_key"])
+    out = given["out"]
+    overwrite = given["overwrite"]
     group = _group(given["ensemble"])
     if out:
         _check_out(out, overwrite)

@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from zkprov.proof.possible_configs import ServerUnderProof
     from zkprov.reports.proof import ProofDocument
 
-LOOK_S, SEARCH_S = 3.0, 10.0
+LOOK_S = 3.0
+SEARCH_S = 10.0
 UNBOUNDED = 2**62
 
 

@@ -130,13 +130,15 @@ def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | 
     """
     from zkprov.live.line import working
 
-    subtree, most = given.pop("subtree"), given.pop("max_znodes")
+    subtree = given.pop("subtree")
+    most = given.pop("max_znodes")
     if (subtree or most) and not trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")
     if most is None and output == "nagios":
         most = MOST_FOR_NAGIOS
     with outlets(metrics_file, None) as out, _watcher(given) as look, working("checking the ensemble"):
-        health, compared = look.watch_until_clear(), None
+        health = look.watch_until_clear()
+        compared = None
         if trees:
             health, compared = _with_trees(look, health, subtree or "/", most)
         health = look.with_brokers(health)

@@ -25,7 +25,8 @@ class UnexpectedExit(Exception):
 
 def tour(settle: str) -> None:
     """Run the tour. Exits with 1 if one of its commands has an unexpected exit code."""
-    one, other = f"demo{os.getpid()}", f"outage{os.getpid()}"
+    one = f"demo{os.getpid()}"
+    other = f"outage{os.getpid()}"
     began = time.monotonic()
     try:
         _tour(one, other, settle)

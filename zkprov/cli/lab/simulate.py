@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from zkprov.lab.incident import Incident
     from zkprov.lab.lab import Lab
 
-NAME, GIVEN, DEFAULT = "zkprov.lab", "zkprov.lab.given", "lab"
+NAME = "zkprov.lab"
+GIVEN = "zkprov.lab.given"
+DEFAULT = "lab"
 
 
 def name_option(text: str, *, existing: bool = False) -> Callable[[F], F]:
@@ -172,7 +174,8 @@ def _one_server(act: str, help: str, said: str, following: str = "") -> None:
 
         lab = _open(name)
         getattr(outage, act)(lab, server_id)
-        host, named = lab.host(server_id).name, name_words(click.get_current_context())
+        host = lab.host(server_id).name
+        named = name_words(click.get_current_context())
         click.echo(f"{host} {said}" + (f"\nnext   {following.format(host=host, named=named)}" if following else ""))
 
 

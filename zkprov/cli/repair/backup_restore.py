@@ -92,7 +92,8 @@ def _continue_or_replace(
     from zkprov.operations.restore.progress import is_first_dead, without_dead
     from zkprov.operations.restore.source import is_other_source
 
-    recovery, restore = begun.recovery, begun.recovery.restored_from
+    recovery = begun.recovery
+    restore = begun.recovery.restored_from
     if is_other_source(recovery, name, fetched, given["data_of"]):
         return _plan(ensemble, name or restore.backup.name, fetched, attested, given, begun)
     if is_first_dead(recovery, attested):
@@ -139,7 +140,8 @@ def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
 
     begun = None if isinstance(made, Recovery) else made
     recovery = made if isinstance(made, Recovery) else made.recovery
-    restore, first = recovery.restored_from, recovery.host
+    restore = recovery.restored_from
+    first = recovery.host
     source = restore.folder or restore.backup.host
     is_moving = begun is not None and begun.moving
     say(f"Restore of {recovery.ensemble}" + (f" (continues the restore by {begun.by})" if begun else ""))

@@ -150,7 +150,8 @@ def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *
     """Print the steps up to the start of the first server, those that add the others, and the proof."""
     from zkprov.operations.recover.plan import joins_of
 
-    steps, joins = list(first_steps), joins_of(recovery, ensemble.inventory, wait=wait)
+    steps = list(first_steps)
+    joins = joins_of(recovery, ensemble.inventory, wait=wait)
     steps += [f"add {name}, with an empty disk" for name in joins.voters]
     steps += [f"add {name} as an observer, with an empty disk" for name in joins.observers]
     for number, step in enumerate(steps, 1):

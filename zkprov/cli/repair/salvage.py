@@ -171,12 +171,14 @@ def compare(ctx: click.Context, /, here: Path, there: Path | None, limit: int, o
     from zkprov.reports.salvage import differences_document, show_differences
     from zkprov.storage.tree_diff import differences
 
-    files, flaws = find(here), Flaws()
+    files = find(here)
+    flaws = Flaws()
     kept = _read_kept_side(there, given)
     _say(f"reading {files.name}")
     with working("reading the data"):
         tree = load(files, flaws)
-    names, trees = (files.name, kept.name), (tree, kept.tree)
+    names = (files.name, kept.name)
+    trees = (tree, kept.tree)
     unread = (f"{path}: zkprov may not read it, so it counts as different" for path in kept.unread)
     notes = (*flaws.lines(), *kept.flaws, *unread)
     document = differences_document(
@@ -209,7 +211,9 @@ def show(file: Path, only: tuple[str, ...], kinds: tuple[str, ...], data: bool, 
     from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
     from zkprov.reports.salvage import LetterRow, SalvageDocument, row, show_letters
 
-    rows, more, fates = list[LetterRow](), 0, dict[str, int]()
+    rows = list[LetterRow]()
+    more = 0
+    fates = dict[str, int]()
     with DeadLetterFile(file) as letters:
         for letter, outcome in letters.letters(only, kinds):
             fates[outcome.fate.value] = fates.get(outcome.fate.value, 0) + 1

@@ -168,9 +168,11 @@ def approve(
             raise BadInput(f"{step!r} is not a step that waits for approval", place=str(file), remedy=known)
     with records_of(ctx) as records:
         if book is None:
-            runs, which = tuple(r for r in records.all() if r.id == run_id), run_id
+            runs = tuple(r for r in records.all() if r.id == run_id)
+            which = run_id
         else:
-            runs, which = records.of(book.name, read.ensemble, read.path), f"of {book.name} on {read.ensemble}"
+            runs = records.of(book.name, read.ensemble, read.path)
+            which = f"of {book.name} on {read.ensemble}"
         if not runs or not runs[0].awaits_approval(step):
             remedy = typed(["runbook", "status"], records.journal.path)
             raise BadInput(f"no run {which} waits for {step!r}", place=str(records.journal.path), remedy=remedy)

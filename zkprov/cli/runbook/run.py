@@ -48,7 +48,8 @@ def run_runbook(
     ctx: click.Context, book: Runbook, file: Path, read: Inventory, call: Call, *, who: str | None, quiet: bool
 ) -> RunbookRecord | None:
     """The record at the end; None if there is nothing to do. `quiet`: ask nothing. Raises `ZkprovError`."""
-    name, stopping = operator_name(who), SignalHandler(give_up=False)
+    name = operator_name(who)
+    stopping = SignalHandler(give_up=False)
     with records_of(ctx) as records:
         folder = records.journal.path.parent / "runbooks"
         try:
@@ -90,7 +91,8 @@ def timer_call(ctx: click.Context, file: Path, *, scheduled: bool) -> Iterator[S
             call.note_start(records)
         raise
     except Exception as wrong:
-        problem, fresh = wrong.problem if isinstance(wrong, AlreadyNotified) else wrong, True
+        problem = wrong.problem if isinstance(wrong, AlreadyNotified) else wrong
+        fresh = True
         try:
             with records_of(ctx) as records:
                 fresh = call.notify_blocked(records, problem)

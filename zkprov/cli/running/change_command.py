@@ -157,7 +157,8 @@ def _with_open_run(ctx: click.Context, ensemble: Ensemble, refused: Refusal) -> 
     from zkprov.plan.refusals import as_command, name_open_run
     from zkprov.reports.run_advice import repairs_before_resume
 
-    survey, found = ensemble.last, open_run_of(ctx, ensemble)
+    survey = ensemble.last
+    found = open_run_of(ctx, ensemble)
     if found is None:
         return refused
     if survey is None:
@@ -170,7 +171,8 @@ def _with_open_run(ctx: click.Context, ensemble: Ensemble, refused: Refusal) -> 
 
 
 def plan_only(ctx: click.Context, given: dict[str, Any], make: Make) -> None:
-    output, out = given["output"], given["out"]
+    output = given["output"]
+    out = given["out"]
     with ensemble_of(given) as ensemble:
         made = _make_plan(ctx, ensemble, given, make)
         if out is not None:
@@ -219,7 +221,8 @@ def plan_and_run(ctx: click.Context, given: dict[str, Any], make: Make) -> None:
 
 def _plan_and_run_once(ctx: click.Context, given: dict[str, Any], make: Make) -> tuple[Plan, int]:
     """The plan, and the exit code of its run."""
-    output, events = given["output"], given["events"]
+    output = given["output"]
+    events = given["events"]
     check_one_stdout(output, events)
     with ensemble_of(given) as ensemble:
         made = _make_plan(ctx, ensemble, given, partial(_make_between_runs, ctx, make))

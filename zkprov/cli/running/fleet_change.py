@@ -111,8 +111,13 @@ class _FleetChange:
     ) -> None:
         from zkprov.operations.fleet.plan import ordered
 
-        self.ctx, self.given, self.ensembles, self.options, self.plan = ctx, given, ensembles, options, plan
-        self.output, self.dry = str(given["output"]), bool(given.get("dry_run"))
+        self.ctx = ctx
+        self.given = given
+        self.ensembles = ensembles
+        self.options = options
+        self.plan = plan
+        self.output = str(given["output"])
+        self.dry = bool(given.get("dry_run"))
         self.stop = threading.Event()
         self.until: float | None = ctx.meta.get(UNTIL)
         self.began = time.monotonic()
@@ -182,7 +187,8 @@ class _FleetChange:
                     readers.remove(reader)
                     warn(f"cannot print the progress any more: {wrong}")
 
-        fleet.on_event, fleet.until = heard, self.until
+        fleet.on_event = heard
+        fleet.until = self.until
         fleet.on_running = progress.running
         said = "no other ensemble is started, and running changes are interrupted"
         SignalHandler(self.stop, give_up=False, first=said)

@@ -69,7 +69,9 @@ class Outlets:
     def __init__(self, metrics: Path | None, tell: Callable[[Message], None] | None) -> None:
         from zkprov.reports.monitoring import Changes
 
-        self._metrics, self._tell, self._changes = metrics, tell, Changes()
+        self._metrics = metrics
+        self._tell = tell
+        self._changes = Changes()
         self._wrong = ""
 
     def publish(self, health: Health, document: StatusDocument) -> None:

@@ -43,7 +43,8 @@ def run_with_journal(
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.registry import HANDLERS
 
-    around, reports = surroundings(), current()
+    around = surroundings()
+    reports = current()
     with (
         open_journal(ctx, create=True) as journal,
         event_lines(given.get("events")) as lines,

@@ -66,7 +66,8 @@ def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair |
     begun = unfinished_recovery(journal, survey.ensemble)
     if begun is None:
         return None
-    recovery, record = begun.recovery, journal.get_run(begun.id)
+    recovery = begun.recovery
+    record = journal.get_run(begun.id)
     return UnfinishedRepair(
         f"the {recovery.noun}",
         recovery.command,

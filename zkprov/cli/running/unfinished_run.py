@@ -35,7 +35,10 @@ def check_journal(ctx: click.Context, ensemble: Ensemble, *, own_runs: bool = Tr
     from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.registry import HANDLERS
 
-    name, is_recovering, begun, found = ensemble.inventory.ensemble, False, None, None
+    name = ensemble.inventory.ensemble
+    is_recovering = False
+    begun = None
+    found = None
     # a journal that cannot be used is reported when a run needs it
     with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
         is_recovering = bool(journal.documents(UNFINISHED, name))

@@ -169,7 +169,8 @@ def _agent_keys(target: SshTarget, deadline: float) -> Iterator[Sequence[paramik
     import paramiko
     from paramiko.agent import AgentSSH
 
-    agent, answers = AgentSSH(), False
+    agent = AgentSSH()
+    answers = False
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
         if target.agent:
             with contextlib.suppress(OSError, EOFError, ValueError, IndexError, paramiko.SSHException):

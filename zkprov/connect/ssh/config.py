@@ -82,7 +82,9 @@ def target_from_options(name: str, said: Mapping[str, Sequence[str]], via: SshTa
     def one(word: str) -> str:
         return said[word][0] if said.get(word) else ""
 
-    host, port, user = one("hostname") or name, int(one("port") or 22), one("user") or _me().pw_name
+    host = one("hostname") or name
+    port = int(one("port") or 22)
+    user = one("user") or _me().pw_name
     alias = _unless_none(one("hostkeyalias"))
     tokens = {
         "%": "%",

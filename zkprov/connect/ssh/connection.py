@@ -60,7 +60,10 @@ class SshConnection:
     def __init__(
         self, target: SshTarget, transport: paramiko.Transport, way: SshTransport, via: SshConnection | None
     ) -> None:
-        self.target, self.transport, self._way, self.via = target, transport, way, via
+        self.target = target
+        self.transport = transport
+        self._way = way
+        self.via = via
         self.users = 0
         self.given_up = False
         self._opening = threading.Lock()
@@ -113,7 +116,9 @@ class SshTransport:
         command: subprocess.Popen[bytes] | None = None,
         said: IO[bytes] | None = None,
     ) -> None:
-        self.sock, self._command, self._said = sock, command, said
+        self.sock = sock
+        self._command = command
+        self._said = said
 
     def close(self) -> None:
         # after a close alone, the thread that reads it would notice only 0.1 s later

@@ -17,7 +17,8 @@ def changed(
     problem: UnreachableError, *, text: str = "", outcome: Outcome | None = None, place: str | None = None
 ) -> UnreachableError:
     """A copy of the problem, in which some parts may differ."""
-    where, why = problem.place if place is None else place, outcome.value if outcome else problem.outcome
+    where = problem.place if place is None else place
+    why = outcome.value if outcome else problem.outcome
     return UnreachableError(text or problem.problem, outcome=why, place=where, remedy=problem.remedy)
 
 

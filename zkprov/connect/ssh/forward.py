@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 
 AT_ONCE = 65536
 # Reason codes of an sshd that opens no channel (RFC 4254, 5.1).
-_FORBIDDEN, _NOT_CONNECTED = 1, 2
+_FORBIDDEN = 1
+_NOT_CONNECTED = 2
 
 
 def as_socket(channel: paramiko.Channel, ended: Callable[[], None]) -> socket.socket:

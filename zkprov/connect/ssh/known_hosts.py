@@ -79,7 +79,8 @@ def known_host(name: str, port: int, files: Sequence[str], *, alias: bool = Fals
             if first or _matches(patterns, names[-1]):
                 special = marker in ("@revoked", "@cert-authority")
                 found[marker if special else "" if first else "without port"].append(key)
-    keys, authorities = found[""], found["@cert-authority"]
+    keys = found[""]
+    authorities = found["@cert-authority"]
     # like ssh, use a key without the port only if no key is known with it
     usable = tuple(keys or found["without port"])
     return KnownHost(names, tuple(files), usable, tuple(found["@revoked"]), () if keys else tuple(authorities))

@@ -72,9 +72,13 @@ class Answer:
     """`status`: −1 if a signal ended the command. `out`: longer than `MAX_ANSWER` if that was too much."""
 
     def __init__(self, channel: paramiko.Channel, place: str, deadline: float, ready: ReadySign | None = None) -> None:
-        self._channel, self._place, self._deadline, self._ready = channel, place, deadline, ready
+        self._channel = channel
+        self._place = place
+        self._deadline = deadline
+        self._ready = ready
         self.status = -1
-        self.out, self.error = bytearray(), bytearray()
+        self.out = bytearray()
+        self.error = bytearray()
 
     @property
     def prompts(self) -> int:
@@ -143,7 +147,8 @@ class Answer:
 
     def _await_prompt(self) -> bool:
         """Wait until sudo asks for the password. Returns False if the command ends without that."""
-        channel, news = self._channel, self._watch()
+        channel = self._channel
+        news = self._watch()
         while self._take() and not self.prompts:
             if channel.eof_received or channel.closed:
                 break
@@ -152,7 +157,8 @@ class Answer:
         return self.prompts > 0
 
     def _read(self) -> None:
-        channel, news = self._channel, self._watch()
+        channel = self._channel
+        news = self._watch()
         while self._take():
             if channel.eof_received or channel.closed:
                 # there is no more data, and the exit status follows

@@ -95,7 +95,8 @@ def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, standing: Ru
         survey = ensemble.survey(clients=False)
     if found is None:
         return None
-    place, live = f"plan {plan.id}", plan.final
+    place = f"plan {plan.id}"
+    live = plan.final
     if found.danger:
         what = f"the members are {live} already, but the ensemble is unsafe: {found.danger.summary}"
         raise Unsafe(what, place=place, remedy=f"zkprov status\n{found.danger.remedy}".rstrip())
@@ -128,7 +129,8 @@ def check_same_place(ensemble: Ensemble, standing: RunDocument) -> None:
 
     A server that is being removed may already be missing there.
     """
-    plan, step = standing.plan, standing.plan.steps[standing.head - 1]
+    plan = standing.plan
+    step = standing.plan.steps[standing.head - 1]
     staying = {*plan.hosts, *(x.host for x in plan.moved)} - {x.host for x in plan.leavers}
     if gone := ", ".join(sorted(name for name in staying if ensemble.inventory.host(name) is None)):
         raise StaleError(
@@ -139,7 +141,8 @@ def check_same_place(ensemble: Ensemble, standing: RunDocument) -> None:
     # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts
     if not step.undone_on_host or (plan.rolls and ensemble.inventory.has_digest(plan.inventory_digest)):
         return
-    host, meant = ensemble.inventory_host(step.host), standing.plan.server(step.server)
+    host = ensemble.inventory_host(step.host)
+    meant = standing.plan.server(step.server)
     port, ours = (part.port if part else None for part in (meant.client, host.client_part))
     # a static configuration usually has no client ports
     silent = standing.plan.rolls and meant.client is None

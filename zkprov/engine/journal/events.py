@@ -32,14 +32,17 @@ class Events:
     """
 
     def __init__(self, run: str, now: Callable[[], float], readers: list[Callable[[Event], None]]) -> None:
-        self.run, self._now, self._readers = run, now, list(readers)
+        self.run = run
+        self._now = now
+        self._readers = list(readers)
         self.step = 0
         self._waived: set[Callable[[Event], None]] | None = None
 
     @contextlib.contextmanager
     def ignoring_lost_events(self) -> Iterator[None]:
         """Lets a run restart a server that it has stopped, even if that cannot be recorded."""
-        before, self._waived = self._waived, self._waived or set()
+        before = self._waived
+        self._waived = self._waived or set()
         try:
             yield
         finally:

@@ -32,7 +32,8 @@ def log_event(step: int, kind: str, evidence: Mapping[str, object]) -> None:
         phase = str(fields.pop("phase", ""))
         debug_log.note(place, phase, figures=_text_of(fields), shown=Shown.NOW_AND_THEN)
     elif kind == "gate":
-        gate, verdict = fields.pop("gate", ""), str(fields.pop("verdict", ""))
+        gate = fields.pop("gate", "")
+        verdict = str(fields.pop("verdict", ""))
         debug_log.note(place, f"waiting for the gate `{gate}`", verdict, _text_of(fields), shown=Shown.NOW_AND_THEN)
     elif kind in _WAITS:
         debug_log.note(place, _WAITS[kind], figures=_text_of(fields), shown=Shown.NOW_AND_THEN)

@@ -20,7 +20,9 @@ class ProgressMeter:
     """The progress of one wait or act, which begins when the meter is made. `host`: empty if it concerns all."""
 
     def __init__(self, events: Events, clock: Clock, host: str = "", limit_s: float | None = None) -> None:
-        self._events, self._clock, self._host = events, clock, host
+        self._events = events
+        self._clock = clock
+        self._host = host
         self.limit_s = limit_s
         """Seconds from the beginning until the wait fails; None without a limit. The caller may extend it."""
         self._began = self._emitted = clock.monotonic()
@@ -52,7 +54,8 @@ class Meters:
     """Starts meters, for code that does not know whether it is part of a run."""
 
     def __init__(self, events: Events, clock: Clock) -> None:
-        self.events, self._clock = events, clock
+        self.events = events
+        self._clock = clock
 
     @classmethod
     def outside_run(cls, *readers: Callable[[Event], None], clock: Clock = SYSTEM_CLOCK) -> Meters:

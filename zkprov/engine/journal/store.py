@@ -308,7 +308,8 @@ class Journal:
     def earlier_ends(self, run: Run) -> tuple[State, ...]:
         """How the run had ended before its plan was applied again, each state once. Its record has only the last end."""
         events = self.events(run.id) if run.attempt else ()
-        ends, state = [], None
+        ends = []
+        state = None
         for event in events:
             if event.kind == "run.ended":
                 state = event.evidence.get("state")
@@ -351,7 +352,8 @@ class Journal:
         for (row,) in rows:
             with contextlib.suppress(msgspec.MsgspecError, ValueError):
                 done = msgspec.json.decode(row, type=Event).evidence
-                kind, took = str(done.get("step", "")).partition(" ")[0], done.get("took_s")
+                kind = str(done.get("step", "")).partition(" ")[0]
+                took = done.get("took_s")
                 if isinstance(took, int | float):
                     longest[kind] = max(longest.get(kind, 0.0), float(took))
         return longest

@@ -30,7 +30,9 @@ class Acceptance:
     """Compares a run of the ledger with this machine's journal and inventory."""
 
     def __init__(self, ensemble: Ensemble, journal: Journal, handlers: Mapping[str, Handler]) -> None:
-        self._ensemble, self._journal, self._handlers = ensemble, journal, handlers
+        self._ensemble = ensemble
+        self._journal = journal
+        self._handlers = handlers
         self.confirm: Callable[[RunDocument, str], bool] | None = None
         """Asks a person whether to continue a run, and shows why; None without a terminal."""
         self._confirmed: RunDocument | None = None
@@ -96,7 +98,8 @@ class Acceptance:
 
     def restrict(self, found: RunDocument) -> RunDocument:
         """The run without text from the ledger for files on hosts. Raises `BadInput` if it does not fit the inventory or the members."""
-        plan, survey = found.plan, self._ensemble.last or self._ensemble.survey()
+        plan = found.plan
+        survey = self._ensemble.last or self._ensemble.survey()
         flaw = misplaced_server(plan, topology_of(survey), self._ensemble.inventory)
         try:
             plan = handler_of(plan, self._handlers).known(plan, survey, self._ensemble.inventory)

@@ -48,7 +48,10 @@ class BaseRun:
     """The command that continues it."""
 
     def __init__(self, context: RunContext, attempt: int = 0) -> None:
-        self.ensemble, self.clock, self.stop, self.attempt = context.ensemble, context.clock, context.stop, attempt
+        self.ensemble = context.ensemble
+        self.clock = context.clock
+        self.stop = context.stop
+        self.attempt = attempt
         self._context = context
 
     @property
@@ -72,7 +75,9 @@ class PlanRun(BaseRun):
 
     def __init__(self, plan: Plan, context: RunContext, attempt: int = 0) -> None:
         super().__init__(context, attempt)
-        self.plan, self.journal, self.who = plan, context.journal, context.who
+        self.plan = plan
+        self.journal = context.journal
+        self.who = context.who
         self.events = Events(plan.id, self.clock.now, context.readers)
         self.current_step: Step | None = None
         self.not_undone: list[str] = []
@@ -163,7 +168,8 @@ class ActiveRun(PlanRun):
         self, plan: Plan, context: RunContext, *, client: KazooClient, ledger: Ledger, attempt: int = 0
     ) -> None:
         super().__init__(plan, context, attempt)
-        self.client, self.ledger = client, ledger
+        self.client = client
+        self.ledger = ledger
         self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop, unneeded=plan.unneeded)
         self.canary: RunCanary | None = None
         self.first = 1

@@ -56,7 +56,8 @@ class ClientWatch:
 
         Raises `InterruptedRun` if nothing can be read of a system whose loss must stop the run.
         """
-        self.systems, self.unchecked = tuple(systems), list(gaps)
+        self.systems = tuple(systems)
+        self.unchecked = list(gaps)
         if not systems:
             return
         self._accept(self._look_again().now)
@@ -111,14 +112,16 @@ class ClientWatch:
 
         Sessions expire by the time since the stop. A missing member has the whole limit from when it is first missed.
         """
-        run, limit_s = self._run, self._run.plan.options.step_timeout_s
+        run = self._run
+        limit_s = self._run.plan.options.step_timeout_s
         meter = ProgressMeter(run.events, run.clock, limit_s=limit_s)
         missed_at: float | None = None
         has_announced = False
         while True:
             asked = run.clock.monotonic()
             interval = self._look_again()
-            losses, since_stop_s = find_losses(interval), asked - self._stopped_at
+            losses = find_losses(interval)
+            since_stop_s = asked - self._stopped_at
             expiry_s = max([undecided_s(interval), *(loss.final_s for loss in losses if loss.dependent is None)])
             left_s = min(expiry_s, limit_s) - since_stop_s if interval.stopped else 0.0
             if any(loss.dependent is not None for loss in losses):

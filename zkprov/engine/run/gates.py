@@ -40,7 +40,9 @@ class GateFailed(Exception):
 
     def __init__(self, gate: GateResult, limit: TimeLimit | None = None, *, more_time_helps: bool = False) -> None:
         super().__init__(gate.summary)
-        self.gate, self.limit, self.more_time_helps = gate, limit, more_time_helps
+        self.gate = gate
+        self.limit = limit
+        self.more_time_helps = more_time_helps
 
 
 class GateWaiter:
@@ -56,7 +58,11 @@ class GateWaiter:
         unneeded: Set[str] = frozenset(),
     ) -> None:
         """`unneeded`: gates that may fail."""
-        self._ensemble, self._options, self._events, self._clock, self._stop = ensemble, options, events, clock, stop
+        self._ensemble = ensemble
+        self._options = options
+        self._events = events
+        self._clock = clock
+        self._stop = stop
         self._doubted_since: float | None = None
         self._last: Survey | None = None
         self._before: Survey | None = None
@@ -95,7 +101,8 @@ class GateWaiter:
     def health(self, excused: Set[int] = frozenset()) -> Health:
         """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer."""
         now = self._clock.monotonic()
-        kept, self._kept = self._kept, None
+        kept = self._kept
+        self._kept = None
         survey, began = (kept[0], kept[1] - kept[0].took) if kept and now - kept[1] <= KEPT_S else (self.look(), now)
         earlier = self._before if survey is self._last else self._last
         health = check_health(
@@ -109,8 +116,10 @@ class GateWaiter:
         log_gates(health)
         several = sum(not x.stranger for x in health.leaders) > 1
         self._doubted_since = (self._doubted_since or self._clock.monotonic()) if several else None
-        self._before, self._last = earlier, survey
-        self._began, self.allowed_s = began, allowed_age_s(survey)
+        self._before = earlier
+        self._last = survey
+        self._began = began
+        self.allowed_s = allowed_age_s(survey)
         return health
 
     @property
@@ -153,9 +162,12 @@ class GateWaiter:
         """
         limit = TimeLimit(self._clock, self._options.step_timeout_s, self._ensemble.size)
         backlog = BacklogMeter(self._events, self._clock, limit)
-        good, reported_at = 0, 0.0
+        good = 0
+        reported_at = 0.0
         reported: GateResult | None = None
-        self.failure, self.failing_s, failing_since = None, 0.0, 0.0
+        self.failure = None
+        self.failing_s = 0.0
+        failing_since = 0.0
         while True:
             health = self.health(excused)
             began = self._began
@@ -179,10 +191,12 @@ class GateWaiter:
                     self._events.emit("gates", passed=list(passed), said=new, **leader_fields(health))
                     return health
             else:
-                good, failing_since = 0, failing_since if self.failure else began
+                good = 0
+                failing_since = failing_since if self.failure else began
                 self.failure = failing
                 if _is_news(failing, reported, began - reported_at):
-                    reported, reported_at = failing, began
+                    reported = failing
+                    reported_at = began
                     self._report(failing, health, limit)
                 if health.condition is Condition.UNSAFE:
                     raise GateFailed(failing)
@@ -225,7 +239,8 @@ def _is_news(failing: GateResult, reported: GateResult | None, since_s: float) -
 def leader_fields(health: Health) -> dict[str, Value]:
     """Fields for an event: the leader's id, its epoch, and the config version (hex). None if unknown."""
     ours = [x for x in health.leaders if not x.stranger]
-    leader, live = ours[0] if len(ours) == 1 else None, health.topology.live
+    leader = ours[0] if len(ours) == 1 else None
+    live = health.topology.live
     return {
         "leader": leader.id if leader else None,
         "epoch": leader.epoch if leader else None,

@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 FIRST_READ_S = 2.0
 """The host is asked for its process only after this time. A server with little data serves before."""
-READ_EVERY_S, TIMES = 0.5, 10
+READ_EVERY_S = 0.5
+TIMES = 10
 """Time between two such questions, and how many times longer than a question it is at least."""
 
 
@@ -28,7 +29,10 @@ class StartMeter:
     def __init__(
         self, ensemble: Ensemble, name: str, clock: Clock, limit: TimeLimit, events: Events | None = None
     ) -> None:
-        self._ensemble, self._name, self._clock, self._limit = ensemble, name, clock, limit
+        self._ensemble = ensemble
+        self._name = name
+        self._clock = clock
+        self._limit = limit
         self._progress = StartProgress(ensemble.size.snapshot_bytes if ensemble.size else None)
         self._meter = ProgressMeter(events, clock, name, limit.seconds) if events else None
         self._backlog = BacklogMeter(events, clock, limit) if events else None
@@ -76,7 +80,8 @@ class BacklogMeter:
     """For one wait in which a server may apply the transactions that it has missed."""
 
     def __init__(self, events: Events, clock: Clock, limit: TimeLimit) -> None:
-        self._limit, self._backlog = limit, Backlog()
+        self._limit = limit
+        self._backlog = Backlog()
         self._meter = ProgressMeter(events, clock, limit_s=limit.seconds)
 
     def see(self, survey: Survey) -> bool:

@@ -46,10 +46,12 @@ def stop_text(plan: Plan, step: Step, why: GateResult | str) -> tuple[str, tuple
 
     A rule that the gate checks is named, so that the operator finds it in the docs.
     """
-    reason, rule = str(why), None
+    reason = str(why)
+    rule = None
     evidence: tuple[str, ...] = ()
     if isinstance(why, GateResult):
-        reason, evidence = why.summary, tuple(line for line in why.lines if line != why.summary)
+        reason = why.summary
+        evidence = tuple(line for line in why.lines if line != why.summary)
         rule = re.match(r"R\d+\b", why.gate)
     named = f" ({rule[0]})" if rule and f"({rule[0]})" not in reason else ""
     return f"Stopped at step {step.number} of {len(plan.steps)}: {reason.rstrip('.')}{named}.", evidence

@@ -24,7 +24,8 @@ class TimeLimit:
     """Begins when it is made. `timeout_s`: the value of `--step-timeout`."""
 
     def __init__(self, clock: Clock, timeout_s: float, size: DataSize | None) -> None:
-        self._clock, self._timeout_s = clock, timeout_s
+        self._clock = clock
+        self._timeout_s = timeout_s
         self._for_data_s = time_for_data_s(size)
         self._began = self._renewed = clock.monotonic()
 

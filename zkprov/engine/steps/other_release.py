@@ -8,7 +8,8 @@ from zkprov.model.release.release import Release
 
 def report_other_release(run: PlanRun, name: str, planned: str) -> None:
     """Call it before the server `name` is started. `planned`: its release by the plan; empty if unknown."""
-    expected, start = Release.read(planned), run.ensemble.next_start_of(name).value
+    expected = Release.read(planned)
+    start = run.ensemble.next_start_of(name).value
     if expected is None or start is None:
         return
     for jar in start.jars:

@@ -33,7 +33,8 @@ REFUSED_S = 0.1
 """The same while its port is closed. Java needs the processor then, and the port opens long before the server serves."""
 START_S = 60.0
 """How long ago a server may have been started, if the time is unknown."""
-ALIVE_S, TIMES = 2.0, 10
+ALIVE_S = 2.0
+TIMES = 10
 """Time between two checks of its process, and how many times longer than a check it is at least. Over SSH, a check slows the start."""
 LOG_S = 5.0
 """Time between two looks into the log of a server that does not serve yet."""
@@ -88,7 +89,8 @@ def _await(
     watch = StartWatch(run, host, time_limit(run), began, gate=name, has_quorum=True)
     asleep = True
     while True:
-        facts, gate = run.ensemble.quick_look(step.host), None
+        facts = run.ensemble.quick_look(step.host)
+        gate = None
         if facts.serving:
             gate = serves()
             if gate.verdict is Verdict.PASS:
@@ -102,7 +104,8 @@ def _await(
 
 def serves_in_time(run: ActiveRun, host: Host, name: str) -> bool:
     """Waits until a server that runs serves. Returns False if it exits, or when the time limit is over."""
-    limit, process = time_limit(run), Process(host, run.clock)
+    limit = time_limit(run)
+    process = Process(host, run.clock)
     meter = StartMeter(run.ensemble, name, run.clock, limit, run.events)
     while not (facts := run.ensemble.quick_look(name)).serving:
         meter.see(facts)
@@ -132,8 +135,12 @@ class StartWatch:
         then: str = "",
     ) -> None:
         self.limit = limit
-        self._run, self._name, self._since = run, host.name, since
-        self._gate, self._has_quorum, self._then = gate, has_quorum, then
+        self._run = run
+        self._name = host.name
+        self._since = since
+        self._gate = gate
+        self._has_quorum = has_quorum
+        self._then = then
         self._process = Process(host, run.clock)
         self._meter = StartMeter(run.ensemble, host.name, run.clock, limit, run.meters.events)
         self._began = run.clock.monotonic()
@@ -151,10 +158,8 @@ class StartWatch:
             raise GateFailed(self._failed(f"{self._name} runs, but cannot serve", failure, gate))
         if self.limit.is_over and self._process.is_unreachable and not facts.up:
             # the silence of a host is no sign that its server loads a snapshot
-            summary, remedy = (
-                f"{self._name} does not answer, nor does its host",
-                f"make {self._name} reachable for zkprov",
-            )
+            summary = f"{self._name} does not answer, nor does its host"
+            remedy = f"make {self._name} reachable for zkprov"
             raise GateFailed(GateResult(self._gate, Verdict.FAIL, summary, remedy=remedy), self.limit)
         if self.limit.is_over:
             summary = gate.summary if gate else self._meter.why_not_serving(facts)
@@ -189,7 +194,9 @@ class Process:
     """Checks now and then whether a server that starts has exited."""
 
     def __init__(self, host: Host, clock: Clock) -> None:
-        self._host, self._clock, self._next = host, clock, clock.monotonic() + ALIVE_S
+        self._host = host
+        self._clock = clock
+        self._next = clock.monotonic() + ALIVE_S
         self.is_unreachable = False
         """Whether the host did not answer the last check."""
 

@@ -108,7 +108,8 @@ def check_one_quorum(topology: Topology, before: Members, after: Members, server
 
 def promoted_recently(run: ActiveRun) -> set[int]:
     """The voters that this run has made and that are still newcomers, even if the leader's clock has jumped."""
-    now, season_s = run.clock.monotonic(), run.plan.options.season_s
+    now = run.clock.monotonic()
+    season_s = run.plan.options.season_s
     return {server_id for server_id, came in run.promoted_at.items() if now - came < season_s}
 
 
@@ -159,7 +160,9 @@ def settle(run: ActiveRun, step: Step) -> str:
     The last check begins after that time is over, so that it covers the end of the wait.
     """
     began = run.clock.monotonic()
-    count, bad_s, limit_s = 0, 0.0, time_limit(run).seconds
+    count = 0
+    bad_s = 0.0
+    limit_s = time_limit(run).seconds
     interval_s = max(1.0, run.plan.options.interval_s)
     while True:
         left = step.wait_s - (run.clock.monotonic() - began)
@@ -172,7 +175,9 @@ def settle(run: ActiveRun, step: Step) -> str:
                     f"of this wait; the limit is {short_duration(limit_s)} (--step-timeout)"
                 )
                 raise GateFailed(msgspec.structs.replace(run.gates.failure, summary=again))
-            began, count, left = run.clock.monotonic(), 0, step.wait_s
+            began = run.clock.monotonic()
+            count = 0
+            left = step.wait_s
         count += 1
         run.checkpoint()
         run.events.emit("settling", left_s=round(max(0.0, left), 1), of_s=step.wait_s, good=count)

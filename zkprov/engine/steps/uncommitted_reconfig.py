@@ -37,9 +37,11 @@ def commit_pending(run: PlanRun, step: Step, survey: Survey) -> Survey:
         opens = run.ensemble.opens_session(leader.client) if leader.client is not None else None
         if opens:
             return survey
-        now, state = clock.monotonic(), _state(leader, found)
+        now = clock.monotonic()
+        state = _state(leader, found)
         if opens is None or state != was:
-            was, since = state, now
+            was = state
+            since = now
         elif found.to_restart and now - since >= SHUT_S:
             promoted = step.kind is StepKind.PROMOTE and found.to_restart == step.host
             if not (promoted and found.after.same_list(step.after)):

@@ -70,7 +70,8 @@ def _await_stable(run: ActiveRun, step: Step) -> Health:
 
 def config_line_of(plan: Plan, live: Members, server_id: int) -> Server | None:
     """The server's line in the configuration; None if it is no member. Raises `StaleError` if another server has its id."""
-    found, meant = live.get(server_id), plan.server(server_id)
+    found = live.get(server_id)
+    meant = plan.server(server_id)
     if found is not None and not found.same_place(meant):
         raise StaleError(
             f"the configuration has {found.line}, the plan has {meant.line}: another server uses this id",

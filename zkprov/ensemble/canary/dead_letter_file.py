@@ -97,7 +97,8 @@ class DeadLetterFile:
 
     def __init__(self, folder: Path, origin: Origin, name: str) -> None:
         self.path = folder / f"{file_prefix(origin.ensemble)}{name}{SUFFIX}"
-        self._size, self._file = 0, -1
+        self._size = 0
+        self._file = -1
         with self._writing():
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             self._file = os.open(self.path, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600)

@@ -111,7 +111,8 @@ class Member:
     """
 
     def __init__(self, name: str, at: HostPort | None, *, only_read: bool = False) -> None:
-        self.name, self.at = name, at
+        self.name = name
+        self.at = at
         self.only_read = only_read
         self.session: MemberSession | None = None
         self.why = "" if at else "its client address is unknown"

@@ -40,7 +40,8 @@ from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.session import NO_NODE, ZooKeeperError
 from zkprov.observe.sessions import Loop
 
-LEDGER, CANARY = "/zkprov", "/zkprov/canary"
+LEDGER = "/zkprov"
+CANARY = "/zkprov/canary"
 EVERY_S = 1.0
 """Time between two writes through a member; longer if there are more than `MOST_S` writes a second in all."""
 MOST_S = 5
@@ -60,7 +61,8 @@ class NumberedWrites:
     """
 
     def __init__(self, ensemble: EnsembleView, acl: Sequence[Any], folder: Path) -> None:
-        self._ensemble, self._acl = ensemble, acl
+        self._ensemble = ensemble
+        self._acl = acl
         self._keyring = ensemble.acting_keyring()
         self._answer_s = ANSWER_S
         name = secrets.token_hex(6)
@@ -86,7 +88,8 @@ class NumberedWrites:
             self._leftovers = take_leftovers(folder, known_as)
             self._file: DeadLetterFile | None = DeadLetterFile(folder, Origin(known_as, self.folder), name)
         except NotHealthyError as wrong:
-            self._file, self.problem = None, str(wrong)
+            self._file = None
+            self.problem = str(wrong)
 
     @property
     def begun(self) -> bool:
@@ -162,7 +165,8 @@ class NumberedWrites:
         survey = self._ensemble.last
         if survey is None or survey is self._survey:
             return
-        self._survey, topology = survey, topology_of(survey)
+        self._survey = survey
+        topology = topology_of(survey)
         if topology.live is None:
             return
         found: dict[str, HostPort | None] = {}
@@ -196,7 +200,8 @@ class NumberedWrites:
                             await self._write(member, session)
                         await self._read_changes(member, session)
                         member.answered = asyncio.get_running_loop().time()
-                    member.why, attempt = "", 0
+                    member.why = ""
+                    attempt = 0
                     usual_s = max(EVERY_S, len(self._members) / MOST_S)
                     pause_s = interval_s(usual_s, len(self._numbers.unverified)) * random.uniform(0.8, 1.2)  # noqa: S311
                     await self._pause(pause_s)
@@ -244,7 +249,8 @@ class NumberedWrites:
 
     async def _write(self, member: Member, session: MemberSession, *, number: int = 0) -> None:
         """Write the next number, or `number`, which failed before. If the outcome is unknown, it is stored."""
-        again, number = bool(number), number or self._numbers.draw()
+        again = bool(number)
+        number = number or self._numbers.draw()
         try:
             async with asyncio.timeout(self._answer_s):
                 await session.write_number(self.folder, number)
@@ -310,9 +316,11 @@ class NumberedWrites:
 
     async def _settle_leftovers(self) -> None:
         """Finish what earlier canaries could not: write their numbers as new ones, and delete their znodes."""
-        attempt, rest = 0, [list(left.writes) for left in self._leftovers]
+        attempt = 0
+        rest = [list(left.writes) for left in self._leftovers]
         while self._leftovers:
-            left, member = self._leftovers[0], self._any_member()
+            left = self._leftovers[0]
+            member = self._any_member()
             if member is None or (session := member.live) is None:
                 await asyncio.sleep(0.05)
                 continue
@@ -349,7 +357,8 @@ class NumberedWrites:
 
     async def _verify(self) -> bool:
         """Look for all acknowledged numbers on every member. Returns whether every member was read."""
-        due, members = self._numbers.unverified, list(self._members.values())
+        due = self._numbers.unverified
+        members = list(self._members.values())
         listings: dict[str, list[str]] = {}
         marks: list[int] = []
         await asyncio.gather(*(self._read(m, listings, marks) for m in members if not m.only_read))

@@ -110,7 +110,8 @@ class Numbers:
         `complete`: whether every member was read. Then these numbers are verified, and the names of their znodes are returned, to be
         deleted. Lost and duplicated numbers are noted in any case.
         """
-        names, seen = set[str](), set[int]()
+        names = set[str]()
+        seen = set[int]()
         for member, listed in listings.items():
             counts = Counter(n for name in listed if (n := number_of(name)) is not None)
             seen |= counts.keys()
@@ -134,7 +135,8 @@ class Numbers:
 
     def account(self, problems: Sequence[str] = (), only_read: Sequence[str] = ()) -> Account:
         """`problems`: why something could not be found out."""
-        unverified, reasons = len(self._acknowledged), list(self._backwards.values())
+        unverified = len(self._acknowledged)
+        reasons = list(self._backwards.values())
         reasons += [f"{at} lost write {_list(n)}" for at, n in _by_members(self._lost)]
         reasons += [f"{at} applied write {_list(n)} twice" for at, n in _by_members(self._twice)]
         if self.open:

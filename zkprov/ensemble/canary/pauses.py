@@ -44,7 +44,9 @@ class Canary:
     def __init__(
         self, connect: Callable[[], KazooClient], acl: list[Any], numbers: NumberedWrites | None = None
     ) -> None:
-        self._connect, self._acl, self._numbers = connect, acl, numbers
+        self._connect = connect
+        self._acl = acl
+        self._numbers = numbers
         self._client: KazooClient | None = None
         self._stop = threading.Event()
         self._guard = threading.Lock()
@@ -70,7 +72,8 @@ class Canary:
         # a write that hangs ends when its client is closed
         if self._thread.ident is not None:
             self._thread.join(0.3)
-        client, self._client = self._client, None
+        client = self._client
+        self._client = None
         if client is not None:
             close(client)
 
@@ -113,7 +116,8 @@ class Canary:
         with self._guard:
             if self._since is not None:
                 self._note(time.monotonic() - self._since, self._since)
-            found, self._pauses = self._pauses, []
+            found = self._pauses
+            self._pauses = []
         longest = max(found, default=None)
         return tuple(sorted(Pause(since, took) for took, since in found if took >= PAUSE_S or (took, since) == longest))
 
@@ -121,6 +125,7 @@ class Canary:
         """The longest pause since the last call, in seconds, including one that has not ended yet."""
         with self._guard:
             lasting = 0.0 if self._since is None else time.monotonic() - self._since
-            longest, self._longest = max(self._longest, lasting), 0.0
+            longest = max(self._longest, lasting)
+            self._longest = 0.0
             self.total = max(self.total, longest)
             return longest

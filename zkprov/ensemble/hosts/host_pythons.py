@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 
 def hosts_of(plan: Plan) -> tuple[str, ...]:
     """The hosts on which a plan starts or stops a server."""
-    coming, leaving = [x.host for x in plan.joiners], [x.host for x in plan.leavers]
+    coming = [x.host for x in plan.joiners]
+    leaving = [x.host for x in plan.leavers]
     return tuple(dict.fromkeys([*coming, *leaving, *(x.host for x in plan.restarted), *(x.host for x in plan.moved)]))
 
 

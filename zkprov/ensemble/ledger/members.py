@@ -35,7 +35,8 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     shown = {i for i in live.voters if (f := health.topology.member(i)) is not None and has_list_on_disk(f, live)}
     # an empty server that is allowed to vote is a newcomer, even if the ledger is new (R2)
     seeds = {s.server for s in plan.steps if s.kind is StepKind.SEED}
-    voting, marks = serving_voters(health.topology) - seeds, mark_disks(ensemble, health.topology)
+    voting = serving_voters(health.topology) - seeds
+    marks = mark_disks(ensemble, health.topology)
     ledger.ensure(live, voting, marks, season, confirmed=shown, down=live.voters - voting - seeds)
     if not (seeds or _needs_update(health.topology)):
         return
@@ -47,7 +48,9 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     disks = disks_of(topology)
     grown = serving_voters(topology) - {n.id for n in newcomers_in(topology)}
     for server_id in sorted(live.voters):
-        entry, disk, facts = known.members.get(server_id), disks.get(server_id), topology.member(server_id)
+        entry = known.members.get(server_id)
+        disk = disks.get(server_id)
+        facts = topology.member(server_id)
         if entry is None or is_another_disk(entry, disk):
             if facts is None or not facts.serving:
                 # it does not vote, so its newcomer period has not begun (R2)
@@ -66,7 +69,8 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
 
 def has_unrecorded_voter(topology: Topology) -> bool:
     """Whether the ledger lacks a voter, or knows it by another disk."""
-    known, disks = ledger_of(topology.survey), disks_of(topology)
+    known = ledger_of(topology.survey)
+    disks = disks_of(topology)
     if known is None or topology.live is None:
         return False
     entries = {i: known.members.get(i) for i in topology.live.voters}
@@ -75,7 +79,8 @@ def has_unrecorded_voter(topology: Topology) -> bool:
 
 def _needs_update(topology: Topology) -> bool:
     """Whether the ledger lacks a voter or its disk, knows it by another disk, or has it as a newcomer."""
-    known, disks = ledger_of(topology.survey), disks_of(topology)
+    known = ledger_of(topology.survey)
+    disks = disks_of(topology)
     if known is None or topology.live is None:
         return False  # its entries were just written
     entries = {i: known.members.get(i) for i in topology.live.voters}

@@ -66,7 +66,8 @@ def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tu
         return ()
     if _hides_others(found.get(acls.CONFIG, ((), 0))[0], ours):
         return ()
-    trusted, corrected = _trusted(found, ours), list[str]()
+    trusted = _trusted(found, ours)
+    corrected = list[str]()
 
     def correct(paths: Iterable[str]) -> None:
         for path, (now, _) in acls.read_all(client, paths).items():

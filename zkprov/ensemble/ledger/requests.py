@@ -36,7 +36,8 @@ class LedgerRequests:
     def __init__(self, client: KazooClient, is_known: bool, stop: threading.Event | None, clock: Clock) -> None:
         from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
 
-        self._client, self._clock = client, clock
+        self._client = client
+        self._clock = clock
         self._acl = [*READ_ACL_UNSAFE, *CREATOR_ALL_ACL] if is_known else OPEN_ACL_UNSAFE
         self._granted = not is_known
         self._stop = stop or threading.Event()
@@ -46,7 +47,8 @@ class LedgerRequests:
     @contextlib.contextmanager
     def patient_for(self, patience_s: float) -> Iterator[None]:
         """Wait this long for each answer within the block, in place of `PATIENCE_S`."""
-        before, self._patience_s = self._patience_s, patience_s
+        before = self._patience_s
+        self._patience_s = patience_s
         try:
             yield
         finally:

@@ -104,7 +104,8 @@ class Ledger(LedgerRequests):
         take_lock: TakeLock = lock.take,
     ) -> None:
         super().__init__(client, is_known, stop, clock)
-        self._ids, self._take_lock = ids, take_lock
+        self._ids = ids
+        self._take_lock = take_lock
         self._fixed = fixed
         self._run_version = -1
         self._holder = ids.token(8)

@@ -51,7 +51,8 @@ async def _look(ensemble: EnsembleView, topology: Topology, dependents: Sequence
     systems = tuple([(dependent, await _state(ensemble, places, dependent)) for dependent in dependents])
     await _close_own_sessions(ensemble, places)
 
-    held, servers = ensemble.sessions, _may_have_clients(topology)
+    held = ensemble.sessions
+    servers = _may_have_clients(topology)
     dialer = held.dialer(ensemble.timeout_s)
     leader = next((f for f in topology.members if f.srvr.value and f.srvr.value.mode is Mode.LEADER), None)
     lists = asyncio.gather(*(list_sessions(held, dialer, server) for server in servers))

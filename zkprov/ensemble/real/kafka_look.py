@@ -80,7 +80,8 @@ async def _ask_cluster(
     to_controllers: _Secrets,
     hosts: Iterable[str],
 ) -> KafkaCluster:
-    timeout_s, limits = TIMES * ensemble.timeout_s, ensemble.sessions.loop.limits
+    timeout_s = TIMES * ensemble.timeout_s
+    limits = ensemble.sessions.loop.limits
     dialer = Dialer(timeout_s, to_brokers.tls, limits=limits)
     controller_dialer = Dialer(timeout_s, to_controllers.tls, limits=limits)
 

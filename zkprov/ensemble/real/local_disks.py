@@ -71,7 +71,8 @@ class LocalLook:
         from zkprov.observe.host.files import LocalFiles
         from zkprov.remote.disk_space import unwritten
 
-        here, written = LocalHost(host), None
+        here = LocalHost(host)
+        written = None
         runs = here.processes(lambda: self._running)
         words = command_line(runs[0]) if runs else ()
         flags = flags_of(words[: words.index(MAIN_CLASS)]) if MAIN_CLASS in words else None
@@ -83,7 +84,8 @@ class LocalLook:
             written = Path(host.zoo_cfg).stat().st_mtime > since(runs[0]) + READS_WITHIN_S if runs else None
         itself = written and _is_written_by_server(host, fact.value)
         peers = self._disks.peers(host) if active else ()
-        rooms, said = _rooms(host, fact.value), unwritten(host.log_dir, time.time())
+        rooms = _rooms(host, fact.value)
+        said = unwritten(host.log_dir, time.time())
         found = msgspec.structs.replace(
             fact.value,
             active=active,

@@ -41,7 +41,9 @@ class NetworkServers:
     """Reads through lasting `sessions`, and writes through kazoo."""
 
     def __init__(self, sessions: Sessions, tls: Tls | None, tunnels: Tunnels) -> None:
-        self.sessions, self._tls, self._tunnels = sessions, tls, tunnels
+        self.sessions = sessions
+        self._tls = tls
+        self._tunnels = tunnels
 
     def close(self) -> None:
         self.sessions.close()

@@ -71,15 +71,18 @@ def check_removal(ensemble: Ensemble, health: Health, found: Leave) -> Leave:
 
     Raises `BadInput` like `check_brokers`.
     """
-    left, configurations = health.topology.live, list[Members]()
+    left = health.topology.live
+    configurations = list[Members]()
     for leaver in in_removal_order(found.leavers):
         if left is not None and leaver.id in left.ids:
             left = left.without(leaver.id)
             configurations.append(left)
     if not configurations:
         return found
-    clusters, hosts = ask_clusters(ensemble, configurations), ensemble.inventory.hosts
-    gate, reasons = brokers_know_members(clusters, configurations, hosts), found.reasons
+    clusters = ask_clusters(ensemble, configurations)
+    hosts = ensemble.inventory.hosts
+    gate = brokers_know_members(clusters, configurations, hosts)
+    reasons = found.reasons
     evidence = tuple(map(str, gate.evidence))
     if gate.verdict is Verdict.UNKNOWN:
         reasons += (Reason(RULE, "cannot determine which members each Kafka broker knows", evidence),)
@@ -105,7 +108,8 @@ def with_broker_gate(ensemble: Ensemble, health: Health) -> Health:
     declared = [d for d in ensemble.inventory.dependents if _is_kafka(d) or d.access]
     if live is None or not declared:
         return health
-    clusters, hosts = ask_clusters(ensemble, [live]), ensemble.inventory.hosts
+    clusters = ask_clusters(ensemble, [live])
+    hosts = ensemble.inventory.hosts
     unasked = tuple(Evidence("", _without_brokers(d)) for d in declared if d.access is None)
     if clusters:
         gates = [msgspec.structs.replace(brokers_know_members(clusters, [live], hosts), warnings=unasked)]

@@ -66,7 +66,10 @@ class Comparison:
         self, reader: Reader, servers: Sequence[str], scope: Scope, report: Report, clock: Clock = SYSTEM_CLOCK
     ) -> None:
         self._clock = clock
-        self._reader, self._servers, self._scope, self._report = reader, tuple(servers), scope, report
+        self._reader = reader
+        self._servers = tuple(servers)
+        self._scope = scope
+        self._report = report
         self._znodes = 0
         self._suspects: list[Suspect] = []
         self._differences: list[Difference] = []
@@ -78,7 +81,8 @@ class Comparison:
         """`absent`: why other members are not read."""
         self._walk()
         self._settle()
-        servers, failed = self._servers, self._reader.failed
+        servers = self._servers
+        failed = self._reader.failed
         problems = [*absent, *(f"{name}: {why}" for name, why in failed.items()), self._stopped]
         problems += [self._unread_text(why) for why in self._unread]
         differences = tuple(sorted(self._differences, key=lambda difference: difference.path))
@@ -176,7 +180,8 @@ class Comparison:
 
     def _settle(self) -> None:
         """Read the znodes again that were not equal, until each is equal, differs for certain, or has changed too often."""
-        suspects, self._suspects = self._suspects, []
+        suspects = self._suspects
+        self._suspects = []
         for _ in range(READINGS):
             if not suspects:
                 return
@@ -212,7 +217,8 @@ def _groups(parents: Sequence[Parent]) -> Iterator[list[Parent]]:
     for parent in parents:
         if group and (parent.servers != group[0].servers or children + parent.children > AT_ONCE):
             yield group
-            group, children = [], 0
+            group = []
+            children = 0
         group.append(parent)
         children += parent.children
     if group:

@@ -20,7 +20,8 @@ KAFKA = PRESETS["kafka"]
 
 def systems_to_watch(ensemble: Ensemble) -> Found:
     """The systems of the inventory, then the others in the tree. Those that are switched off are among the gaps."""
-    inventory, found = ensemble.inventory, _search_tree(ensemble)
+    inventory = ensemble.inventory
+    found = _search_tree(ensemble)
     declared = (*inventory.dependents, *inventory.unwatched)
     detected = [system for system in found.systems if not any(entry.covers(system) for entry in declared)]
     off = [f"{system}: switched off in {VARIABLE}" for system in inventory.unwatched]
@@ -56,7 +57,8 @@ def watch_brokers(ensemble: Ensemble, survey: Survey) -> bool:
     Returns whether any of them is new, because the inventory lacks it. Without a split, nothing is asked.
     """
     topology = topology_of(survey)
-    leaders, ledger = leaders_of(topology), ledger_in(topology)
+    leaders = leaders_of(topology)
+    ledger = ledger_in(topology)
     chroots = {broker.chroot for broker in ledger.moved.brokers} if ledger else set()
     for leader in leaders if len(leaders) > 1 else ():
         # a leader may accept no clients

@@ -28,7 +28,8 @@ def plan_between_runs(
     time is over
     """
     wait()
-    made, looks = plan(), 0
+    made = plan()
+    looks = 0
     while refused(made) and looks < LOOKS:
         looks = 0 if wait() else looks + 1
         sleep(clock, EVERY_S)
@@ -38,7 +39,8 @@ def plan_between_runs(
 
 def wait_for_others(ensemble: Ensemble, limit_s: float, tell: Callable[[str], None]) -> float:
     """Returns how many seconds of `limit_s` are left. `tell` gets the name of each run that is waited for."""
-    deadline, reported = ensemble.clock.monotonic() + limit_s, ""
+    deadline = ensemble.clock.monotonic() + limit_s
+    reported = ""
     while (left_s := deadline - ensemble.clock.monotonic()) > 0:
         known = ledger_of(ensemble.survey(clients=False))
         if known is None or not known.lock_holder or known.paused:

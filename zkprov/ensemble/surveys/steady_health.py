@@ -35,10 +35,8 @@ def steady_health(
         with contextlib.suppress(NotAllowed), writer(ensemble) as ledger:
             ledger.now_ms()
         survey = ensemble.survey()
-    health, deadline = (
-        check_health(survey, Purpose.CHANGE, excused=silent, releases=releases),
-        began + patience_s(survey, REST_S),
-    )
+    health = check_health(survey, Purpose.CHANGE, excused=silent, releases=releases)
+    deadline = began + patience_s(survey, REST_S)
     if cause_digest(ensemble, health):
         deadline = ensemble.clock.monotonic() + patience_s(survey, REST_S)
     while (

@@ -32,7 +32,8 @@ class Watcher:
     def __init__(self, ensemble: Ensemble, *, clients: bool = True, starts: bool = False) -> None:
         """`clients`: whether to ask for each server's clients. `starts`: whether to read what would start on each host."""
         ensemble.surveys_starts = starts
-        self._ensemble, self._clients = ensemble, clients
+        self._ensemble = ensemble
+        self._clients = clients
         self._last: Survey | None = None
         self._before: Survey | None = None
         self._doubted_since: float | None = None
@@ -92,7 +93,8 @@ class Watcher:
         log_gates(health)
         several = sum(not x.stranger for x in health.leaders) > 1
         self._doubted_since = (self._doubted_since or now) if several else None
-        self._before, self._last = earlier, survey
+        self._before = earlier
+        self._last = survey
         stuck = health.suspected or any(i.shape is Shape.CANNOT_COMMIT for i in health.incidents)
         self._shut_since = (self._shut_since or now - survey.took) if stuck else None
         self._keep(health)
@@ -113,7 +115,8 @@ class Watcher:
         leading = [f for f in survey.servers if f.srvr.value and f.srvr.value.mode is Mode.LEADER]
         if len(leading) != 1 or leading[0].srvr.value is None or leading[0].client is None:
             return None
-        name, zxid = leading[0].name, leading[0].srvr.value.zxid
+        name = leading[0].name
+        zxid = leading[0].srvr.value.zxid
         if self._still[:2] != (name, zxid):
             self._still = name, zxid, now
             return None
@@ -132,7 +135,8 @@ class Watcher:
             self.doubts(health) or (health.suspected and (looks < LOOKS or self.clock.monotonic() < until))
         ) and self.clock.monotonic() < deadline:
             sleep(self.clock, AGAIN_S)
-            health, looks = self.once(), looks + 1
+            health = self.once()
+            looks = looks + 1
         return health
 
     def _first_clear_survey(self) -> Health:

@@ -15,7 +15,8 @@ def rights_remedy(refused: str, ensemble: Ensemble) -> str:
     """The remedy for ZooKeeper's answer `refused`."""
     if DISABLED in refused:
         return "zkprov adopt  sets reconfigEnabled on every member and restarts them, the leader last"
-    host, right = ensemble.inventory.hosts[0], NO_RIGHT in refused
+    host = ensemble.inventory.hosts[0]
+    right = NO_RIGHT in refused
     if right and host.client_sasl and host.sasl_super and not host.super_dn:
         return (
             f"set superUser={host.sasl_user} in zoo.cfg of every member; or use the super user's digest: zkprov_sasl_super: false, "

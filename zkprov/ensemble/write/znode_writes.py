@@ -15,8 +15,12 @@ from zkprov.storage.transactions import CONTAINER, is_ttl, ttl_ms
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-CREATE, CREATE2, CREATE_CONTAINER, CREATE_TTL = 1, 15, 19, 21
-CONTAINER_FLAG, TTL_FLAG = 4, 5
+CREATE = 1
+CREATE2 = 15
+CREATE_CONTAINER = 19
+CREATE_TTL = 21
+CONTAINER_FLAG = 4
+TTL_FLAG = 5
 
 
 def create(client: KazooClient, path: str, data: bytes | None, acl: Acl, owner: int = 0) -> None:

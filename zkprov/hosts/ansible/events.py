@@ -26,7 +26,8 @@ class PlaySummary(msgspec.Struct):
 
 def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | None:
     """Adds an event to the summary. Returns what may be recorded of it, if anything."""
-    kind, data = str(event.get("event", "")), event.get("event_data") or {}
+    kind = str(event.get("event", ""))
+    data = event.get("event_data") or {}
     if kind == "playbook_on_task_start":
         summary.task = str(data.get("name") or data.get("task") or "")
         return None
@@ -46,7 +47,8 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
             summary.facts = {**summary.facts, **given}
         summary.diff += diff_of(result.get("diff"))
     elif outcome in ("failed", "unreachable") and not data.get("ignore_errors"):
-        summary.failed, summary.unreachable = result, outcome == "unreachable"
+        summary.failed = result
+        summary.unreachable = outcome == "unreachable"
         summary.task = task or summary.task
     line = {
         "time": str(event.get("created", "")),
@@ -93,7 +95,8 @@ def diff_of(diff: Any) -> list[str]:
         if one.get("prepared"):
             lines += str(one["prepared"]).splitlines()
             continue
-        before, after = str(one.get("before") or ""), str(one.get("after") or "")
+        before = str(one.get("before") or "")
+        after = str(one.get("after") or "")
         if before != after:
             old, new = (str(one.get(f"{side}_header") or side) for side in ("before", "after"))
             lines += line_diff(before.splitlines(), after.splitlines(), old, new)

@@ -48,7 +48,9 @@ class AnsibleHost:
     """
 
     def __init__(self, host: InventoryHost, connections: ProgramRunner, plays: Plays) -> None:
-        self.host, self._connections, self._plays = host, connections, plays
+        self.host = host
+        self._connections = connections
+        self._plays = plays
         self._paths = {"control": self._control, "zoo_cfg": host.zoo_cfg, "config_dir": host.config_dir}
         # the run and attempt that have the fence; a play gets them too, because it continues if zkprov is killed
         self._holder: tuple[str, int] = ("", 0)
@@ -98,7 +100,8 @@ class AnsibleHost:
 
     def write_list(self, path: str, text: str, run: str, attempt: int = 0) -> None:
         self._check_stopped()
-        place, folders = dynamic_file(self.host, path), self.host.dynamic_file_dirs
+        place = dynamic_file(self.host, path)
+        folders = self.host.dynamic_file_dirs
         self._run_act("lay_list", path=place, list_folders=folders, text=text, run=run, attempt=attempt)
 
     def replace_files(self, files: Mapping[str, str], run: str, attempt: int = 0) -> None:

@@ -65,7 +65,8 @@ class PlayFailed(NotHealthyError):
 
     def __init__(self, problem: str, *, place: str, task: str, kind: str = "", remedy: str = "") -> None:
         super().__init__(problem, place=place, remedy=remedy)
-        self.task, self.kind = task, kind
+        self.task = task
+        self.kind = kind
 
 
 def find_hooks(folder: Path, name: str) -> tuple[Path | None, Path | None]:
@@ -99,8 +100,11 @@ class Plays:
                 "no such folder of playbooks", place=str(playbooks), remedy="give --playbooks an existing folder"
             )
         self.inventory = joined_sources(str(Path(source).absolute()) for source in sources_of(inventory_path))
-        self.playbooks, self.artifacts, self.timeout_s = playbooks, artifacts, timeout_s
-        self._on_event, self._stop = on_event, stop or threading.Event()
+        self.playbooks = playbooks
+        self.artifacts = artifacts
+        self.timeout_s = timeout_s
+        self._on_event = on_event
+        self._stop = stop or threading.Event()
         self._alone = threading.Lock()
 
     def play(
@@ -154,7 +158,8 @@ class Plays:
         return playbook is not None or command is not None
 
     def _command(self, command: Path, words: dict[str, str]) -> None:
-        place, started = words["ZKPROV_HOST"], time.monotonic()
+        place = words["ZKPROV_HOST"]
+        started = time.monotonic()
         remedy = f"fix the hook {command}"
         mark = f"{os.getpid()}-{time.monotonic_ns()}"
         try:
@@ -232,7 +237,8 @@ class Plays:
 
     def _run(self, work: Path, playbook: Path, name: str, host: str, check: bool, diff: bool) -> PlayResult:
         ansible_runner = _ansible_runner(host)
-        began, summary = time.monotonic(), PlaySummary()
+        began = time.monotonic()
+        summary = PlaySummary()
         answers = _answers()
         options = ["--check"] * check + ["--diff"] * diff
         if answers:

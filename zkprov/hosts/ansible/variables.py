@@ -41,7 +41,9 @@ class Interpreter:
     """Finds the Python for Ansible's modules on one host."""
 
     def __init__(self, host: InventoryHost, connections: ProgramRunner) -> None:
-        self._host, self._connections, self._found = host, connections, ""
+        self._host = host
+        self._connections = connections
+        self._found = ""
 
     def check(self) -> None:
         """Raises `NotHealthyError` if the host has no Python that is new enough for Ansible's modules."""

@@ -45,7 +45,8 @@ class LocalServer:
     """The server on one zoo.cfg. `LocalHost` checks the fence. All methods raise `NotHealthyError`."""
 
     def __init__(self, host: InventoryHost, control: Path) -> None:
-        self.host, self._control = host, control
+        self.host = host
+        self._control = control
         self._zoo_cfg = host.zoo_cfg
 
     @property

@@ -54,7 +54,10 @@ def endpoints_in(config: str, access: Access) -> dict[int, Endpoint]:
     """
     found = {}
     for line in _SERVER.finditer(config):
-        server_id, address, client_address, port = int(line[1]), line[2], line[3], line[4]
+        server_id = int(line[1])
+        address = line[2]
+        client_address = line[3]
+        port = line[4]
         if port and not access.tls:
             found[server_id] = (address if client_address in _ANY_ADDRESS else client_address, int(port))
         elif server_id in access.endpoints:

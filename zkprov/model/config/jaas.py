@@ -12,7 +12,9 @@ from zkprov.model.errors import BadInput
 NAME = "jaas.conf"
 LOGIN_CONFIG = "java.security.auth.login.config"
 MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule"
-SERVER, QUORUM_SERVER, QUORUM_LEARNER = "Server", "QuorumServer", "QuorumLearner"
+SERVER = "Server"
+QUORUM_SERVER = "QuorumServer"
+QUORUM_LEARNER = "QuorumLearner"
 USER = "user_"
 """Stands before the name of each user that a server accepts."""
 _TOKEN = re.compile(r'\s+|//[^\n]*|/\*.*?\*/|"((?:[^"\\\n]|\\.)*)"|([A-Za-z0-9_.$*\xa0-\xff-]+)|([{}=;])', re.DOTALL)
@@ -85,7 +87,8 @@ def sections_of(text: str, place: str = NAME) -> dict[str, tuple[Entry, ...]]:
         take("{")
         entries = []
         while tokens and tokens[-1] != ("sign", "}"):
-            module, flag = take("word", "string"), take("word")
+            module = take("word", "string")
+            flag = take("word")
             options: dict[str, str] = {}
             while tokens and tokens[-1] != ("sign", ";"):
                 key = take("word", "string")

@@ -80,7 +80,8 @@ def _entries(text: str) -> Iterator[tuple[str, str]]:
         if piece.startswith(("#", "!")) or not _is_continued(piece):
             yield first, first
             continue
-        written, pieces = [first], []
+        written = [first]
+        pieces = []
         while _is_continued(piece):
             pieces.append(piece[:-1])
             written.append(next(lines, ""))

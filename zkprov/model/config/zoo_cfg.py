@@ -170,7 +170,8 @@ def why_not_settable(key: str, value: str = "") -> str:
 
 def redacted(text: str, place: str = "zoo.cfg", *, mask: Callable[[str], str] = hide) -> str:
     """The text of a properties file with only its harmless values, also in comments: safe for a diff."""
-    found, tail = [], False
+    found = []
+    tail = False
     for line in scan(text, place):
         shown, tail = _redacted(line, mask, tail)
         found.append(shown)

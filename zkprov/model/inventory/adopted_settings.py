@@ -24,7 +24,8 @@ def is_opened(whitelist: str, former: str) -> bool:
 
 def adopted_whitelist(host: InventoryHost, present: Mapping[str, str]) -> dict[str, str]:
     """The whitelist in `present`, if an adoption has made it from the one in the inventory; otherwise nothing."""
-    former, whitelist = host.settings.get(WHITELIST), present.get(WHITELIST, "")
+    former = host.settings.get(WHITELIST)
+    whitelist = present.get(WHITELIST, "")
     if may_be_adopted(host) and former is not None and is_opened(whitelist, former):
         return {WHITELIST: whitelist}
     return {}

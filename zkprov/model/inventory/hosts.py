@@ -374,7 +374,8 @@ class InventoryHost(msgspec.Struct, frozen=True):
 
     def at(self, server: Server) -> InventoryHost:
         """The host, with addresses and ports from this server line."""
-        address, client = server.address_at(self.address), server.client
+        address = server.address_at(self.address)
+        client = server.client
         moved = msgspec.structs.replace(
             self, address=address.host, quorum_port=address.quorum_port, election_port=address.election_port
         )

@@ -9,7 +9,11 @@ import msgspec
 
 from zkprov.model.errors import BadInput
 
-READ, WRITE, CREATE, DELETE, ADMIN = 1, 2, 4, 8, 16
+READ = 1
+WRITE = 2
+CREATE = 4
+DELETE = 8
+ADMIN = 16
 ALL = 31
 SCHEMES = ("x509", "sasl", "digest")
 """Schemes of identities that can get rights, best first.

@@ -30,7 +30,8 @@ class LedgerMember(msgspec.Struct, frozen=True):
     season_s: float = 900.0
 
 
-SET_ASIDE, LEFT_BEHIND = "set aside", "left behind"
+SET_ASIDE = "set aside"
+LEFT_BEHIND = "left behind"
 """What zkprov did with the disk of a removed server: moved its data aside, or left it untouched."""
 
 

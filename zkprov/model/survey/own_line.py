@@ -115,7 +115,8 @@ def _hosts(asked: ServerFacts) -> list[str]:
 
 def _static(facts: ServerFacts) -> Iterator[Members]:
     """The configurations without a version that a server shows."""
-    disk, conf = facts.disk.value, facts.conf.value
+    disk = facts.disk.value
+    conf = facts.conf.value
     shown = (facts.config.value, conf.members if conf else None, disk.acting.members if disk and disk.acting else None)
     yield from (m for m in shown if m is not None and m.servers and not m.version)
 

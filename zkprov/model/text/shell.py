@@ -34,7 +34,8 @@ def shell_command(template: str, *values: Value) -> str:
     if len(values) != sum(field is not None for _, field, _, _ in parts):
         raise TypeError(f"{len(values)} values do not fit {template!r}")
 
-    text, left = "", iter(values)
+    text = ""
+    left = iter(values)
     for constant, field, kind, _ in parts:
         text += constant
         if field is None:

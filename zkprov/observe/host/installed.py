@@ -109,7 +109,8 @@ def _text(name: str, data: bytes) -> str:
 
 
 def _seal_files(answer: _Answer, seal: Seal) -> Installed:
-    files, unread = {}, {name: file.problem for name, file in answer.files.items() if file.problem}
+    files = {}
+    unread = {name: file.problem for name, file in answer.files.items() if file.problem}
     for name, file in answer.files.items():
         if file.data is None:
             continue

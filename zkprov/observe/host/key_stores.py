@@ -71,7 +71,8 @@ def certificates_of(pem: str) -> tuple[tuple[Certificate, ...], str]:
     """
     from cryptography import x509
 
-    read, odd = [], ""
+    read = []
+    odd = ""
     for number, one in enumerate(filter(None, pem.split(_END)), 1):
         try:
             read.append(_certificate(x509.load_pem_x509_certificate(f"{one}{_END}".encode()), f"{one}{_END}"))

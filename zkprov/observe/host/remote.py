@@ -151,7 +151,8 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
     `more`: further files, key stores and trust stores, by argument. A store is never among the
     files, because those are sent whole.
     """
-    further, wished = more or {}, tls_settings(host)
+    further = more or {}
+    wished = tls_settings(host)
     stores = {}
     for name, field in (("key_stores", "_keys"), ("trust_stores", "_trust")):
         settings = [setting for of, setting in LOCATIONS.items() if of.endswith(field)]
@@ -215,7 +216,8 @@ class _Answer(msgspec.Struct, frozen=True):
 
 def look_of(host: InventoryHost, answer: _Answer) -> RemoteLook:
     """Interpret the program's answer. Raises `_NotFetched` for a file that must be requested."""
-    active, files = _active(host, answer), FetchedFiles(answer.paths, answer.stores, answer.history)
+    active = _active(host, answer)
+    files = FetchedFiles(answer.paths, answer.stores, answer.history)
     runs = next((s for s in answer.servers if s.here), None)
     disk = _with_servers(read_host(host, files, flags_of(runs.flags) if runs else None), host, answer, active)
     return RemoteLook(disk, answer.unit, answer.servers, answer.hidden, active, stores=wished_stores(host, files))
@@ -239,7 +241,8 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
     since = written > runs.since + READS_WITHIN_S if runs is not None and runs.since and written else None
     if runs is not None and runs.displaced:
         # the server has not read this file, however old it is
-        since, together = True, 0.0
+        since = True
+        together = 0.0
     value = msgspec.structs.replace(
         disk.value,
         active=active,
@@ -297,7 +300,9 @@ class FetchedFiles:
     def __init__(
         self, paths: dict[str, _Path], stores: dict[str, StoreFile], history: DataDirFacts | None = None
     ) -> None:
-        self._paths, self._stores, self._history = paths, stores, history or DataDirFacts()
+        self._paths = paths
+        self._stores = stores
+        self._history = history or DataDirFacts()
 
     def _at(self, path: Path) -> _Path:
         found = self._paths.get(str(path))

@@ -138,7 +138,8 @@ def _server(found: _Server) -> ServerSetup:
     try:
         acting = _acting(found, cfg) if cfg else None
     except BadInput as bad:
-        acting, problem = None, problem or str(bad)
+        acting = None
+        problem = problem or str(bad)
     unit = found.service.name.removesuffix(".service")
     return msgspec.structs.replace(
         msgspec.convert(found, ServerSetup, from_attributes=True),

@@ -123,7 +123,9 @@ def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan 
 
 
 def joiners_of(health: Health, inventory: Inventory, request: AddRequest) -> list[Joiner] | Refusal:
-    joiners, live, like = list[Joiner](), health.topology.live or Members(()), request.like(health)
+    joiners = list[Joiner]()
+    live = health.topology.live or Members(())
+    like = request.like(health)
     for host in request.hosts:
         joiner = joiner_of(host, health, inventory, joiners, request.options.role)
         if isinstance(joiner, Refusal):
@@ -139,7 +141,8 @@ def _why_state_forbids(
     health: Health, inventory: Inventory, request: AddRequest, danger: GateResult | None
 ) -> Refusal | None:
     """Why the present ensemble allows no joiner: danger first, then R12 and R4, then the other gates, then R2."""
-    live, options = health.topology.live, request.options
+    live = health.topology.live
+    options = request.options
     if danger is not None:
         evidence = tuple(str(e) for e in danger.evidence)
         what = danger.summary if danger.gate in SUMMED else f"gate `{danger.gate}` failed"
@@ -171,7 +174,9 @@ def _why_state_forbids(
 
 def _why_too_few_answer(health: Health, request: AddRequest) -> Refusal | None:
     """R4 for the first new voter, if members do not answer."""
-    live, answer, host = health.topology.live, health.gate("members answer"), request.hosts[0]
+    live = health.topology.live
+    answer = health.gate("members answer")
+    host = request.hosts[0]
     if live is None or request.options.role is not Role.PARTICIPANT:
         return None
     server_id = max(live.ids, default=0) + 1 if host.id is None else host.id
@@ -179,7 +184,8 @@ def _why_too_few_answer(health: Health, request: AddRequest) -> Refusal | None:
     seat = seat_for(host, host.name, live, request.command, votes=True)
     if answer.verdict is not Verdict.FAIL or isinstance(seat, Refusal) or joiner.id in live.ids:
         return None
-    up, missing = serving_voters(health.topology), tuple(str(e) for e in answer.evidence)
+    up = serving_voters(health.topology)
+    missing = tuple(str(e) for e in answer.evidence)
     names = names_in(health.topology)
     short = margin(live, Joiner(host.name, joiner, seat), up, request.options, names, request.command, missing)
     return short and msgspec.structs.replace(short, next=(*start_members(health), *short.next))
@@ -192,7 +198,9 @@ class AddPlanner:
     """
 
     def __init__(self, health: Health, live: Members, request: AddRequest, steps: Sequence[Step] = ()) -> None:
-        self.health, self.request, self.options = health, request, request.options
+        self.health = health
+        self.request = request
+        self.options = request.options
         self.list = live
         self.first_newcomers = newcomers_in(health.topology, self.options.season_s)
         self.newcomers: dict[int, float] = {n.id: n.left_s for n in self.first_newcomers}
@@ -204,7 +212,8 @@ class AddPlanner:
         self.steps: list[Step] = list(steps)
 
     def add(self, joiner: Joiner) -> Refusal | None:
-        server, before = joiner.server, self.list
+        server = joiner.server
+        before = self.list
         as_observer = before.with_server(server.with_role(Role.OBSERVER), joiner.seat)
         after = before.with_server(server, joiner.seat)
         if server.votes:
@@ -262,7 +271,9 @@ class AddPlanner:
 
     def _when_allowed(self, joiner: Joiner, after: Members) -> Iterator[tuple[str, str]]:
         """The commands that R2 allows: later, or with a shorter newcomer period."""
-        command, can_wait, topology = self.request.command, self.request.can_wait, self.health.topology
+        command = self.request.command
+        can_wait = self.request.can_wait
+        topology = self.health.topology
         awaited = newcomers_to_await(after, self.first_newcomers, joiner.server.id)
         left = short_duration(awaited[-1].left_s)
         if can_wait:
@@ -281,7 +292,9 @@ class AddPlanner:
 
     def _step(self, kind: StepKind, joiner: Joiner, before: Members, after: Members, **other: object) -> None:
         """`other`: fields of the step with another value than `make_step` gives them."""
-        server, health, number = joiner.server.id, self.health, len(self.steps) + 1
+        server = joiner.server.id
+        health = self.health
+        number = len(self.steps) + 1
         up = self.up | {server} if kind is StepKind.PROMOTE else self.up
         proves = kind in (StepKind.START, StepKind.ADMIT, StepKind.PROMOTE)
         proofs = prove_step(health.topology, before, after, joiner.server) if proves else ()
@@ -299,6 +312,7 @@ def notes_of(health: Health, request: AddRequest) -> tuple[str, ...]:
         notes.append("R8: this release has no digests, so zkprov cannot compare the data")
     notes.extend(f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items()))
     if request.options.season_s < SEASON_S:
-        short, usual = short_duration(request.options.season_s), short_duration(SEASON_S)
+        short = short_duration(request.options.season_s)
+        usual = short_duration(SEASON_S)
         notes.append(f"newcomer period {short} instead of {usual}: {request.options.reason}")
     return tuple(notes)

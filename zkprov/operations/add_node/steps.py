@@ -196,7 +196,8 @@ def _rules(run: ActiveRun, health: Health, live: Members, after: Members, server
     if violated := newcomers_rule(after, {n.id for n in new} | promoted_recently(run) | {server.id}):
         remedy = "wait until their newcomer period is over"
         raise GateFailed(GateResult("R2 newcomers", Verdict.FAIL, str(violated), remedy=remedy))
-    lab, digests = run.ensemble.inventory.lab, health.gate("digests")
+    lab = run.ensemble.inventory.lab
+    digests = health.gate("digests")
     if not lab and (short := why_season_too_short(health.topology, run.plan.options.season_s)):
         remedy = f"plan the change again, with --season {ceil(least_season_of(health.topology))}s or more"
         raise GateFailed(GateResult("R2 newcomers", Verdict.FAIL, short, remedy=remedy))
@@ -223,7 +224,8 @@ class AddHandler(Handler):
         if undone is None and step.kind is StepKind.PROMOTE:
             # its newcomer period begins with its record, and only a server that serves gets one
             limit_s = SERVES_S + time_for_data_s(run.ensemble.size)
-            deadline, told = run.clock.monotonic() + limit_s, False
+            deadline = run.clock.monotonic() + limit_s
+            told = False
             while not run.ensemble.quick_look(step.host).serving and run.clock.monotonic() < deadline:
                 if not told:
                     limit = short_duration(limit_s)

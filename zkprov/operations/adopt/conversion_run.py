@@ -68,7 +68,8 @@ class ConversionRun(ConversionSteps):
     def abort(self, record: Run) -> Result:
         """End the run. A server that leads stays a member, because a rollback would be a second outage."""
         self.runner.take_process_lock(record.id, record.attempt)
-        plan, self.attempt = self.plan, record.attempt + 1
+        plan = self.plan
+        self.attempt = record.attempt + 1
         self.runner.begin(plan, record.head, self.attempt)
         self.current_step = plan.steps[record.head - 1]
         result = Result(plan.id, State.ABORTED, 0, f"Aborted run {plan.id}.")

@@ -82,7 +82,8 @@ class ConversionSteps(PlanRun):
         raise StaleError(what, place=f"plan {plan.id}", remedy=PLAN_AGAIN)
 
     def _back_up(self) -> str:
-        plan, name = self.plan, name_of(self.plan.made_at, self.plan.id)
+        plan = self.plan
+        name = name_of(self.plan.made_at, self.plan.id)
         server = self.restart.server
         release = plan.releases.get(server, "")
         about = BackupInfo(plan.ensemble, self.name, server, release, self.clock.now(), self.who, plan.id, __version__)
@@ -133,7 +134,9 @@ class ConversionSteps(PlanRun):
 
     def _restart_as_member(self, step: Step) -> float:
         """Returns when the server was stopped, by the monotonic clock. A signal does not end this between stop and start."""
-        host, run, attempt = self.host, self.plan.id, self.attempt
+        host = self.host
+        run = self.plan.id
+        attempt = self.attempt
         settings = settings_of(self, step.server)
         self.events.emit("act", what=f"{self.name}: write {', '.join(step.files)}, restart")
         host.check_files({"zoo.cfg": ""}, run, attempt)
@@ -165,7 +168,10 @@ class ConversionSteps(PlanRun):
 
         Raises `GateFailed` if it does not serve then, and the errors of `Host`.
         """
-        step, host, run, attempt = self.restart, self.host, self.plan.id, self.attempt
+        step = self.restart
+        host = self.host
+        run = self.plan.id
+        attempt = self.attempt
         if not self.plan.begun_step(step.number):
             return ""
         with self.events.ignoring_lost_events():

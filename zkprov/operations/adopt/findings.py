@@ -131,11 +131,14 @@ def find_gaps(
     `with_password`: whether the super user's password is known
     `layouts`: host → how its server is started, for members whose jars the adoption may change
     """
-    topology, live = health.topology, health.topology.live
+    topology = health.topology
+    live = health.topology.live
     if live is None:
         return AdoptionGaps()
-    late, static = members_behind(topology), not live.version
-    members, notes = [], list[str]()
+    late = members_behind(topology)
+    static = not live.version
+    members = []
+    notes = list[str]()
     right = "" if with_password else no_right
     disks = {f.name: d for f in topology.members if (d := f.disk.value) is not None}
     # a digest that an earlier attempt wrote is not active until the members restart
@@ -276,7 +279,8 @@ def _words(facts: ServerFacts, disk: Disk) -> dict[str, str]:
 
     Without one, 3.4 answers all words, but the release that follows it only `srvr`.
     """
-    allowed, release = _allowed_words(disk), reported_release(facts)
+    allowed = _allowed_words(disk)
+    release = reported_release(facts)
     if release is not None and not release.has_reconfig and WHITELIST not in disk.effective:
         return {WHITELIST: _whitelist(())}
     if disk.written_since and disk.flags is not None and (needed := missing_whitelist(disk)):

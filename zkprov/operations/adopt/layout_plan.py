@@ -102,7 +102,8 @@ def plan_layout(
 
     lacking = {r: tuple(h.name for h in changed if str(r) not in layouts[h.name].releases) for r in path}
     install = {r: names for r, names in lacking.items() if names}
-    lines, notes = missing_lines(hosts, unsuited, old, path), notes_about(hosts, unsuited, old, path)
+    lines = missing_lines(hosts, unsuited, old, path)
+    notes = notes_about(hosts, unsuited, old, path)
     return LayoutChange(old, path, unsuited, install, lines, notes), ()
 
 

@@ -72,7 +72,8 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
 
     `health` must be checked for a change, with `findings.members_behind` excused.
     """
-    live, lacks = health.topology.live, request.missing
+    live = health.topology.live
+    lacks = request.missing
     if live is None:
         return refusal_for(configuration_unknown(health), COMMAND)
     change, obstacles = plan_layout(health, inventory, request.layouts, keep_unit=request.keep_unit)
@@ -128,7 +129,8 @@ def _all_obstacles(stops: Sequence[Refusal]) -> Refusal:
     if len(stops) == 1:
         again = () if any(command == COMMAND for command, _ in stops[0].next) else (ONCE_FIXED,)
         return msgspec.structs.replace(stops[0], next=(*stops[0].next, *again))
-    evidence, ways = list[str](), dict[tuple[str, str], None]()
+    evidence = list[str]()
+    ways = dict[tuple[str, str], None]()
     for number, stop in enumerate(stops, 1):
         evidence += [f"{number}. {stop}", *(f"   {line}" for line in stop.evidence)]
         own = [(way, what.removesuffix(", then:")) for way, what in stop.next if way != COMMAND]

@@ -201,10 +201,12 @@ def find_damage(topology: Topology, inventory: Inventory, rights: Rights, *, sta
     has_lost_flag = any(started_static(f) and leads(f) for f in topology.members)
     found = []
     for facts in topology.members:
-        host, disk = inventory.host(facts.name), facts.disk.value
+        host = inventory.host(facts.name)
+        disk = facts.disk.value
         if host is None or disk is None or disk.server_elsewhere:
             continue
-        server_id, static = topology.member_id(facts), has_static_file(disk)
+        server_id = topology.member_id(facts)
+        static = has_static_file(disk)
         settings: dict[str, str] = {}
         if static or started_static(facts) or has_lost_flag:
             settings = missing_settings(server_id, host, disk, reported_release(facts), missing_whitelist(disk))
@@ -234,7 +236,8 @@ def _has_read_file(facts: ServerFacts) -> bool:
 
 def _lacks_digest(facts: ServerFacts, disk: Disk, rights: Rights) -> bool:
     """Whether the server would refuse the password after its next start."""
-    digest, accepted = rights.digests.get(facts.name, Digest.OURS), rights.accepted.get(facts.name)
+    digest = rights.digests.get(facts.name, Digest.OURS)
+    accepted = rights.accepted.get(facts.name)
     if digest is Digest.OURS or not rights.may_write_digest:
         return False
     if accepted and started_with_file(facts):

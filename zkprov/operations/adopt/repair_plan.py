@@ -204,9 +204,11 @@ def _refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Refus
 
 def _wrong_ids(topology: Topology, config: Members) -> Iterator[Refusal]:
     """Such programs also write `myid`, often by the position in a list."""
-    evidence, ways = [], []
+    evidence = []
+    ways = []
     for facts in topology.survey.servers:
-        disk, server = facts.disk.value, member_at(config, facts)
+        disk = facts.disk.value
+        server = member_at(config, facts)
         if disk is not None and server is not None and disk.has_data and disk.my_id != server.id:
             found = "no id" if disk.my_id is None else f"the id {disk.my_id}"
             evidence.append(f"{facts.name}: myid has {found}; its id in the configuration is {server.id}")
@@ -256,7 +258,8 @@ def _why_no_quorum_left(topology: Topology, config: Members, members: Sequence[D
 
 def _step(kind: StepKind, config: Members, members: Sequence[Damage]) -> Step:
     """A step for these members, without its number."""
-    plain, spare = config.at_version(0), tolerated_failures(config.quorums, config.voters)
+    plain = config.at_version(0)
+    spare = tolerated_failures(config.quorums, config.voters)
     if kind is StepKind.RESTART:
         return Step(0, kind, members[0].id, members[0].host, plain, plain, spare)
     return Step(0, kind, members[0].id, "", plain, plain, spare, hosts=tuple(m.host for m in members))

@@ -43,7 +43,8 @@ def request_repair(ensemble: Ensemble, survey: Survey, made: Provenance, options
         asked = list({f.name: f for t in (topology, whole) for f in _with_disks(ensemble, t)}.values())
         stranded = stranded_writes(ensemble, whole, may_have_stranded_writes(whole, config))
     else:
-        asked, stranded = _with_disks(ensemble, topology), {}
+        asked = _with_disks(ensemble, topology)
+        stranded = {}
     request = RepairRequest(made, options, _rights(ensemble, asked), left, stranded)
     return plan_repair(health, ensemble.inventory, request)
 

@@ -88,7 +88,8 @@ class RepairRun(RepairSteps):
         left = self._release_hosts()
         evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
         self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
-        headline, stands = f"Aborted run {self.plan.id}.", "the repair may be incomplete; restart no server"
+        headline = f"Aborted run {self.plan.id}."
+        stands = "the repair may be incomplete; restart no server"
         survey = self.ensemble.survey(clients=False)
         if not evidence and check_health(survey).condition is Condition.SAFE:
             repaired = Result(self.plan.id, State.ABORTED, 0, headline, stands="zoo.cfg is repaired on all members")

@@ -105,7 +105,8 @@ class RepairSteps(PlanRun):
 
     def _config_to_write(self) -> Members:
         """The configuration of the plan. Raises `StaleError` if the ensemble has a newer one by now."""
-        config, live = self.plan.base, topology_of(self.ensemble.survey(clients=False)).live
+        config = self.plan.base
+        live = topology_of(self.ensemble.survey(clients=False)).live
         if config.version and live is not None and live.version > config.version:
             raise StaleError(f"the ensemble has {live.config_text} now, but the plan has {config.config_text}")
         return config
@@ -249,7 +250,8 @@ class RepairSteps(PlanRun):
 
     def _await_serving(self, names: Sequence[str]) -> None:
         """Raises `GateFailed` if one of these servers exits, cannot succeed, or does not serve in time."""
-        limit, since = time_limit(self), self.clock.monotonic() - START_S
+        limit = time_limit(self)
+        since = self.clock.monotonic() - START_S
         watches = {name: StartWatch(self, self._hosts[name], limit, since) for name in names}
         while names and (silent := [f for f in self.ensemble.quick_looks(names) if not f.serving]):
             for facts in silent:
@@ -258,7 +260,8 @@ class RepairSteps(PlanRun):
 
     def _await(self, why_not: Callable[[Survey], GateResult | None]) -> Survey:
         """The last of `samples` surveys in a row without a failed gate. Raises `GateFailed` when time runs out, or for a danger."""
-        limit, good = time_limit(self), 0
+        limit = time_limit(self)
+        good = 0
         while True:
             survey = self.ensemble.survey(clients=False)
             health = check_health(survey)
@@ -283,7 +286,9 @@ def _serves(survey: Survey, name: str) -> bool:
 def _why_not_whole(survey: Survey, names: Sequence[str]) -> GateResult | None:
     """The failed gate, unless these members serve under one leader, with one dynamic configuration in memory and on disk."""
     topology = topology_of(survey)
-    live, wrong, ways = topology.live, list[str](), list[str]()
+    live = topology.live
+    wrong = list[str]()
+    ways = list[str]()
     # `resume` would only check again, so another plan must restart a server or write its file
     plan_again = ["zkprov abort", f"{COMMAND}  plans the rest of the repair"]
     for name in names:

@@ -42,7 +42,8 @@ def request_adopt(
         return repair
     topology = topology_of(survey)
     live_members(topology)  # raises before the hosts are read
-    refused, password = "", bool(super_settings(ensemble.inventory))
+    refused = ""
+    password = bool(super_settings(ensemble.inventory))
     if (release := Release.read(release_of(topology))) is None or release.has_reconfig:
         with acting_session(ensemble) as client:
             refused = why_no_right(client)

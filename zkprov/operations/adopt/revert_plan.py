@@ -41,7 +41,8 @@ class RevertRequest(RestartRequest, frozen=True, kw_only=True):
 
 def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) -> Plan | Refusal | None:
     """None if all members are started as before. `health` must be checked for a change, with the present releases accepted."""
-    topology, live = health.topology, health.topology.live
+    topology = health.topology
+    live = health.topology.live
     if live is None:
         return refusal_for(configuration_unknown(health), COMMAND)
     moved = {name: layout for name, layout in request.layouts.items() if layout.moved}
@@ -55,9 +56,11 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
     if stop := why_no_quorum_left(health, live, asked, request):
         return stop
     restarted = tuple(Restarted(x.name, s, x.up) for x in asked if x.id is not None and (s := live.get(x.id)))
-    here, steps = voters_in_sync(health), list[Step]()
+    here = voters_in_sync(health)
+    steps = list[Step]()
     for member in restarted:
-        undo, former = "start it with its present release again", moved[member.host].former
+        undo = "start it with its present release again"
+        former = moved[member.host].former
         given = {"release": former, "layout": FORMER, "undo": undo}
         step = restart_step(health, live, member, here, len(steps) + 1, hands_over=False, **given)
         steps += with_wait(step, request.options.settle_s)
@@ -74,7 +77,8 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
 
 def _why_not(health: Health, moved: Mapping[str, Layout]) -> Refusal | None:
     """Refuse if the members would run different releases, or one that cannot read the present data."""
-    running, names = running_releases(health.topology), names_in(health.topology)
+    running = running_releases(health.topology)
+    names = names_in(health.topology)
     later = {names[i]: Release.read(moved[names[i]].former) if names[i] in moved else r for i, r in running.items()}
     if unknown := tuple(f"{name}: its former release is unknown" for name, release in later.items() if release is None):
         return Refusal("", "a former release is unknown.", unknown, (("zkprov status", "shows all members"),))

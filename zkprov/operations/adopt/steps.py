@@ -56,7 +56,8 @@ def settings_of(run: PlanRun, server_id: int) -> dict[str, str]:
 def write_settings(run: ActiveRun, step: Step) -> str:
     """Write the missing lines to zoo.cfg of the members in the step, before the first restart."""
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
-    changed, settings = [], {i: settings_of(run, i) for i in run.plan.lacks}
+    changed = []
+    settings = {i: settings_of(run, i) for i in run.plan.lacks}
     members = [(x, run.ensemble.host(x.host)) for x in run.plan.restarted if x.host in step.hosts]
     # check all hosts before the first file is written
     for member, host in members:
@@ -95,7 +96,8 @@ def _unwritten(run: ActiveRun, health: Health, step: Step) -> list[str]:
     for facts in health.topology.members:
         if facts.name not in step.hosts:
             continue
-        disk, wanted = facts.disk.value, run.plan.lacks.get(health.topology.member_id(facts), {})
+        disk = facts.disk.value
+        wanted = run.plan.lacks.get(health.topology.member_id(facts), {})
         there = dict(disk.settings) if disk is not None else {}
         if disk is not None and disk.acting is not None:
             there |= {f"server.{s.id}": s.value for s in disk.acting.as_written.servers}
@@ -229,7 +231,8 @@ class AdoptHandler(RollingHandler):
         return live
 
     def aborted(self, run: ActiveRun, step: Step, live: Members, undone: str | None, fenced: Sequence[str]) -> Result:
-        unfinished, keep = unfinished_adoption(run.plan, step, undone), run.keeps_what_was_written
+        unfinished = unfinished_adoption(run.plan, step, undone)
+        keep = run.keeps_what_was_written
         serves = not step.host or run.ensemble.quick_look(step.host).serving
         needs: tuple[str, ...] = () if serves else (log_of(run.ensemble.inventory_host(step.host)),)
         needs += (f"zkprov restart --only {','.join(keep)}",) if keep else ()

@@ -42,7 +42,8 @@ def _put_back(run: ActiveRun, members: Sequence[Restarted]) -> str | None:
     """Restore zoo.cfg of running members. Returns that in words; None if the configuration has become dynamic."""
     if not run.plan.base.version and not _still_static(run):
         return None
-    back, restarted_hosts = [], _restarted_since(run, members)
+    back = []
+    restarted_hosts = _restarted_since(run, members)
     for member in members:
         host = run.ensemble.host(member.host)
         if host.fenced_by() != run.plan.id:

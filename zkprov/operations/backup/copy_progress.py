@@ -21,7 +21,8 @@ ASK_EVERY_S = 1.0
 def copy_progress(hosts: Sequence[Host], name: str, meters: Meters, tasks: Tasks = THREADS) -> Iterator[None]:
     """Within this block, reports how much of their data the hosts have in the backup `name`."""
     meter = meters.start(PHASE, hosts[0].name if len(hosts) == 1 else "")
-    ended, reporting = threading.Event(), threading.Lock()
+    ended = threading.Event()
+    reporting = threading.Lock()
     total = 0
 
     def measure() -> None:

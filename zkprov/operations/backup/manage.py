@@ -155,7 +155,8 @@ def fetch(
             backups.fetch(ensemble.host(part.host), part.name, unfinished, copied)
             unfinished.rename(place)
         except OSError as error:
-            what, remedy = f"cannot be written: {error.strerror}", "free disk space there, or name another folder"
+            what = f"cannot be written: {error.strerror}"
+            remedy = "free disk space there, or name another folder"
             raise BadInput(what, place=str(error.filename or place), remedy=remedy) from None
         finally:
             shutil.rmtree(unfinished, ignore_errors=True)

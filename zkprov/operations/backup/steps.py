@@ -39,7 +39,8 @@ from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.plan.step import Step
 
-SEALED_S, REMOVED_S = 0.5, 3.2
+SEALED_S = 0.5
+REMOVED_S = 3.2
 """After a signal, how long to wait for manifests, and for the removal of copies. Before that, a play takes 2 s to end."""
 MOST_DIGESTS = 32
 """How many digests of a server a manifest keeps."""
@@ -119,7 +120,8 @@ def make_backup(
             missing[host] = failed[host].problem
         infos = {}
         for host in hosts:
-            facts, about = members[host], ensemble.inventory.ensemble
+            facts = members[host]
+            about = ensemble.inventory.ensemble
             release = facts.srvr.value.release if facts.srvr.value else ""
             infos[host] = BackupInfo(about, host, topology.member_id(facts), release, now, by, run, __version__)
         if source is not None and source.name in hosts:
@@ -155,7 +157,9 @@ class _HostCopy:
     """The part of the backup `name` on one host, until it is sealed."""
 
     def __init__(self, host: Host, name: str) -> None:
-        self._host, self._name, self._ended = host, name, threading.Event()
+        self._host = host
+        self._name = name
+        self._ended = threading.Event()
 
     def copy(self, run: str, *, data: bool) -> backups.Saved:
         try:

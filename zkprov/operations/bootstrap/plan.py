@@ -87,7 +87,8 @@ def plan_founding(health: Health, inventory: Inventory, holder: str | None) -> B
 
     Raises BadInput.
     """
-    found, here = _plan(health, inventory, holder), founder_of(inventory).name
+    found = _plan(health, inventory, holder)
+    here = founder_of(inventory).name
     ours = f"{FENCE}{here}"
     if not isinstance(found, Refusal) or holder is None or holder == ours or not holder.startswith(FENCE):
         return found
@@ -106,7 +107,8 @@ def _plan(health: Health, inventory: Inventory, holder: str | None) -> Bootstrap
     server = Server(server_id, founder.server_addresses, client=founder.client_part)
     rest = sorted((h for h in inventory.hosts if h is not founder), key=lambda h: h.role is Role.OBSERVER)
     made = BootstrapPlan(inventory.ensemble, server, founder.name, tuple(h.name for h in rest))
-    live, ledger = health.topology.live, ledger_in(health.topology)
+    live = health.topology.live
+    ledger = ledger_in(health.topology)
     mine = holder == made.run
     # if no server runs, the configuration is only on disks, which are checked below
     if live is not None and any(f.serving for f in health.topology.members):

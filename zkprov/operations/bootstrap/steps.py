@@ -66,7 +66,8 @@ def first_ledger(run: BaseRun, name: str, founder: Server) -> Iterator[tuple[Top
 
     Raises NotHealthyError if that server is not the only member.
     """
-    topology, alone = topology_of(run.ensemble.survey()), Members.of(founder)
+    topology = topology_of(run.ensemble.survey())
+    alone = Members.of(founder)
     live = topology.live
     if live is None or not live.same_list(alone):
         raise NotHealthyError(f"the members are {live} instead of {alone}", place=name, remedy="zkprov status")
@@ -85,7 +86,8 @@ class BootstrapRun(BaseRun):
     def __init__(self, runner: Runner, plan: BootstrapPlan, say: Callable[[str], None]) -> None:
         # a later attempt has a higher number, so it can take the hosts over
         super().__init__(runner, attempt=int(runner.clock.now()))
-        self.plan, self.say = plan, say
+        self.plan = plan
+        self.say = say
 
     def create_first_server(self, options: Options) -> None:
         """Returns when the first server leads and the ledger is written.
@@ -168,7 +170,8 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
 
     Raises BusyError, BadInput, and InterruptedRun for all else that stops it after the hosts are fenced.
     """
-    ensemble, result = runner.ensemble, None
+    ensemble = runner.ensemble
+    result = None
     if plan.stage is Stage.FOUNDED:
         # an interrupted run that adds a server has fenced its host, so it must end first
         result = runner.resume()
@@ -195,7 +198,8 @@ def first_advice(refused: Refusal) -> str:
 
 def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result | None:
     """Add voters, then observers. Returns the last result, or the first failed one; None if no server was added."""
-    ensemble, result = runner.ensemble, None
+    ensemble = runner.ensemble
+    result = None
     for role in (Role.PARTICIPANT, Role.OBSERVER):
         missing = hosts_to_add(ensemble)
         names = [n for n in plan.others if n in missing and ensemble.inventory_host(n).role is role]

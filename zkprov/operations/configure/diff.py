@@ -17,13 +17,18 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.installed import Installed
 from zkprov.model.release.release import Release
 
-ZOO_CFG, FLAGS, LOGBACK, MY_ID, JAAS = "zoo.cfg", "jvm_flags", "logback.xml", "myid", jaas.NAME
+ZOO_CFG = "zoo.cfg"
+FLAGS = "jvm_flags"
+LOGBACK = "logback.xml"
+MY_ID = "myid"
+JAAS = jaas.NAME
 LOG4J = "log4j.properties"
 _OWN_FLAG = "-XX:IgnoreUnrecognizedVMOptions"
 """zkprov adds it to the flags that a new server takes from the members. It is no reason for a restart."""
 OF_START = frozenset({FLAGS, LOGBACK, LOG4J})
 """The files that count only if the command that starts the server names them."""
-UNIT, RELEASE = "unit", "release"
+UNIT = "unit"
+RELEASE = "release"
 RESTART_RUNS_IT = "a restart is enough"
 """The note of a release that is installed and chosen, but that the server does not run yet."""
 # ZooKeeper writes these itself. They belong to the membership (R10).
@@ -112,7 +117,8 @@ def _drifts(wanted: WantedFiles, there: Installed, running: str) -> Iterator[Fil
     for name in (ZOO_CFG, FLAGS, JAAS, LOGBACK, LOG4J, MY_ID):
         if name not in wanted.files or name in there.unread:
             continue
-        want, found = wanted.files[name], there.files.get(name)
+        want = wanted.files[name]
+        found = there.files.get(name)
         if found is not None:
             yield from _compared(name, want, found, flags_of_process=there.flags_of_process)
         elif name not in wanted.stands_in and (name != FLAGS or flags_in(want)):
@@ -129,7 +135,8 @@ def _compared(name: str, want: str, found: str, *, flags_of_process: bool) -> It
     if name == ZOO_CFG:
         yield from _zoo_cfg(want, found)
     elif name == FLAGS:
-        there, wanted = flags_in(found), flags_in(want)
+        there = flags_in(found)
+        wanted = flags_in(want)
         if _OWN_FLAG not in wanted:
             there.pop(_OWN_FLAG, None)
         differ = tuple(_differences(there, wanted))
@@ -200,7 +207,8 @@ def flags_in(text: str) -> dict[str, str]:
 def _differences(there: Mapping[str, str], wanted: Mapping[str, str]) -> Iterator[SettingDrift]:
     """The differences in the order of `wanted`. Settings on the host only come last."""
     for key in (*wanted, *(k for k in there if k not in wanted)):
-        before, after = there.get(key), wanted.get(key)
+        before = there.get(key)
+        after = wanted.get(key)
         if before == after:
             continue
         public = [None if value is None else unsealed(value) for value in (before, after)]
@@ -225,7 +233,8 @@ def _by_setting(name: str, there: Mapping[str, str], wanted: Mapping[str, str]) 
 
 
 def _by_text(name: str, there: str, wanted: str) -> tuple[str, ...]:
-    before, after = shown(name, there), shown_beside(name, wanted, there)
+    before = shown(name, there)
+    after = shown_beside(name, wanted, there)
     return tuple(_diff(name, tuple(before.splitlines()), tuple(after.splitlines())))
 
 
@@ -238,7 +247,8 @@ def _lines(text: str) -> list[str]:
 
 
 def _unit(want: str, found: str) -> Iterator[FileDrift]:
-    before, after = unit_settings(found), unit_settings(want)
+    before = unit_settings(found)
+    after = unit_settings(want)
     differ = tuple(_differences(before, after))
     if differ:
         names = (d.key.partition(".") for d in differ)

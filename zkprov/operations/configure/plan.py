@@ -181,7 +181,8 @@ def _not_by_restart(drift: Drift) -> Refusal:
 
 
 def _is_older(release: str, than: str) -> bool:
-    one, other = Release.read(release), Release.read(than)
+    one = Release.read(release)
+    other = Release.read(than)
     return one is not None and other is not None and one < other
 
 
@@ -190,7 +191,8 @@ def member_on(topology: Topology, host: InventoryHost) -> Server | None:
 
     The configuration may have a name where the inventory has an address.
     """
-    live, facts = topology.live, topology.survey.by_name(host.name)
+    live = topology.live
+    facts = topology.survey.by_name(host.name)
     if live is None:
         return None
     answers = facts is not None and topology.standing.get(facts.name) is ServerStanding.MEMBER
@@ -203,7 +205,9 @@ def with_present_digest(seen: ComparedHost) -> ComparedHost:
 
     Without the password, zkprov's templates have none. A certificate or SASL may have replaced that super user.
     """
-    host, wanted, there = seen.host, seen.wanted, seen.there.value
+    host = seen.host
+    wanted = seen.wanted
+    there = seen.there.value
     if wanted is None or there is None or not may_be_adopted(host) or host.super_dn or host.client_sasl:
         return seen
     try:

@@ -102,7 +102,8 @@ def compare_host(ensemble: Ensemble, name: str) -> Preview:
             f"--diff needs the files on {name}, which could not be read: {fact.detail or fact.outcome}",
             remedy=f"zkprov render {name}  shows the new files without the host",
         )
-    there, preview = fact.value, rendered.preview()
+    there = fact.value
+    preview = rendered.preview()
     present = {n: shown(n, t) for n, t in there.files.items() if n != "jvm_flags" or not there.flags_of_process}
     files = dict(preview.files)
     for n in present.keys() & files.keys():

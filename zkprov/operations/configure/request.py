@@ -95,7 +95,8 @@ def _with_software(
     ensemble: Ensemble, seen: ComparedHost, wanted: WantedFiles, there: Installed, seal: Seal
 ) -> ComparedHost:
     """Add unit and release, if zkprov may write them."""
-    host, unit = seen.host, there.unit
+    host = seen.host
+    unit = there.unit
     notes: tuple[str, ...] = ()
     runs = seen.facts.disk.value.unit if seen.facts and seen.facts.disk.value else ""
     if unit is not None and not host.start_command and runs not in ("", f"{host.unit}.service"):
@@ -127,7 +128,8 @@ def _release(host: InventoryHost, running: str) -> str:
     If it is too old for changes and the members run a newer one, an adoption has replaced it, and theirs counts.
     """
     listed = listed_release(host)
-    old, new = Release.read(listed), Release.read(running)
+    old = Release.read(listed)
+    new = Release.read(running)
     replaced = old and new and not old.allows_membership_changes and new.allows_membership_changes
     return running if replaced else listed
 
@@ -154,7 +156,8 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost) -> Hos
 
     Raises `BadInput` for a broken template, `NotHealthyError` if the configuration is unknown.
     """
-    topology, live = health.topology, live_members(health.topology)
+    topology = health.topology
+    live = live_members(health.topology)
     known_release = Release.parse(
         release_of(topology) or host.release or "", place=f"{ensemble.inventory.path}: zkprov_release"
     )
@@ -168,7 +171,8 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost) -> Hos
         server = Server(server_id, host.server_addresses, client=host.client_part)
         wish = joiner_list(live, server)
     else:
-        server, wish = member, live
+        server = member
+        wish = live
     files, violations = render_checked(ensemble, host, server.id, wish, known_release, live=disk, joiner=member is None)
     return HostFiles(files, member, violations)
 

@@ -17,7 +17,8 @@ from zkprov.operations.connect_string.plan import choose_servers, client_address
 from zkprov.operations.connect_string.request import wanted_by
 from zkprov.plan.plan import Plan
 
-ANSWER_PART, ALL_PART = 1 / 3, 2 / 3
+ANSWER_PART = 1 / 3
+ALL_PART = 2 / 3
 """The parts of `--timeout` for the members' lists of sessions, and for everything. Over slow links, a survey extends its own limit."""
 
 

@@ -122,7 +122,8 @@ def choose_servers(health: Health, run: LastRun | None, wanted: Wanted) -> Serve
             leaving.append(row)
     if not listed and leaving:
         # the run replaces all members; until the first new one is confirmed, these are the ensemble
-        listed, left_out = leaving, [x for x in left_out if x.id not in {row.id for row in leaving}]
+        listed = leaving
+        left_out = [x for x in left_out if x.id not in {row.id for row in leaving}]
     if not listed:
         why = "; ".join(f"{x.name}: {x.reason}" for x in left_out)
         raise NotHealthyError(f"no member can be in the connect string ({why})", remedy=STATUS)
@@ -180,7 +181,8 @@ def _leaves(member: Server, plan: Plan) -> bool:
 
 
 def _in_sync(health: Health, server_id: int) -> bool:
-    facts, gate = health.topology.member(server_id), health.gate("synced")
+    facts = health.topology.member(server_id)
+    gate = health.gate("synced")
     behind = {e.server for e in gate.evidence} if gate.verdict is Verdict.FAIL else set()
     return facts is not None and facts.serving and facts.name not in behind
 

@@ -36,7 +36,8 @@ class HostReader:
     """
 
     def __init__(self, ensemble: Ensemble, access: Mapping[str, Any]) -> None:
-        self._ensemble, self._access = ensemble, access
+        self._ensemble = ensemble
+        self._access = access
         self._read: Hosts = {}
         self._wanted: dict[str, Wanted] = {}
         self._hosts: dict[str, InventoryHost] = {}

@@ -218,7 +218,9 @@ def _add_start(member: Member, values: Values, unfit: Unfit) -> Iterator[Gap]:
 
 def unread(member: Member) -> Iterator[Gap]:
     """What is missing because the host, or the server's files, could not be read."""
-    host, setup, own = member.host, member.setup, (member.name,)
+    host = member.host
+    setup = member.setup
+    own = (member.name,)
     if host.no_sudo:
         yield Gap(own, f"zkprov cannot become root there: {host.no_sudo}", host.remedy)
     if setup is None and host.problem:
@@ -235,7 +237,8 @@ def unread(member: Member) -> Iterator[Gap]:
 def _manager(members: Sequence[Member], stopped: bool | None) -> Gap:
     said = next((f"{m.name}'s zoo.cfg says: {m.setup.managed}" for m in members if m.setup and m.setup.managed), "")
     what, none = ("writes", "once none does") if stopped is False else ("may write", "if none does")
-    what, how = f"another program {what} zoo.cfg", f"{none}, set zkprov_foreign_config_manager: {STOPPED}"
+    what = f"another program {what} zoo.cfg"
+    how = f"{none}, set zkprov_foreign_config_manager: {STOPPED}"
     return Gap((), f"{what} ({said})" if said else what, how)
 
 
@@ -368,7 +371,8 @@ def _wrong_start(host: InventoryHost, member: Member) -> Iterator[WrongValue]:
 
 def _agree(host: InventoryHost, member: Member, field: str, right: Any) -> bool:
     """Whether another value is right too, or is the operator's choice."""
-    setup, line = member.setup, member.line
+    setup = member.setup
+    line = member.line
     match field:
         case "java" | "heap" | "release":
             return True  # for new servers

@@ -111,7 +111,8 @@ def _asked_again(ensemble: Ensemble, members: tuple[Member, ...]) -> tuple[Membe
 def _check_found(members: Sequence[Member], asked: Sequence[ServerFacts], access: Mapping[str, Any]) -> None:
     """Raises `NotHealthyError` if there is nothing to write down, with the most probable mistake."""
     if access and members and all(m.host.problem for m in members):
-        first, user = members[0], access["ansible_user"]
+        first = members[0]
+        user = access["ansible_user"]
         log_in = shell_command("ssh {}@{} true", user, first.reach)
         remedy = f"{log_in}  must work; name another user with --ssh-user, a key with --ssh-key"
         remedy += "\nfor another known_hosts file: export ANSIBLE_SSH_COMMON_ARGS='-o UserKnownHostsFile=FILE'"
@@ -164,7 +165,8 @@ def find_hosts(ensemble: Ensemble) -> tuple[Found, dict[str, InventoryHost]]:
     there |= read_hosts(ensemble, unseen)
     members = []
     for host, line in lines:
-        facts, shown = topology.survey.by_name(host.name), there[host.name]
+        facts = topology.survey.by_name(host.name)
+        shown = there[host.name]
         reach = "" if host.connection == "local" else host.access.host if host.access else host.address
         setup = only_server(host.name, shown, line, host.client)
         members.append(Member(host.name, line, facts, reach, False, shown, setup))

@@ -103,7 +103,9 @@ class Security(msgspec.Struct):
 
 def values_of(member: Member, live: Members | None) -> Values:
     """What is known of one member. A value that equals the default is included, one that is unknown is not."""
-    line, facts, setup = member.line, member.facts, member.setup
+    line = member.line
+    facts = member.facts
+    setup = member.setup
     own = setup.my_id if setup else None
     ident = line.id if line else own if own is not None else facts.id if facts else None
     found: Values = {"id": ident} if ident is not None else {}
@@ -126,15 +128,19 @@ def values_of(member: Member, live: Members | None) -> Values:
 
 def for_clients(member: Member) -> Values:
     """Where clients are served without TLS. An address that means all interfaces, or the member's own one, is left out."""
-    line, setup = member.line, member.setup
+    line = member.line
+    setup = member.setup
     settings = setup.settings if setup else {}
     host: str | None
     if line is not None and line.client is not None:
-        port, host = line.client.port, line.client.host
+        port = line.client.port
+        host = line.client.host
     elif settings.get("clientPort", "").isdigit():
-        port, host = int(settings["clientPort"]), settings.get("clientPortAddress")
+        port = int(settings["clientPort"])
+        host = settings.get("clientPortAddress")
     elif member.facts is not None and member.facts.client is not None and member.facts.up:
-        port, host = member.facts.client.port, None
+        port = member.facts.client.port
+        host = None
     else:
         return {}
     return {"client_port": port, "client_host": None if host in (None, "", *WILDCARDS) else host}
@@ -237,7 +243,8 @@ def new_server_settings(common: Mapping[str, str], usual: Mapping[str, str], sec
 
 def security_of(members: Sequence[Member], given: Given) -> Security:
     """How the members use TLS and SASL. It must be the same for all."""
-    common, read = common_settings(members), [m.setup for m in members if m.setup and m.setup.settings]
+    common = common_settings(members)
+    read = [m.setup for m in members if m.setup and m.setup.settings]
     found = Security()
     for what, test in (("sslQuorum", quorum_tls), ("secureClientPort", client_tls), (sasl.ENABLED, sasl.quorum_sasl)):
         if len({test(one.settings) for one in read}) > 1:
@@ -344,7 +351,8 @@ def members_on_disks(servers: Iterable[ServerSetup | None]) -> Members | None:
 
 def line_by_others(member: Member, members: Sequence[Member]) -> Server | None:
     """The member's line. If its own file has an address such as 0.0.0.0, the one on which the files of the others agree."""
-    line, own = member.line, members_on_disks([member.setup])
+    line = member.line
+    own = members_on_disks([member.setup])
     if line is None or own is None or (written := own.get(line.id)) is None or not means_itself(written, own):
         return line
     others = [found for other in members if other is not member and (found := members_on_disks([other.setup]))]

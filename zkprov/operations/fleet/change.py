@@ -52,7 +52,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
     """The zkprov processes of one change. They write to the private `folder`. Use it with `with`."""
 
     def __init__(self, folder: Path, stop: threading.Event) -> None:
-        self._folder, self._stop = folder, stop
+        self._folder = folder
+        self._stop = stop
         self._children: list[Child] = []
         self.until: float | None = None
         """When nobody is begun any more; seconds since 1970."""
@@ -73,7 +74,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
 
         `arguments`: makes the command line from the ensemble and the file for its plan
         """
-        waiting, running = list(names), dict[str, Child]()
+        waiting = list(names)
+        running = dict[str, Child]()
         files = {name: self._folder / f"plan-{number}.json" for number, name in enumerate(names)}
         planned: dict[str, Planned] = {}
         while waiting or running:
@@ -142,7 +144,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
 
 
 def _plan_result(name: str, child: Child, file: Path) -> Planned:
-    said, code = child.said(), child.code or 0
+    said = child.said()
+    code = child.code or 0
     if said.refusal is not None or code:
         headline, following = _why_failed(child)
         return Planned(name, code, refusal=said.refusal, headline=headline, next=following)
@@ -152,7 +155,8 @@ def _plan_result(name: str, child: Child, file: Path) -> Planned:
 
 
 def _result_of(name: str, child: Child) -> EnsembleResult:
-    said, code = child.said(), child.code or 0
+    said = child.said()
+    code = child.code or 0
     took = round(child.took_s, 1)
     if child.killed_by:
         what = f"ended by signal {child.killed_by}; its run is unfinished"

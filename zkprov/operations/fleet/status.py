@@ -33,7 +33,8 @@ class JudgedEnsemble(msgspec.Struct, frozen=True):
 
 class _WatchedEnsemble:
     def __init__(self, name: str, ensemble: Ensemble) -> None:
-        self.name, self.ensemble = name, ensemble
+        self.name = name
+        self.ensemble = ensemble
         self.watcher = Watcher(ensemble, clients=False)
         self.health: Health | None = None
         self.until = 0.0

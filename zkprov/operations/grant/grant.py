@@ -71,7 +71,8 @@ class GrantRecord:
         request = Request(Provenance(secrets.token_hex(3), time.time(), who, __version__), Options())
         plan = plan_of(health, live, inventory, request, kind=GRANT, steps=())
         self.plan = msgspec.structs.replace(plan, notes=tuple(notes))
-        self._journal, self._inventory = journal, inventory
+        self._journal = journal
+        self._inventory = inventory
         self._events = Events(self.plan.id, time.time, [journal.record])
         self._done = 0
 
@@ -121,7 +122,8 @@ class GrantRun:
     """Plans, makes and tests a grant. `client`: a session of the super user."""
 
     def __init__(self, ensemble: Ensemble, client: KazooClient) -> None:
-        self.ensemble, self.client = ensemble, client
+        self.ensemble = ensemble
+        self.client = client
         self._command = "zkprov grant"
         self._survey = ensemble.last or ensemble.survey()
 

@@ -69,7 +69,11 @@ class Fencing:
         inventory: Inventory,
         request: HealRequest,
     ) -> None:
-        self.health, self.kept, self.members, self.inventory, self.request = health, kept, members, inventory, request
+        self.health = health
+        self.kept = kept
+        self.members = members
+        self.inventory = inventory
+        self.request = request
         self.survey = health.topology.survey
         self.on_sides = frozenset(name for s in sides for name in s.servers)
         self.unled: set[str] = set()  # servers with the configuration of a side that do not report its leader
@@ -87,14 +91,13 @@ class Fencing:
         servers = [self._server(side, f) for f in self.survey.servers if f.name in names]
         if side.name != self.kept.name and side.members is not None:
             servers += self._others_of(side, side.members)
-        znode, identity = (
-            in_words(side.identity, unread=side.identity is None and not side.leader),
-            identity_text(side.identity),
-        )
+        znode = in_words(side.identity, unread=side.identity is None and not side.leader)
+        identity = identity_text(side.identity)
         return SideSeen(side.name, tuple(servers), side.leader, side.epoch, side.zxid, side.members, znode, identity)
 
     def _server(self, side: Side, facts: ServerFacts) -> SideServer:
-        name, state = facts.name, facts.srvr.value or facts.zabstate.value
+        name = facts.name
+        state = facts.srvr.value or facts.zabstate.value
         host = name if self.inventory.host(name) is not None else ""
         clients = tuple(f"{address} {session}" for on, address, session in side.clients if on == name and session)
         gone = self.request.attested.get(name, "")
@@ -196,8 +199,10 @@ class Fencing:
 
     def _quorum_obstacles(self) -> Iterator[Refusal]:
         """The kept side must be the only quorum, with the servers that come back."""
-        seeds, names = {x.server.id for x in self.seeds}, names_in(self.health.topology)
-        again, prove_it = (self._command(), AGAIN), ("zkprov prove", "shows which servers could elect a leader")
+        seeds = {x.server.id for x in self.seeds}
+        names = names_in(self.health.topology)
+        again = (self._command(), AGAIN)
+        prove_it = ("zkprov prove", "shows which servers could elect a leader")
         evidence: tuple[str, ...]
         if not self.members.quorums.contains_quorum(self.here | seeds):
             present = f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.here, names)}"

@@ -113,7 +113,8 @@ class _HealPlanner(Fencing):
     def plan(self, proposal: Proposal) -> Plan:
         topology = topology_of(self.survey, self.members)
         health = msgspec.structs.replace(self.health, topology=topology)
-        label, evidence = f"heal-{self.request.provenance.plan_id}", (*proposal.evidence, *self._data())
+        label = f"heal-{self.request.provenance.plan_id}"
+        evidence = (*proposal.evidence, *self._data())
         split = Split(self.sides, self.kept.name, proposal.side, evidence, label, self.request.told_by)
         known = {*self.kept.servers, *(x.host for x in self.back)}
         down = tuple(
@@ -133,7 +134,8 @@ class _HealPlanner(Fencing):
         )
 
     def _steps(self, split: Split) -> tuple[Step, ...]:
-        same, head = self.members.at_version(0), min(self.here, default=0)
+        same = self.members.at_version(0)
+        head = min(self.here, default=0)
         up: Set[int] = serving_voters(topology_of(self.survey, self.members)) & self.here
         found: list[Step] = []
 
@@ -149,7 +151,8 @@ class _HealPlanner(Fencing):
                 step(StepKind.FENCE, -1 if loser.id is None else loser.id, loser.host)
         step(StepKind.ALONE)
         found[-1] = msgspec.structs.replace(found[-1], proofs=(Proof("after", "safe"),))
-        up, young = self.here, set[int]()
+        up = self.here
+        young = set[int]()
         for seed in self.seeds:
             up |= {seed.server.id}
             young.add(seed.server.id)

@@ -88,7 +88,8 @@ def in_words(identity: Identity | None, *, unread: bool = False) -> str:
 
 def _identity(sides: Sequence[Side], unread: Set[str], remembered: Set[str]) -> Weighed:
     """A permanent znode that identifies the ensemble. One that an earlier run of zkprov knew is certain."""
-    ranks, each = {}, {}
+    ranks = {}
+    each = {}
     for side in sides:
         known = identity_text(side.identity) in remembered
         path = side.identity.path if side.identity else ""

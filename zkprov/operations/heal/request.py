@@ -89,7 +89,8 @@ def one_side(health: Health) -> bool:
 
 def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered: Set[str]) -> HealSurvey | None:
     """The sides in the surveys `first` and that of `health`; None if there is only one."""
-    topology, survey = health.topology, health.topology.survey
+    topology = health.topology
+    survey = health.topology.survey
     sides = sides_of(topology, first)
     led = [s for s in sides if s.leader]
     if not led:
@@ -140,7 +141,8 @@ def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
 
 def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
     """The name of the server's leader if that does not answer; otherwise empty. Two sides may use the same ids."""
-    own, followed = own_list(facts), leader_followed(facts, survey)
+    own = own_list(facts)
+    followed = leader_followed(facts, survey)
     line = own.get(followed) if own is not None and followed is not None else None
     if own is None or line is None:
         return ""

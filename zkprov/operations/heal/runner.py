@@ -74,7 +74,8 @@ class HealRun(HealSteps):
     def abort(self, record: Run) -> Result:
         """End the run and release the hosts. A server that the run has stopped stays fenced, with its data aside."""
         self.runner.take_process_lock(record.id, record.attempt)
-        plan, self.attempt = self.plan, record.attempt + 1
+        plan = self.plan
+        self.attempt = record.attempt + 1
         self.runner.begin(plan, record.head, self.attempt)
         self.current_step = plan.steps[min(max(record.head, 1), len(plan.steps)) - 1]
         stays_in_ledger = self.current_step.kind not in SPLIT_STEPS and not self._end_in_ledger(record)
@@ -136,7 +137,8 @@ class HealRun(HealSteps):
 
     def _stopped_result(self, wrong: GateFailed | ZkprovError, *, fenced: bool = False) -> Result:
         """The result of a failed run, which ends here if no server can have been stopped."""
-        plan, step = self.plan, self.current_step
+        plan = self.plan
+        step = self.current_step
         gate = wrong.gate if isinstance(wrong, GateFailed) else None
         why = gate.summary if gate else str(wrong)
         remedy, self.events.step = remedy_of(wrong), step.number
@@ -145,13 +147,18 @@ class HealRun(HealSteps):
         if isinstance(wrong, GateFailed) and wrong.limit is not None:
             evidence = (*evidence, str(wrong.limit))
         interrupted = isinstance(wrong, InterruptedRun) or self.stop.is_set()
-        state, code, stands, following = State.STOPPED, 7, self.stands, [remedy, "zkprov resume", "zkprov abort"]
+        state = State.STOPPED
+        code = 7
+        stands = self.stands
+        following = [remedy, "zkprov resume", "zkprov abort"]
         if isinstance(wrong, StaleError):
             # the sides are others now, so this plan cannot continue
             following = ["zkprov abort", "zkprov heal"]
         if not (self.touched or fenced or interrupted):
             self._unfence()
-            state, stands, following = State.ABORTED, "no server was stopped", [remedy]
+            state = State.ABORTED
+            stands = "no server was stopped"
+            following = [remedy]
             code = 4 if isinstance(wrong, GateFailed) else wrong.exit_code
         with contextlib.suppress(ZkprovError):
             self.journal.finish(plan.id, state, self.clock.now())

@@ -106,9 +106,11 @@ def fenced_disks(plan: Plan, ensemble: Ensemble, journal: Journal, head: int | N
     moves = [e.evidence for e in journal.events(plan.id) if e.kind == "act" and "where" in e.evidence]
     recorded = {str(e["host"]): str(e["where"]) for e in moves}
     begun = {s.host for s in plan.steps if s.kind is StepKind.FENCE and (head is None or s.number <= head)}
-    found, split = [], split_of(plan)
+    found = []
+    split = split_of(plan)
     for side, server in ((s, x) for s in split.lost for x in s.servers if x.host in begun):
-        name, host = server.host, ensemble.inventory.host(server.host)
+        name = server.host
+        host = ensemble.inventory.host(server.host)
         if host is None:
             # it was no member, and may have left the inventory since
             if data := recorded.get(name, ""):
@@ -125,7 +127,9 @@ def fenced_disks(plan: Plan, ensemble: Ensemble, journal: Journal, head: int | N
 
 def kept_copies(plan: Plan, ensemble: Ensemble) -> tuple[SetAsideDisk, ...]:
     """The backups of the kept side's disks. Their logs may contain an earlier history."""
-    name, found, split = name_of(plan.made_at, plan.id), list[SetAsideDisk](), split_of(plan)
+    name = name_of(plan.made_at, plan.id)
+    found = list[SetAsideDisk]()
+    split = split_of(plan)
     for server in split.kept.servers:
         host = ensemble.inventory.host(server.host) if server.host and not server.gone else None
         if host is not None:
@@ -194,8 +198,10 @@ def lost_sides(plan: Plan, aside: Sequence[SetAsideDisk], before: Sequence[LostS
     `aside`: the disks that the repair `plan` has moved aside
     `before`: the sides of earlier repairs
     """
-    split, alone = split_of(plan), len({d.side for d in aside}) == 1
-    rest, found = list(before), list[LostSide]()
+    split = split_of(plan)
+    alone = len({d.side for d in aside}) == 1
+    rest = list(before)
+    found = list[LostSide]()
     for side in split.lost:
         names = frozenset(x.name for x in side.servers)
         own = tuple(d for d in aside if d.side == side.name)
@@ -237,7 +243,8 @@ def with_disk_notes(
     """
     if result.state is not State.DONE:
         return result
-    split, clients = split_of(plan), [n for n in plan.notes if n.startswith(CLIENT_NOTE)]
+    split = split_of(plan)
+    clients = [n for n in plan.notes if n.startswith(CLIENT_NOTE)]
     earlier = [d for one in before for d in one.disks]
     evidence = (f"kept: side {split.keep}", *(f"data moved to {d}" for d in (*aside, *earlier)), *clients)
     lost = lost_sides(plan, aside, before)
@@ -323,7 +330,8 @@ def find_moved_data(named: str, letter: str, ensemble: Ensemble, journal: Journa
 
 def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal) -> MovedData:
     # `salvage` tells the sides apart by id, so no server may be on both
-    ids, hosts = {d.id for d in side.disks} - {None}, {d.host for d in side.disks}
+    ids = {d.id for d in side.disks} - {None}
+    hosts = {d.host for d in side.disks}
     copies = [d for d in kept_copies(run.plan, ensemble) if d.id not in ids]
     kept = whole_copies(copies, ensemble)
     gone = [d for d in fenced_disks(run.plan, ensemble, journal, run.head) if d.side == side.side]
@@ -386,7 +394,8 @@ def _in_ledger(ensemble: Ensemble) -> tuple[Run, ...]:
     if unsafe_name_in(plan):  # any client may have written it, and its names become parts of paths
         return ()
     checked_label(split_of(plan).label)
-    name, path = ensemble.inventory.ensemble, ensemble.inventory.path
+    name = ensemble.inventory.ensemble
+    path = ensemble.inventory.path
     return (
         Run(plan.id, name, HEAL, path, plan, found.who, plan.made_at, None, found.state, found.head, found.attempt),
     )

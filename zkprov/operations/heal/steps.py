@@ -80,7 +80,8 @@ class HealSteps(PlanRun):
     def stands(self) -> str:
         """The fenced servers, and those that are not fenced yet, in words."""
         fences = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
-        step, parts = self.current_step, []
+        step = self.current_step
+        parts = []
         if done := ", ".join(s.host for s in fences if s.number < step.number):
             parts.append(f"fenced: {done}")
         if left := ", ".join(s.host for s in fences if s.number >= step.number):
@@ -101,7 +102,8 @@ class HealSteps(PlanRun):
     def _freeze(self, step: Step) -> str:
         """Back up the disks of all sides while their servers run. If one copy fails, all are removed."""
         survey = self._unchanged()
-        name, hosts = name_of(self.plan.made_at, self.plan.id), {n: self.ensemble.host(n) for n in step.hosts}
+        name = name_of(self.plan.made_at, self.plan.id)
+        hosts = {n: self.ensemble.host(n) for n in step.hosts}
         self.events.emit("act", what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts")
         try:
             with copy_progress(list(hosts.values()), name, self.meters, self.ensemble.tasks):
@@ -123,7 +125,8 @@ class HealSteps(PlanRun):
         return f"{name}: configs, epochs and data of {', '.join(hosts)} ({size / 1_000_000:.1f} MB)"
 
     def _backup_info(self, survey: Survey, name: str) -> BackupInfo:
-        facts, about = survey.by_name(name), self.ensemble.inventory.ensemble
+        facts = survey.by_name(name)
+        about = self.ensemble.inventory.ensemble
         server_id = facts.id if facts is not None and facts.id is not None else -1
         srvr = facts.srvr.value if facts is not None else None
         release = srvr.release if srvr else self.ensemble.inventory_host(name).release or ""
@@ -200,7 +203,8 @@ class HealSteps(PlanRun):
 
     def _seed(self, step: Step) -> str:
         """Start an empty server that may vote. It cannot lead, because the kept side has newer data."""
-        host, meant = self.ensemble.host(step.host), self.plan.server(step.server)
+        host = self.ensemble.host(step.host)
+        meant = self.plan.server(step.server)
         take_fence(self, host, step)
         if not (host.is_active() and host.exists()):
             topology = topology_of(self.ensemble.survey(clients=False), self.members)
@@ -230,8 +234,10 @@ class HealSteps(PlanRun):
             self._correct_configuration(step)
         limit = time_limit(self)
         election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + time_for_data_s(self.ensemble.size)
-        limit_s, patience = limit.seconds, self.clock.monotonic() + election_s
-        reported, restarted = "", False
+        limit_s = limit.seconds
+        patience = self.clock.monotonic() + election_s
+        reported = ""
+        restarted = False
         while True:
             topology = topology_of(self.ensemble.survey(clients=False), self.members)
             leaders = [x for x in leaders_of(topology) if not x.stranger]
@@ -281,7 +287,8 @@ class HealSteps(PlanRun):
 
     def _corrected_zoo_cfgs(self, hosts: Mapping[str, Host]) -> dict[str, str]:
         """Host → its zoo.cfg from the backup, with the kept configuration. Raises NotHealthyError."""
-        name, found = name_of(self.plan.made_at, self.plan.id), dict[str, str]()
+        name = name_of(self.plan.made_at, self.plan.id)
+        found = dict[str, str]()
         for host in hosts.values():
             text = backups.file_of(host, name, "config/zoo.cfg")
             try:

@@ -21,7 +21,8 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
 
     Raises BusyError if the recovery is not what is meant, is running, or has moved data.
     """
-    name, noun = begun.recovery.ensemble, begun.recovery.noun
+    name = begun.recovery.ensemble
+    noun = begun.recovery.noun
     go_on = f"{begun.recovery.command}    continues it"
     if ledger_only or only not in ("", begun.id):
         remedy = f"{go_on}\nzkprov abort {begun.id}    ends it, if it has moved no data"

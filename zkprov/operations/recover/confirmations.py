@@ -14,7 +14,8 @@ from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
-DEAD, WIPED = "--dead", "--wiped"
+DEAD = "--dead"
+WIPED = "--wiped"
 REPLACE_WHY = "replace each WHY by how you know that the data will not come back"
 
 
@@ -64,7 +65,8 @@ def match_confirmations(
     """
     reasons = {DEAD: attested.dead, WIPED: attested.wiped}
     used: set[str] = set()
-    found, missing = [], []
+    found = []
+    missing = []
     for one in servers:
         keys = (one.name, str(one.server.id))
         said = {option: next((k for k in keys if k in given), None) for option, given in reasons.items()}

@@ -68,7 +68,8 @@ def plan_recovery(
         return Refusal("R8", "no disk has a readable configuration.", evidence, ways, exit_code=4)
     voters = [s for s in base.servers if s.votes]
     hosts = {s.id: next((h for h in inventory.hosts if h.is_server(s)), None) for s in base.servers}
-    survivors, without = [], []
+    survivors = []
+    without = []
     for server in voters:
         host = hosts[server.id]
         disk = survey.disk(host.name) if host else None
@@ -108,7 +109,8 @@ def plan_recovery(
 
 def _rank(survivor: Survivor, survey: Survey) -> tuple[int, int, int]:
     """A disk that was partly wiped can have kept a later epoch than its data, so the epoch of its last zxid counts."""
-    disk, zxid = survey.disk(survivor.host), survivor.reached.zxid
+    disk = survey.disk(survivor.host)
+    zxid = survivor.reached.zxid
     return (zxid >> 32, zxid, survivor.id) if disk is not None and disk.wiped else survivor.rank
 
 

@@ -42,7 +42,8 @@ def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
 
 def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:
     """The inventory's voters that are no members, and whose disks the ledger lists as wiped."""
-    ledger, live = ledger_of(survey), topology_of(survey).live
+    ledger = ledger_of(survey)
+    live = topology_of(survey).live
     if ledger is None or live is None:
         return []
     wiped = {retired.host for retired in ledger.retired if retired.fate == "wiped"}

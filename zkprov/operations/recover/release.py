@@ -16,7 +16,8 @@ def with_release(recovery: Recovery, releases: Mapping[str, str], listed: str) -
     `releases`: surviving host → the release that it would start; empty if unknown
     `listed`: `zkprov_release` of the first server; empty if it is not set
     """
-    first, release = recovery.host, releases.get(recovery.host, "")
+    first = recovery.host
+    release = releases.get(recovery.host, "")
     if not release:
         fallback = f"it starts with {listed} (zkprov_release)" if listed else "it starts with what is installed there"
         note = f"cannot determine which release {first} ran; {fallback}"

@@ -23,11 +23,13 @@ APART_S = 0.4
 
 def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
     """What a recovery has to do (`plan_recovery`). Raises BadInput, and BusyError if a run has fenced a host."""
-    survey, before = ensemble.survey(), None
+    survey = ensemble.survey()
+    before = None
     if any(f.serving for f in survey.servers):
         # the second survey shows whether there was only an election
         ensemble.clock.wait(ensemble.stop, APART_S)
-        before, survey = survey, ensemble.survey()
+        before = survey
+        survey = ensemble.survey()
     health = check_health(survey, earlier=before)
     reached: dict[str, DataExtent | str] = {}
     for host in ensemble.inventory.hosts:

@@ -66,7 +66,9 @@ class RecoverRun(BaseRun):
 
     def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
         super().__init__(runner, attempt=int(runner.clock.now()))
-        self.journal, self.begun, self.say = runner.journal, begun, say
+        self.journal = runner.journal
+        self.begun = begun
+        self.say = say
 
     @property
     def recovery(self) -> Recovery:
@@ -97,7 +99,8 @@ class RecoverRun(BaseRun):
 
     def _current_survey(self) -> Survey:
         """A fresh survey. Ends the recovery and raises StaleError if it would replace newer data."""
-        recovery, survey = self.recovery, self.ensemble.survey()
+        recovery = self.recovery
+        survey = self.ensemble.survey()
         moved = hosts_moved_aside(recovery, survey)
         why = why_outdated(recovery, survey, {})
         if not why:
@@ -152,10 +155,13 @@ class RecoverRun(BaseRun):
                 host.unfence(self.recovery.run, self.attempt)
 
     def _back_up(self, hosts: dict[str, Host]) -> None:
-        recovery, backup, by = self.recovery, self.begun.backup, self.begun.by
+        recovery = self.recovery
+        backup = self.begun.backup
+        by = self.begun.by
         for survivor in recovery.survivors:
             self.checkpoint()
-            host, name = hosts[survivor.host], survivor.host
+            host = hosts[survivor.host]
+            name = survivor.host
             if any(b.name == backup and b.state == "whole" and b.data for b in backups.list_backups(host)):
                 continue
             if not host.has_data():
@@ -169,7 +175,8 @@ class RecoverRun(BaseRun):
                 raise self._end_as_outdated(why)
             with copy_progress([host], backup, self.meters, self.ensemble.tasks):
                 saved = backups.copy(host, backup, recovery.run, data=True)
-            release, now_s = self.ensemble.inventory_host(name).release or "", self.clock.now()
+            release = self.ensemble.inventory_host(name).release or ""
+            now_s = self.clock.now()
             info = BackupInfo(recovery.ensemble, name, survivor.id, release, now_s, by, recovery.run, __version__)
             backups.seal(host, backup, info)
             self.say(f"{name}: backed up as {backup}, up to {saved.zxid:#x}")
@@ -182,7 +189,8 @@ class RecoverRun(BaseRun):
 
     def _checked_files(self, host: Host) -> dict[str, str]:
         """The configuration files of the first server. Its backup is checked too, before any disk is moved."""
-        name, saved = self.recovery.host, f"{host.host.backups}/{self.begun.backup}"
+        name = self.recovery.host
+        saved = f"{host.host.backups}/{self.begun.backup}"
         self.meters.start("comparing checksums", name)
         if wrong := backups.damaged_files(host, self.begun.backup):
             again = f"move {saved} away on {name}: then it is backed up again"
@@ -241,7 +249,8 @@ class RecoverRun(BaseRun):
 
     def _write_ledger(self, hosts: dict[str, Host]) -> None:
         """Record the first server and the lost ones, and abort the run that the lost quorum interrupted."""
-        recovery, season_s = self.recovery, self.begun.season_s
+        recovery = self.recovery
+        season_s = self.begun.season_s
         self.meters.start("writing the ledger")
         with first_ledger(self, recovery.host, recovery.founder) as (_, live, ledger):
             mark = hosts[recovery.host].mark_disk()
@@ -259,9 +268,11 @@ class RecoverRun(BaseRun):
 
     def _retired(self) -> Iterator[Retired]:
         """The ledger's entries for all former voters except the first server."""
-        base, by = self.recovery.base, self.begun.by
+        base = self.recovery.base
+        by = self.begun.by
         for gone in self.recovery.gone:
-            line, why = gone.server, f"recover: {gone.why} ({by})"
+            line = gone.server
+            why = f"recover: {gone.why} ({by})"
             yield Retired(line.id, gone.host, client_of(line), 0, "", gone.fate, base, why)
         for survivor in self.recovery.survivors:
             former = base.get(survivor.id)

@@ -137,7 +137,8 @@ def _refuse_data_in_place(topology: Topology, host: InventoryHost, known: Retire
     The error never advises to delete that folder. The entry or `myid` may be forged, and the data may be the only copy
     of stranded writes.
     """
-    disk, live = topology.survey.disk(host.name), topology.live
+    disk = topology.survey.disk(host.name)
+    live = topology.live
     if disk is None or disk.my_id != known.id or not disk.has_data:
         return
     if live is not None and known.id in live.ids:

@@ -83,14 +83,16 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
     if len(live.voters) > 1 and (refusal := refuse_observers_without_follower(health.topology, walk.list)):
         return refusal
     plan = plan_of(health, live, inventory, request, kind="remove", steps=walk.steps)
-    notes, young = notes_of(health, request.options, walk.leavers), tuple(sorted(walk.newcomers))
+    notes = notes_of(health, request.options, walk.leavers)
+    young = tuple(sorted(walk.newcomers))
     plan = msgspec.structs.replace(plan, leavers=tuple(walk.leavers), unseasoned=young, notes=notes)
     return with_backup(plan, health, inventory)
 
 
 def half_removed(asked: Asked, health: Health, inventory: Inventory) -> Leaver | None:
     """A server that was removed from the configuration, but never stopped. The plan finishes its removal."""
-    known, host = ledger_in(health.topology), inventory.host(asked.name)
+    known = ledger_in(health.topology)
+    host = inventory.host(asked.name)
     owed = next((r for r in (known.retired if known else ()) if r.host == asked.name and r.fate == LEFT_BEHIND), None)
     if asked.part != NO_MEMBER or owed is None or host is None:
         return None
@@ -108,11 +110,13 @@ def excused(leavers: Sequence[Asked]) -> frozenset[int]:
 
 def why_not_remove(leaver: Asked, health: Health, inventory: Inventory, command: str) -> Refusal | None:
     """R7: zkprov must be able to stop the server, and the files on its host must be its own."""
-    topology, live = health.topology, health.topology.live
+    topology = health.topology
+    live = health.topology.live
     server = live.get(leaver.id) if live is not None and leaver.id is not None else None
     if server is None:
         return None
-    again, host = (command, AGAIN), inventory.host(leaver.name)
+    again = (command, AGAIN)
+    host = inventory.host(leaver.name)
     known = ledger_in(topology)
     before = next((r for r in known.retired if r.id == server.id and r.fate not in GONE), None) if known else None
     if before is not None:
@@ -131,7 +135,8 @@ def why_not_remove(leaver: Asked, health: Health, inventory: Inventory, command:
         then = (command, "after that; zkprov remembers a disk that it did not move aside")
         headline = f"zkprov cannot stop {leaver.name}, because it is not in the inventory."
         return Refusal("R7", headline, evidence, (*first, then))
-    facts, disk = topology.survey.by_name(leaver.name), topology.survey.disk(leaver.name)
+    facts = topology.survey.by_name(leaver.name)
+    disk = topology.survey.disk(leaver.name)
     if leaver.up and (why := why_not_its_disk(disk, server)):
         correct = f"correct zkprov_config_dir and zkprov_data_dir of {leaver.name}"
         if facts is not None and disk is None:
@@ -152,7 +157,9 @@ class RemovePlanner:
     def __init__(
         self, health: Health, live: Members, options: Options, steps: Sequence[Step] = (), came: Set[int] = frozenset()
     ) -> None:
-        self.health, self.list, self.options = health, live, options
+        self.health = health
+        self.list = live
+        self.options = options
         self.here = voters_in_sync(health) | came
         self.newcomers = frozenset(n.id for n in health.newcomers)
         self.steps: list[Step] = list(steps)
@@ -171,8 +178,11 @@ class RemovePlanner:
         server = self.list.get(asked.id) if asked.id is not None else None
         if server is None:
             return Reason("", f"{asked.name} is not a member of {self.list}")
-        before, after = self.list, self.list.without(server.id)
-        here, new, overrides = self.here, self.newcomers, set(self.options.overrides)
+        before = self.list
+        after = self.list.without(server.id)
+        here = self.here
+        new = self.newcomers
+        overrides = set(self.options.overrides)
         if server.votes and (
             reasons := why_vote_must_stay(
                 before, after, here, new, server.id, up=asked.up, overrides=overrides, name=asked.name
@@ -210,16 +220,20 @@ class RemovePlanner:
 
     def _step(self, kind: StepKind, leaver: Leaver, before: Members, after: Members, about: Server | None) -> None:
         """`about`: the server's line, if the step changes the configuration."""
-        number, server, host = len(self.steps) + 1, leaver.server.id, leaver.host
+        number = len(self.steps) + 1
+        server = leaver.server.id
+        host = leaver.host
         proofs = prove_step(self.health.topology, before, after, about) if about else ()
         undo = f"{host or server} keeps its role" if about else ""
         self.steps.append(make_step(self.health, kind, server, host, before, after, self.here, proofs, undo, number))
 
 
 def notes_of(health: Health, options: Options, leavers: Sequence[Leaver]) -> tuple[str, ...]:
-    notes, names = [], names_in(health.topology)
+    notes = []
+    names = names_in(health.topology)
     for leaver in leavers:
-        name, facts = listed([leaver.server.id], names), health.topology.member(leaver.server.id)
+        name = listed([leaver.server.id], names)
+        facts = health.topology.member(leaver.server.id)
         if not leaver.up:
             why = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
             may = "can vote" if leaver.server.votes else "keeps the configuration"

@@ -27,7 +27,8 @@ def members_leaving(ensemble: Ensemble, servers: Sequence[str]) -> tuple[tuple[s
     survey = ensemble.recent_survey()
     health = check_health(survey)
     live = live_members(health.topology)
-    wanted, left = [], []
+    wanted = []
+    left = []
     for server in servers:
         gone = next((r for r in ensemble.retired if server in (str(r.id), r.host)), None)
         if gone is not None and member_named(health.topology, server).part == NO_MEMBER:
@@ -46,7 +47,8 @@ def present_members(ensemble: Ensemble, servers: Sequence[str]) -> tuple[str, ..
     """Like `members_leaving`, but a server that was removed already raises `BadInput` too."""
     members, left = members_leaving(ensemble, servers)
     for retired in left:
-        what, remedy = f"{retired.host} is no longer a member", shell_command("zkprov add-node {}", retired.host)
+        what = f"{retired.host} is no longer a member"
+        remedy = shell_command("zkprov add-node {}", retired.host)
         raise BadInput(what, place=ensemble.inventory.ensemble, remedy=remedy)
     return members
 

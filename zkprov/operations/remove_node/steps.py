@@ -79,10 +79,12 @@ def remove(run: ActiveRun, step: Step) -> str:
 def _reconfigure(run: ActiveRun, step: Step) -> None:
     """Reconfigure until the step is done. A leader becomes an observer first, also if it leads only since now."""
     deadline = time_limit(run).deadline
-    samples, tries = run.plan.options.samples, 0
+    samples = run.plan.options.samples
+    tries = 0
     while True:
         health = run.gates.wait_until_passed(samples=samples)
-        live, samples = live_of(health), 1
+        live = live_of(health)
+        samples = 1
         present = config_line_of(run.plan, live, step.server)
         if live.same_list(step.after) or live.same_list(step.before.without(step.server)):
             return
@@ -124,10 +126,12 @@ def _check_rules(run: ActiveRun, health: Health, live: Members, after: Members, 
     if not leaver.up and (not leaver.host or not asked.up) and (why := why_may_be_up(health.topology, asked)):
         what = f"{server_name(run.plan, server.id)} was down when the plan was made, but now {why}"
         raise GateFailed(GateResult("R7 leaving", Verdict.FAIL, what, remedy=PLAN_AGAIN))
-    here, new = voters_in_sync(health), {n.id for n in health.newcomers}
+    here = voters_in_sync(health)
+    new = {n.id for n in health.newcomers}
     overrides = set(run.plan.options.overrides)
     if server.votes:
-        up, name = server.id in here, leaver.host
+        up = server.id in here
+        name = leaver.host
         for reason in why_vote_must_stay(live, after, here, new, server.id, up=up, overrides=overrides, name=name):
             summary = "; ".join((reason.what, *reason.evidence))
             raise GateFailed(GateResult(f"{reason.rule} leaving", Verdict.FAIL, summary, remedy="zkprov status"))
@@ -148,7 +152,8 @@ def retire(run: ActiveRun, step: Step) -> str:
         return (
             f"its data is at {before.where}" if before.fate == SET_ASIDE else f"its disk is confirmed as {before.fate}"
         )
-    facts, disk = health.topology.survey.by_name(leaver.host), health.topology.survey.disk(leaver.host)
+    facts = health.topology.survey.by_name(leaver.host)
+    disk = health.topology.survey.disk(leaver.host)
     last = _config_on(disk) or (before.last_list if before else None)
     record = before or _new_entry(run, leaver, last)
     run.ledger.retire(record)
@@ -272,7 +277,8 @@ class RemoveHandler(AddHandler):
 
     def summary(self, run: ActiveRun) -> tuple[str, tuple[str, ...]]:
         """What to change in the inventory. That of a lab stays as it is."""
-        final, read = run.plan.final.ids, run.ensemble.inventory
+        final = run.plan.final.ids
+        read = run.ensemble.inventory
         gone = [x.host for x in run.plan.leavers if x.host and x.server.id not in final]
         clean = f"remove {' and '.join(gone)} from {read.path}, or add-node --all-missing adds it again"
         return "", (clean,) if gone and not read.lab else ()

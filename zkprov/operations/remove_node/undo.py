@@ -11,7 +11,8 @@ from zkprov.plan.step import Step
 def undo_leaver(run: ActiveRun, step: Step, asked: bool) -> str | None:
     """Give the server its vote back, if the operator `asked` to undo the run. None if it stays removed or an observer."""
     run.fence(step.number)
-    live, meant = run.ledger.live(), run.plan.server(step.server)
+    live = run.ledger.live()
+    meant = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)
     if present is None:
         return None

@@ -49,7 +49,8 @@ class ReplaceRequest(AddRequest, frozen=True):
         return f"zkprov replace-node {self.old} {self.hosts[0].name}"
 
     def like(self, health: Health) -> Seat | None:
-        live, old = health.topology.live, member_named(health.topology, self.old).id
+        live = health.topology.live
+        old = member_named(health.topology, self.old).id
         return live.seat(old) if live is not None and old is not None else None
 
 
@@ -107,13 +108,15 @@ def _out_and_in(health: Health, inventory: Inventory, request: ReplaceRequest) -
     plan = plan_of(health, live, inventory, request, kind="replace", steps=walk.steps)
     notes = (*group_notes([joiner], walk.steps), *notes_of_the_new(health, request))
     notes += notes_of(health, _without_overrides(request), out.leavers)
-    young, leavers = tuple(n.id for n in walk.first_newcomers), tuple(out.leavers)
+    young = tuple(n.id for n in walk.first_newcomers)
+    leavers = tuple(out.leavers)
     return msgspec.structs.replace(plan, joiners=(joiner,), leavers=leavers, unseasoned=young, notes=notes)
 
 
 def _season(steps: list[Step], new: Joiner, wait_s: float) -> Step:
     """The wait for the new server's newcomer period. Until then the old disk is the safer one."""
-    after, left = steps[-1].after, steps[-1].spare_after
+    after = steps[-1].after
+    left = steps[-1].spare_after
     return Step(len(steps) + 1, StepKind.SEASON, new.server.id, new.host, after, after, left, wait_s=wait_s)
 
 
@@ -151,7 +154,8 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
 
 def _why_not_start(health: Health, inventory: Inventory, server: Server, request: NewDiskRequest) -> Refusal | None:
     """Refuse a member that is not down, that zkprov cannot start, or whose disk is not new."""
-    member, again = member_named(health.topology, request.name), (request.command, AGAIN)
+    member = member_named(health.topology, request.name)
+    again = (request.command, AGAIN)
     evidence: tuple[str, ...]
     ways: tuple[tuple[str, str], ...]
     if member.up:
@@ -205,7 +209,8 @@ def _why_not_start(health: Health, inventory: Inventory, server: Server, request
 def _plan(
     health: Health, live: Members, inventory: Inventory, server: Server, request: NewDiskRequest
 ) -> Plan | Refusal:
-    here, names = voters_in_sync(health), names_in(health.topology)
+    here = voters_in_sync(health)
+    names = names_in(health.topology)
     evidence: tuple[str, ...]
     ways: tuple[tuple[str, str], ...]
     if not live.quorums.contains_quorum(here - {server.id}):
@@ -224,7 +229,8 @@ def _plan(
         )
         ways = ((request.command, f"again, in {short_duration(awaited[-1].left_s)}"),)
         return Refusal("R2", "the newest voters could elect a leader on their own.", evidence, ways)
-    host, undo = request.name, f"stop {request.name}, move its new files aside"
+    host = request.name
+    undo = f"stop {request.name}, move its new files aside"
     proofs = prove_step(health.topology, live, live, server)
     step = make_step(health, StepKind.RETURN, server.id, host, live, live, here | {server.id}, proofs, undo)
     if states := unproved(step.proofs):
@@ -237,7 +243,8 @@ def _plan(
         season = short_duration(request.options.season_s)
         notes.append(f"{host} is a newcomer for {season}; never start its former disk anywhere")
     notes += [f"shorter newcomer period: {request.options.reason}"] if request.options.reason else []
-    restarted, others = (Restarted(host, server, up=False),), tuple(n.id for n in found if n.id != server.id)
+    restarted = (Restarted(host, server, up=False),)
+    others = tuple(n.id for n in found if n.id != server.id)
     stay_down = tuple(sorted(not_serving(health.topology) - {server.id}))
     if stay_down:
         notes.append(f"not started, and not waited for: {listed(stay_down, names)}")

@@ -23,7 +23,8 @@ def server_state(run: ActiveRun, step: Step) -> tuple[str, tuple[str, ...]]:
 
 def undo_return(run: ActiveRun, step: Step, _asked: bool = False) -> str | None:
     """Stop the member and move its new files aside. None if the others need it now, or if that fails."""
-    run_id, host = run.plan.id, run.ensemble.host(step.host)
+    run_id = run.plan.id
+    host = run.ensemble.host(step.host)
     try:
         if host.fenced_by() != run_id:
             return NOTHING_CHANGED

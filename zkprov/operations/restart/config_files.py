@@ -27,7 +27,8 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
     """
     host = run.ensemble.inventory_host(step.host)
     seen = health.topology.survey.by_name(step.host)
-    disk, live = seen.disk.value if seen else None, health.topology.live
+    disk = seen.disk.value if seen else None
+    live = health.topology.live
     # a leader that was stopped while it handed over may not have written the latest configuration
     if disk is None or live is None or disk.acting is None or disk.acting.members.version > live.version:
         found = disk.acting.members if disk and disk.acting else "not read"

@@ -118,7 +118,8 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
     The members end their connections when they apply the reconfig, so its answer is often lost. Clients wait until the leader is
     stopped, and until the others have elected one, a survey would find no leader.
     """
-    topology, others = health.topology, voters_in_sync(health) - {step.server}
+    topology = health.topology
+    others = voters_in_sync(health) - {step.server}
     ids = {facts.name: i for i in others if (facts := topology.member(i)) and run.ensemble.inventory.host(facts.name)}
     if not run.gates.fresh or not ids:
         return False

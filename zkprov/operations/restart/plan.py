@@ -100,7 +100,8 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     if refusal := why_no_quorum_left(health, live, asked, request):
         return refusal
     if request.options.reboot:
-        overridden, names = "R4" in request.options.overrides, [x.name for x in asked]
+        overridden = "R4" in request.options.overrides
+        names = [x.name for x in asked]
         if refusal := may_reboot(names, request.boots, request.command, overridden=overridden):
             return refusal
     restarted = tuple(
@@ -143,7 +144,8 @@ def leader_last(plan: Plan, number: int, leader: int | None) -> Plan:
     if leader is None or leader not in {s.server for s in tail} or tail[-1].server == leader:
         return plan
     turns = [*(s for s in tail if s.server != leader), *(s for s in tail if s.server == leader)]
-    found, turn = list(plan.steps[: number - 1]), tail[0]
+    found = list(plan.steps[: number - 1])
+    turn = tail[0]
     for at, step in enumerate(plan.steps[number - 1 :], number - 1):
         if step.kind not in (StepKind.RESTART, StepKind.SETTLE):
             found.append(step)
@@ -225,7 +227,8 @@ def why_no_quorum_left(
     """R4: a server is stopped only if the others that are in sync are a quorum."""
     if "R4" in request.options.overrides:
         return None
-    here, names = voters_in_sync(health), names_in(health.topology)
+    here = voters_in_sync(health)
+    names = names_in(health.topology)
     for member in asked:
         rest = here - {member.id}
         if member.id in live.voters and member.up and not live.quorums.contains_quorum(rest):
@@ -252,7 +255,8 @@ def _steps(
     steps: list[Step] = []
     rounds = request.rounds or (Round({x.host: request.files.get(x.host, ()) for x in restarted}),)
     for turn, member in ((turn, x) for turn in rounds for x in restarted if x.host in turn.files):
-        files, over = turn.files[member.host], member.server.id == leader
+        files = turn.files[member.host]
+        over = member.server.id == leader
         undo = "restore its former files and start it" if files or turn.settings else ""
         given = {"files": files, "settings": turn.settings, "reboots": request.options.reboot, "undo": undo}
         step = restart_step(health, live, member, here, len(steps) + 1, hands_over=over, **given)
@@ -264,7 +268,8 @@ def restart_step(
     health: Health, live: Members, member: Restarted, here: Set[int], number: int, *, hands_over: bool, **given: object
 ) -> Step:
     """The restart of a member as step `number`. `here`: the voters in sync. `given`: other fields of the step."""
-    server, proofs = member.server.id, transfer_proofs(health, live, member.server.id) if hands_over else ()
+    server = member.server.id
+    proofs = transfer_proofs(health, live, member.server.id) if hands_over else ()
     step = make_step(health, StepKind.RESTART, server, member.host, live, live, here, proofs, number=number)
     return msgspec.structs.replace(step, hands_over=hands_over, **given)
 
@@ -297,7 +302,8 @@ def notes_of(
     if len(request.rounds) > 1:
         yield "servers change between plain text and TLS, one setting at a time; meanwhile they accept both"
     if request.options.reboot:
-        limit, hosts = short_duration(request.options.reboot_timeout_s), [x.host for x in restarted]
+        limit = short_duration(request.options.reboot_timeout_s)
+        hosts = [x.host for x in restarted]
         yield from reboot_notes(hosts, request.boots, request.patched, limit)
     yield from (f"not corrected by the restart: {line}" for line in request.remaining)
     yield from (f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items()))

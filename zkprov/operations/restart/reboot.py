@@ -58,7 +58,8 @@ def check_not_this_machine(ensemble: Ensemble, boots: dict[str, Boot | str], nam
     with contextlib.suppress(NotHealthyError):  # for example, not on Linux
         here = ensemble.machines.boot_here().boot
     for name in names:
-        host, boot = ensemble.inventory.host(name), boots.get(name)
+        host = ensemble.inventory.host(name)
+        boot = boots.get(name)
         if host is not None and (host.connection == "local" or (isinstance(boot, Boot) and boot.boot == here)):
             raise this_machine(host)
 
@@ -68,7 +69,8 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     names = dict.fromkeys((*hosts_of(run.ensemble, topology_of(run.ensemble.last or run.ensemble.survey())), step.host))
     boots = read_boots(run.ensemble, tuple(names))
     check_not_this_machine(run.ensemble, boots, [step.host])
-    boot, overridden = boots[step.host], "R4" in run.plan.options.overrides
+    boot = boots[step.host]
+    overridden = "R4" in run.plan.options.overrides
     if refusal := may_reboot([step.host], boots, "zkprov status", overridden=overridden):
         what = "; ".join((refusal.headline, *refusal.evidence))
         raise GateFailed(GateResult(f"{refusal.rule} reboot", Verdict.FAIL, what, remedy="zkprov status"))
@@ -78,7 +80,8 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
 
 def await_host(run: ActiveRun, step: Step) -> None:
     """Wait until the host of a resumed step answers and is not shutting down. An earlier attempt may have requested a reboot."""
-    host, ordered_until = run.ensemble.host(step.host), run.clock.monotonic() + PENDING_S
+    host = run.ensemble.host(step.host)
+    ordered_until = run.clock.monotonic() + PENDING_S
 
     def there(seen: Boot) -> str:
         pending = seen.ordered == (run.plan.id, step.server, seen.boot) and run.clock.monotonic() < ordered_until

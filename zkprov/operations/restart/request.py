@@ -44,18 +44,21 @@ def request_restart(
 
         known = [n for n in names if ensemble.inventory.host(n)]
         drift = find_drift(ensemble, known)
-        found, remaining = files_to_write(drift), remaining_differences(drift)
+        found = files_to_write(drift)
+        remaining = remaining_differences(drift)
         if isinstance(found, Refusal):
             return found
         if not found:
             return None
-        files, names = found, tuple(n for n in names if n in found or n not in known)
+        files = found
+        names = tuple(n for n in names if n in found or n not in known)
         rounds = rounds_of(drift, files)
         if len(rounds) > 1 and (servers or options.reboot):
             evidence = ("zkprov_posture differs from the zoo.cfg of the members",)
             way = ("zkprov restart --config", "changes all members, one at a time")
             return Refusal("R8", "servers with and without TLS cannot connect to each other.", evidence, (way,))
-    boots, patched = {}, False
+    boots = {}
+    patched = False
     if options.reboot:
         hosts = dict.fromkeys((*hosts_of(ensemble, topology), *(n for n in names if ensemble.inventory.host(n))))
         check_not_this_machine(ensemble, {}, names)
@@ -90,7 +93,8 @@ def request_restart(
 
 def missing_rights(ensemble: Ensemble, topology: Topology, over: bool) -> tuple[str, str]:
     """Why zkprov may not change the configuration, which a handover (`over`) needs, and why it may not write an existing ledger."""
-    live, recorded = topology.live, ledger_in(topology) is not None
+    live = topology.live
+    recorded = ledger_in(topology) is not None
     over = over and live is not None and bool(live.version)
     if live is None or not (over or recorded):
         return "", ""

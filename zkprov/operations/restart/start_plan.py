@@ -93,7 +93,9 @@ def _refuse_by(gate: GateResult, command: str) -> Refusal:
 
 def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part) -> Refusal:
     """Refuse to start a member that lacks its own data, or whose state is unknown (R5)."""
-    name, facts, server = topology.name_of(server_id), topology.member(server_id), live.get(server_id)
+    name = topology.name_of(server_id)
+    facts = topology.member(server_id)
+    server = live.get(server_id)
     disk = facts.disk.value if facts else None
     ways = [*ways_to_quorum(topology), STATUS]
     if part is Part.EMPTY:
@@ -114,7 +116,8 @@ def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part)
 def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int]) -> list[Step]:
     steps = []
     for number, server_id in enumerate(order, 1):
-        name, here = health.topology.name_of(server_id), frozenset({*running, *order[:number]})
+        name = health.topology.name_of(server_id)
+        here = frozenset({*running, *order[:number]})
         steps.append(make_step(health, StepKind.REVIVE, server_id, name, live, live, here, number=number))
     return steps
 

@@ -33,8 +33,12 @@ class Start:
     """
 
     def __init__(self, topology: Topology, live: Members, wanted: Set[int], reached: Mapping[int, Extent]) -> None:
-        self.topology, self.live, self.wanted, self.reached = topology, live, frozenset(wanted), reached
-        self.parts, self.doubts = parts_of(topology), doubts_about_data(topology)
+        self.topology = topology
+        self.live = live
+        self.wanted = frozenset(wanted)
+        self.reached = reached
+        self.parts = parts_of(topology)
+        self.doubts = doubts_about_data(topology)
         self.running = ids_with(self.parts, Part.WAITS)
         self.together = self.running | self.wanted
         """The members with data that run after the start."""
@@ -138,7 +142,8 @@ def _empty_wins_election(start: Start) -> Refusal | None:
 
 
 def _data_in_doubt(start: Start) -> Refusal | None:
-    topology, risky = start.topology, start.risky
+    topology = start.topology
+    risky = start.risky
     if not risky:
         return None
     doubts = tuple(f"{topology.name_of(i)}: {start.doubts[i]}" for i in sorted(risky))
@@ -153,7 +158,8 @@ def _data_in_doubt(start: Start) -> Refusal | None:
 
 
 def _newer_stays_down(start: Start) -> Refusal | None:
-    topology, newer = start.topology, start.newer
+    topology = start.topology
+    newer = start.newer
     if not newer:
         return None
     accepting = f"{start_command(topology, start.wanted)} --accept {OLDER_DATA}"

@@ -173,10 +173,12 @@ class StartRun(PlanRun):
         if isinstance(wrong, GateFailed):
             headline, evidence = stop_text(self.plan, step, wrong.gate)
             evidence += (str(wrong.limit),) if wrong.limit is not None else ()
-            remedy, code = wrong.gate.remedy, 3 if wrong.gate.unsafe else 4
+            remedy = wrong.gate.remedy
+            code = 3 if wrong.gate.unsafe else 4
         else:
             headline, evidence = stop_text(self.plan, step, str(wrong))
-            remedy, code = remedy_of(wrong), wrong.exit_code
+            remedy = remedy_of(wrong)
+            code = wrong.exit_code
         state = State.STOPPED if isinstance(wrong, InterruptedRun) else State.ABORTED
         following = remedy.splitlines()
         is_about_others = isinstance(wrong, GateFailed) and wrong.gate.gate == DATA_GATE

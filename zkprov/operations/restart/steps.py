@@ -81,7 +81,8 @@ def _excused(run: ActiveRun, step: Step) -> frozenset[int]:
 def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     """Restart a server if the others are a quorum (R4). Then wait for healthy checks in a row, and write once."""
     run.gates.leaving, run.gates.releases = _excused(run, step), allowed_releases(run, step)
-    meant, host = run.plan.server(step.server), run.ensemble.host(step.host)
+    meant = run.plan.server(step.server)
+    host = run.ensemble.host(step.host)
     # reading the unit takes longer than a survey may be old, so it comes first
     unit = unit_of(run.ensemble, run.ensemble.inventory_host(step.host)) if UNIT in step.files else ""
     boot = reboot_steps.check_ready_to_reboot(run, step) if step.reboots else None
@@ -91,11 +92,13 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
         take_fence(run, host, step)
         run.plan = run.plan.with_begun(step.number)
         run.record_intent(step)
-        stopped_at, hands_over = run.clock.monotonic(), False
+        stopped_at = run.clock.monotonic()
+        hands_over = False
         reboot_steps.await_server(run, host, step)
     elif step.stopped_process and was_restarted(run, step, run.gates.wait_until_passed()):
         take_fence(run, host, step)
-        stopped_at, hands_over = None, False
+        stopped_at = None
+        hands_over = False
     else:
         stopped_at, hands_over, asks, runs_again = _stop(run, host, step, meant, unit, files)
         # until the server runs again, nothing is asked of the ensemble, which may be waiting for this server
@@ -172,7 +175,8 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
         if run.gates.failure is not None:
             # the gates have waited, and the host may have changed meanwhile
             start_facts = run.ensemble.next_start_of(step.host, start.change)
-        live, samples = live_of(health), 1
+        live = live_of(health)
+        samples = 1
         hands_over = leader_in(health) == step.server and _may_hand_over(run, health, step)
         check_may_stop(run, health, step)
         _check_will_start(health, step, meant)
@@ -328,7 +332,8 @@ class RollingHandler(Handler):
     def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
         if step.kind is not StepKind.RESTART:
             return super().how_it_stands(run, step, live)
-        member, meant = live.get(step.server), run.plan.server(step.server)
+        member = live.get(step.server)
+        meant = run.plan.server(step.server)
         if not run.ensemble.quick_look(step.host).serving:
             again = f"zkprov restart --only {step.host}"
             return "does not serve", (log_of(run.ensemble.inventory_host(step.host)), again), ()
@@ -345,7 +350,8 @@ class RestartHandler(RollingHandler):
         down = {f.name for f in topology_of(last).members if not f.serving} if last else set()
         if not down - {step.host}:
             return ()
-        until, turns = run.plan.owner(step).number, [s for s in run.plan.steps if s.kind is StepKind.RESTART]
+        until = run.plan.owner(step).number
+        turns = [s for s in run.plan.steps if s.kind is StepKind.RESTART]
         left = [s.host for s in turns if s.number >= until and s.host not in down]
         options = run.plan.options
         same_change = " --config" * options.configure + " --reboot" * options.reboot

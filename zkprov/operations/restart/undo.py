@@ -39,7 +39,8 @@ def restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool = T
 
 
 def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -> str | None:
-    run_id, host = run.plan.id, run.ensemble.host(step.host)
+    run_id = run.plan.id
+    host = run.ensemble.host(step.host)
     try:
         # an upgrade fences all hosts when it installs releases, so the fence does not prove that this server was stopped
         never_stopped = run.plan.kind in SWITCHING and not run.plan.begun_step(step.number)
@@ -67,7 +68,8 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
         if asked:
             host.drop_replaced_files(run_id, run.attempt)
         return None
-    said, written = [], written and back
+    said = []
+    written = written and back
     if written or switched:
         gone = "" if installed or not switched else f"{former} is no longer installed there, so it keeps {step.release}"
         stays = gone or (_why_it_runs_on(run, step, survey, written=written) if active else "")
@@ -132,7 +134,8 @@ def _not_undone(run: ActiveRun, step: Step, why: str) -> None:
 
 def return_vote(run: ActiveRun, step: Step) -> None:
     """Make the server a voter again if it was handing over leadership, and serves."""
-    live, meant = run.ledger.live(), run.plan.server(step.server)
+    live = run.ledger.live()
+    meant = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)
     is_demoted = present is not None and present.role is not meant.role
     if is_demoted and run.ensemble.quick_look(step.host).serving:
@@ -142,7 +145,8 @@ def return_vote(run: ActiveRun, step: Step) -> None:
 def _with_its_vote(run: ActiveRun, step: Step, done: str) -> str | None:
     """Make the server a voter again if it was handing over leadership. None if it stays an observer."""
     run.fence(step.number)
-    live, meant = run.ledger.live(), run.plan.server(step.server)
+    live = run.ledger.live()
+    meant = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)
     if present is None or present.role is meant.role:
         return done

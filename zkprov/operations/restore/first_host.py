@@ -22,7 +22,8 @@ def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recove
 
     Returns the recovery with these settings, and with notes on them. Raises BadInput if the templates make invalid files.
     """
-    name, restore = recovery.host, recovery.restored_from
+    name = recovery.host
+    restore = recovery.restored_from
     listed = ensemble.inventory_host(name)
     replace_host(ensemble, with_taken(keeping_release(listed, recovery.release), restore.taken))
 

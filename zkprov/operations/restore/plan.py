@@ -55,7 +55,8 @@ OTHER_BACKUPS = ("zkprov backup list", "shows other backups")
 
 def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Refusal:
     """How to restore the backup. Raises BadInput if the operator confirms something that the survey disproves."""
-    content, survey = request.content, health.topology.survey
+    content = request.content
+    survey = health.topology.survey
     if content.damaged:
         return Refusal("R8", "the backup is damaged.", content.damaged[:5], (OTHER_BACKUPS,), exit_code=4)
     if len(health.leaders) > 1:
@@ -120,7 +121,9 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
 
 def _restore(request: RestoreRequest, health: Health, base: Members, cleared: list[Seat]) -> Restore:
     """What must be remembered, because the servers cannot tell it once their data is moved."""
-    content, topology, ledger = request.content, health.topology, ledger_in(health.topology)
+    content = request.content
+    topology = health.topology
+    ledger = ledger_in(health.topology)
     configurations = (present_members(health), *map(list_on_disk, topology.survey.servers))
     restore = Restore(
         backup=content.backup,
@@ -175,7 +178,8 @@ def _comparable_histories(request: RestoreRequest) -> dict[str, Identity]:
 
 def _why_other_ensemble(request: RestoreRequest, inventory: Inventory) -> tuple[str, ...]:
     """The evidence that the backup is not of this ensemble; empty if there is none."""
-    content, present = request.content, _comparable_histories(request)
+    content = request.content
+    present = _comparable_histories(request)
     if content.identity in present.values():
         return ()
     if content.identity is not None and present:
@@ -219,7 +223,8 @@ def _why_no_space(returning: list[Seat], request: RestoreRequest) -> Refusal | N
         copies = 1
         if seat is returning[0]:
             copies = 3 if needs_sending(request.content, seat.name) else 2
-        need, free = copies * request.content.backup.size + RESERVE, request.free.get(seat.name)
+        need = copies * request.content.backup.size + RESERVE
+        free = request.free.get(seat.name)
         if free is not None and free < need:
             evidence.append(f"{seat.name}: needs {need / 1e6:.0f} MB for its data; {free / 1e6:.0f} MB are free")
     if not evidence:
@@ -230,7 +235,8 @@ def _why_no_space(returning: list[Seat], request: RestoreRequest) -> Refusal | N
 
 def _state_after(health: Health, founder: Server, base: Members, seats: list[Seat]) -> tuple[ServerUnderProof, ...]:
     """The first server alone, and every other known server that is neither cleared nor dead."""
-    names, ids = {seat.name for seat in seats}, {seat.server.id for seat in seats}
+    names = {seat.name for seat in seats}
+    ids = {seat.server.id for seat in seats}
 
     def remains(server: ServerUnderProof) -> bool:
         is_unseen_seat = not server.seen and server.id in ids

@@ -26,7 +26,8 @@ def why_outdated(begun: UnfinishedRecovery, health: Health, fences: Mapping[str,
 
     `fences`: host → the run that has its fence, for the hosts that can be reached
     """
-    recovery, survey = begun.recovery, health.topology.survey
+    recovery = begun.recovery
+    survey = health.topology.survey
     if begun.fenced and (lost := [name for name, run in fences.items() if run != recovery.run]):
         return f"it no longer has the fence of {', '.join(lost)}"
     for name in (gone.host for gone in recovery.gone if gone.fate == "destroyed"):
@@ -50,7 +51,8 @@ def _why_not_alone(begun: UnfinishedRecovery, survey: Survey) -> str:
 
 
 def _why_other_members(begun: UnfinishedRecovery, health: Health) -> str:
-    base, restore = begun.recovery.base, begun.recovery.restored_from
+    base = begun.recovery.base
+    restore = begun.recovery.restored_from
     if serves(health) and (begun.moving or not restore.served):
         return "the ensemble serves again"
     present = present_members(health)
@@ -89,7 +91,8 @@ def without_dead(begun: UnfinishedRecovery, survey: Survey, attested: Attested) 
 
     Raises BadInput for a confirmation that would have no effect.
     """
-    recovery, restore = begun.recovery, begun.recovery.restored_from
+    recovery = begun.recovery
+    restore = begun.recovery.restored_from
 
     def new(reasons: Mapping[str, str], fate: str) -> dict[str, str]:
         known = {key for gone in recovery.gone if gone.fate == fate for key in (gone.host, str(gone.server.id))}

@@ -69,7 +69,8 @@ def todays_members(health: Health, request: RestoreRequest, *, is_foreign: bool)
     """The newest configuration that is known. The disks may be older than the backup."""
     if request.replaces:
         return request.replaces.recovery.base
-    present, saved = present_members(health), request.content.members
+    present = present_members(health)
+    saved = request.content.members
     if present is None or saved is None:
         return present or saved
     is_saved_newer = not is_foreign and not serves(health) and saved.version > present.version
@@ -104,7 +105,8 @@ def former_seats(
 
     Those that today's ledger has as removed are known already, and are left out.
     """
-    topology, ledger = health.topology, ledger_in(health.topology)
+    topology = health.topology
+    ledger = ledger_in(health.topology)
     retired = ledger.retired if ledger else ()
     older = [request.content.members, present_members(health)]
     servers = [server for members in older if members for server in members.servers]

@@ -49,7 +49,8 @@ class RestoreRun(RecoverRun):
 
     def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
         super().__init__(runner, begun, say)
-        self.runner, self.again = runner, continuation(begun.recovery)
+        self.runner = runner
+        self.again = continuation(begun.recovery)
         self.unreachable: tuple[str, ...] = ()
 
     @property
@@ -102,7 +103,8 @@ class RestoreRun(RecoverRun):
 
     def _end_as_stale(self, why: str, *, has_first: bool) -> StaleError:
         """End the restore, and return the error that says so. `has_first`: whether the first host still has our fence."""
-        remedy, name = [], self.recovery.host
+        remedy = []
+        name = self.recovery.host
         if self.begun.restored and has_first and self.ensemble.host(name).is_active():
             remedy.append(f"{name} runs alone with the data of the backup; stop it if other servers serve")
         elif self.begun.restored and has_first:
@@ -171,7 +173,8 @@ class RestoreRun(RecoverRun):
         return copy
 
     def _send(self, first: Host) -> None:
-        backup, folder = self.restore.backup, self.restore.folder
+        backup = self.restore.backup
+        folder = self.restore.folder
         source = (
             BackupCopy(backup.name, folder)
             if folder
@@ -228,7 +231,9 @@ class RestoreRun(RecoverRun):
 
     def _write_ledger(self, hosts: dict[str, Host]) -> None:
         """Replace what the backup's ledger says about runs and servers. Its UUID remains."""
-        recovery, founder, season_s = self.recovery, self.recovery.founder, self.begun.season_s
+        recovery = self.recovery
+        founder = self.recovery.founder
+        season_s = self.begun.season_s
         self.meters.start("writing the ledger")
         with first_ledger(self, recovery.host, founder) as (topology, live, ledger):
             mark = hosts[recovery.host].mark_disk()
@@ -248,10 +253,12 @@ class RestoreRun(RecoverRun):
 
     def _retired(self) -> Iterator[Retired]:
         """The ledger's entries for all servers without a vote now. Of two with one id, the later one counts."""
-        base, by = self.recovery.base, self.begun.by
+        base = self.recovery.base
+        by = self.begun.by
         yield from self.restore.retired or ()
         for gone in self.recovery.gone:
-            line, why = gone.server, f"restore: {gone.why} ({by})"
+            line = gone.server
+            why = f"restore: {gone.why} ({by})"
             yield Retired(line.id, gone.host, client_of(line), 0, "", gone.fate, base, why)
         labels = self.begun.emptied
         for name, line in reversed(self.restore.cleared):
@@ -300,7 +307,8 @@ def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRe
 
 def _replace_record(runner: Runner, begun: UnfinishedRecovery) -> None:
     """Take the place of the unfinished restore, with its fences. Raises BusyError if it is running."""
-    journal, name = runner.journal, begun.recovery.ensemble
+    journal = runner.journal
+    name = begun.recovery.ensemble
     earlier = unfinished_recovery(journal, name)
     record = journal.get_run(earlier.id) if earlier else None
     if record is not None:

@@ -38,9 +38,12 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body]) -> Divergence:
 
     Without a common transaction, the histories diverge before the first one of the later log.
     """
-    ours, theirs = iter(losing), iter(kept)
-    one, other = next(ours, None), next(theirs, None)
-    common, differs = 0, 0
+    ours = iter(losing)
+    theirs = iter(kept)
+    one = next(ours, None)
+    other = next(theirs, None)
+    common = 0
+    differs = 0
     first = (one[0] if one else 0, other[0] if other else 0)
     while one is not None and other is not None:
         if one[0] < other[0]:
@@ -48,7 +51,9 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body]) -> Divergence:
         elif one[0] > other[0]:
             other = next(theirs, None)
         elif same_transaction(one[1], other[1]):
-            common, one, other = one[0], next(ours, None), next(theirs, None)
+            common = one[0]
+            one = next(ours, None)
+            other = next(theirs, None)
         else:
             differs = one[0]
             break
@@ -106,7 +111,8 @@ def _common_transactions(losing: Tree, kept: Tree, known: array[int]) -> tuple[l
     common: list[int] = []
     doubted: dict[int, int] = {}
     for path in losing:
-        one, other = losing.get(path), kept.get(path)
+        one = losing.get(path)
+        other = kept.get(path)
         if one is None:
             continue
         if other and (one.mzxid, one.mtime) == (other.mzxid, other.mtime):

@@ -81,9 +81,13 @@ class Extraction:
         beside: Sequence[DataFiles] = (),
         cuts: Sequence[CutByLeader] = (),
     ) -> None:
-        self.side, self.beside, self.kept, self._say = tuple(side), tuple(beside), kept, say
+        self.side = tuple(side)
+        self.beside = tuple(beside)
+        self.kept = kept
+        self._say = say
         self._kept_disks = (*self.beside, *((kept.files,) if kept.files else ()))
-        self.flaws, self.counts = Flaws(), Counts()
+        self.flaws = Flaws()
+        self.counts = Counts()
         self.notes: list[str] = []
         say("reading the last zxid of each disk, and which disks switched to another history")
         covers = {files.name: cover_of(files, self.flaws) for files in self.side}
@@ -117,13 +121,16 @@ class Extraction:
     def _read_losing_side(self) -> None:
         """Build the final tree of the losing side, and find the versions of its znodes when the histories diverged."""
         self._say("reading the losing side")
-        files, parted, flaws = self.main, self.parting.zxid, self.flaws
+        files = self.main
+        parted = self.parting.zxid
+        flaws = self.flaws
         if not files.logs:
             remedy = "if its dataLogDir is another folder, name both: DATADIR:LOGDIR"
             self.notes.append(
                 f"{files.name} has no transaction log, so only the content of its snapshots is known ({remedy})"
             )
-        covered, end = self.covered, self.reaches
+        covered = self.covered
+        end = self.reaches
         self._joined: set[int] = set()
         self._kept_deleted = deleted_in(self._kept_now, self.parting.zxid)
         self._extracted: set[tuple[int, bytes]] = set()
@@ -150,7 +157,8 @@ class Extraction:
                 f"no snapshot or log of {files.name} has the znodes as they were at the split, so what changed since then "
                 "is unknown"
             )
-        self.tree, self.based = found.tree, found
+        self.tree = found.tree
+        self.based = found
         self._deleted = self._deleted_below(found.zxid)
         at_first: tuple[tuple[bytes, int], ...] | None = None
         for txn in data_dir.transactions(files, flaws, found.zxid):
@@ -187,7 +195,8 @@ class Extraction:
         return final is None or final.mzxid < zxid
 
     def _tree_at(self, covered: Cover) -> Tree | None:
-        files, parted = self.main, self.parting.zxid
+        files = self.main
+        parted = self.parting.zxid
         found = data_dir.starting_tree(files, self.flaws, lambda z: z <= parted and goes_on(files, covered, z, parted))
         if found is None:
             return None
@@ -200,7 +209,8 @@ class Extraction:
     def _before_of(self, path: bytes) -> ZnodeBefore | None:
         if self._parted is None:
             return self._before.get(path)
-        node, parted = self._parted.get(path), self.parting.zxid
+        node = self._parted.get(path)
+        parted = self.parting.zxid
         if node is None or node.czxid > parted:
             return None
         return ZnodeBefore(node.czxid, node.mzxid if node.mzxid <= parted else -1, node.aversion)
@@ -264,26 +274,34 @@ class Extraction:
         )  # fmt: skip
 
     def _logged(self) -> Iterator[DeadLetter]:
-        parted, ephemerals, counts = self.parting.zxid, self.ephemerals, self.counts
+        parted = self.parting.zxid
+        ephemerals = self.ephemerals
+        counts = self.counts
         for found in Sources(self.side, self._formers, self._kept_now)(parted, self.flaws):
-            zxid, main = found.zxid, self.main.name in found.side
+            zxid = found.zxid
+            main = self.main.name in found.side
             source = self.main if main or not found.side else next(f for f in self.side if f.name in found.side)
             txn = data_dir.parse_transaction(found.body, zxid, source, self.flaws)
             if txn is None or zxid <= parted:
                 continue
             if found.side and not main and self._in_snapshot(txn):
                 # the main disk has it too, although its log begins later
-                main, found.side = True, found.side | {self.main.name}
+                main = True
+                found.side = found.side | {self.main.name}
                 self._logged_elsewhere.add(zxid)
             if not found.kept:
                 self._joined.update(found.former if found.side else ())
                 counts.transactions += 1
-                counts.first, counts.last = counts.first or zxid, zxid
+                counts.first = counts.first or zxid
+                counts.last = zxid
             doubt = self._doubt(found, main=main)
             former = None if found.side else max((self._formers[n] for n in found.former), key=lambda f: f.files.upto)
-            disks, head, part = len(found.side) + len(found.former), txn.head, 0
+            disks = len(found.side) + len(found.former)
+            head = txn.head
+            part = 0
             for change in txn.changes:
-                kind, path = change.kind, change.path if change.path != b"/" else b""
+                kind = change.kind
+                path = change.path if change.path != b"/" else b""
                 if kind == "create" and change.owner and change.ephemeral:
                     ephemerals.born(path, change.owner)
                 yield from self._letter(
@@ -322,7 +340,8 @@ class Extraction:
         if is_own_path(path):
             counts.left_out += 1
             return
-        final, kept = (former.tree if former else self.tree).get(path), self.kept.tree.get(path)
+        final = (former.tree if former else self.tree).get(path)
+        kept = self.kept.tree.get(path)
         if common and took_effect(kind, zxid, kept, self._kept_deleted.get(path, 0)):
             counts.same += 1
             return
@@ -330,7 +349,8 @@ class Extraction:
             last, reason = _outside_history(kind, data, kept)
         else:
             before, known = (None, False) if former else (self._before_of(path), self.known)
-            last, reason = final.sum if final else None, why_not_kept(final, kept, before, known=known)
+            last = final.sum if final else None
+            reason = why_not_kept(final, kept, before, known=known)
         if reason is None:
             counts.same += 1
             return

@@ -64,7 +64,11 @@ class Replayer:
         *,
         dry_run: bool = False,
     ) -> None:
-        self._file, self._client, self._clock, self._stop, self._look = file, client, clock, stop, look
+        self._file = file
+        self._client = client
+        self._clock = clock
+        self._stop = stop
+        self._look = look
         self._dry_run = dry_run
         self._imagined: dict[str, LiveZnode | None] = {}
         self._looked = clock.monotonic()
@@ -177,7 +181,8 @@ class Replayer:
         """Carry out the write. Returns why the ensemble refused it, or None. Raises an error of `_lost` if that is unknown."""
         from kazoo import exceptions as wrong
 
-        client, path = self._client, letter.path
+        client = self._client
+        path = letter.path
         try:
             if letter.kind is Kind.CREATE or (letter.kind is Kind.STOOD and live is None):
                 znode_writes.create(client, path, letter.data, acl_of(letter.acl), letter.owner)

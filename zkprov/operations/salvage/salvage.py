@@ -167,7 +167,8 @@ def fetch_disks(
         if ensemble.inventory.host(disk.host) is None:
             what = f"there is no such folder here, and no host {disk.host!r} in the inventory"
             raise BadInput(what, place=str(disk), remedy="name a host of the inventory, with -i")
-        host, place = ensemble.host(disk.host), into / disk.folder
+        host = ensemble.host(disk.host)
+        place = into / disk.folder
         if place in found.values():
             raise BadInput(
                 f"two disks have the name {disk.folder}", place=str(disk), remedy="read them in separate commands"
@@ -231,7 +232,8 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         self._file = DeadLetterFile(file, to_apply=True)
         self.origin = self._file.origin
         self._ensemble = ensemble
-        self._who, self._lock_timeout_s = who, lock_timeout_s
+        self._who = who
+        self._lock_timeout_s = lock_timeout_s
 
     def __exit__(self, *_: object) -> None:
         self._file.close()
@@ -259,7 +261,8 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         ledger = Ledger.of(self._ensemble, client, stop)
         applied = Applied([], Counter(), 0, 0, "")
 
-        meter, total = meters.start("replaying writes"), self.open(only)
+        meter = meters.start("replaying writes")
+        total = self.open(only)
 
         def hear(done: ReplayedLetter) -> None:
             meter.report("replaying writes", len(applied.letters) + applied.more + 1, total)
@@ -281,5 +284,6 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
             applied.stopped = f"{stopped}; next: {stopped.remedy}" if stopped.remedy else str(stopped)
         finally:
             self._ensemble.servers.disconnect(client)
-        applied.counts, applied.earlier = replayer.counts, replayer.earlier
+        applied.counts = replayer.counts
+        applied.earlier = replayer.earlier
         return applied

@@ -178,7 +178,8 @@ def nodes_missing_from_logs(
             if data_dir.tree_of(path, zxid, flawed) is None:
                 continue
             for node, acls in data_dir.nodes_of(path):
-                mzxid, living = mzxid_of(node), kept.get(node.path)
+                mzxid = mzxid_of(node)
+                living = kept.get(node.path)
                 if mzxid <= after or is_own_path(node.path) or (living is not None and living.mzxid == mzxid):
                     continue
                 found.setdefault((mzxid, node.path), (files.name, node, acls.get(node.acl, b"")))
@@ -253,7 +254,9 @@ class Sources:
     def __init__(
         self, side: Sequence[DataFiles], formers: Sequence[SwitchedHistory], kept: Sequence[DataFiles]
     ) -> None:
-        self.side, self.formers, self.kept = tuple(side), tuple(formers), tuple(kept)
+        self.side = tuple(side)
+        self.formers = tuple(formers)
+        self.kept = tuple(kept)
 
     def __call__(self, beyond: int, flawed: Callable[[Flaw], None]) -> Iterator[FoundTransaction]:
         """The transactions after zxid `beyond`, in order. Of several with one zxid, that of the losing side comes first.

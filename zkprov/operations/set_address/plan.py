@@ -75,7 +75,8 @@ def _static_client_port(server: Server, disk: Disk | None) -> str:
 
 def plan_address(health: Health, inventory: Inventory, request: SetAddressRequest) -> Plan | Refusal:
     """Plan to change one server line. The plan has no steps if the configuration has this line already."""
-    live, to = health.topology.live, request.to
+    live = health.topology.live
+    to = request.to
     server = live.get(to.id) if live is not None else None
     if live is None or server is None:
         return refusal_for(configuration_unknown(health), request.command)
@@ -87,7 +88,8 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
         stop = _why_not_start(health, member, inventory, request, moved=server.canonical != to.canonical)
     if stop:
         return stop
-    proofs, after = prove_move(health.topology, live, to), live.with_server(to)
+    proofs = prove_move(health.topology, live, to)
+    after = live.with_server(to)
     undo = f"{request.host} gets its former address back" if member.up else ""
     here = voters_in_sync(health)
     step = make_step(health, StepKind.MOVE, to.id, request.host, live, after, here, proofs, undo)
@@ -121,14 +123,16 @@ def why_not_now(health: Health, live: Members, server: Server, to: Server, optio
 
 def former_variables(former: Server, to: Server) -> str:
     """The inventory variables that `to` has changed, with their former values."""
-    before, after = _variables(former, to.address.host), _variables(to, to.address.host)
+    before = _variables(former, to.address.host)
+    after = _variables(to, to.address.host)
     return ", ".join(f"{name}: {value}" for name, value in before.items() if after.get(name) != value)
 
 
 def _variables(server: Server, host: str) -> dict[str, str | int | None]:
     """`host`: of several addresses, the one for `zkprov_address`, if the server has it."""
     line = server.canonical
-    at, client = line.address_at(printed(host)), line.client
+    at = line.address_at(printed(host))
+    client = line.client
     found: dict[str, str | int | None] = {
         "zkprov_address": at.host,
         "zkprov_quorum_port": at.quorum_port,
@@ -149,7 +153,8 @@ def _has_host(server: Server, host: str) -> bool:
 def _cannot(
     health: Health, live: Members, server: Server, inventory: Inventory, request: SetAddressRequest
 ) -> Refusal | None:
-    to, host = request.to, inventory.host(request.host)
+    to = request.to
+    host = inventory.host(request.host)
     is_known = host is not None and (host.further_addresses is not None or _has_host(server, host.address))
     if len(server.addresses) > 1 and not is_known:
         evidence = (server.line, f"in the inventory: only {to.address}")
@@ -207,8 +212,10 @@ def _why_not_start(
 
     `moved`: whether it gets another address
     """
-    name, again = request.host, (request.command, AGAIN)
-    disk, host = health.topology.survey.disk(name), inventory.host(name)
+    name = request.host
+    again = (request.command, AGAIN)
+    disk = health.topology.survey.disk(name)
+    host = inventory.host(name)
     runs = "a server runs on its files" if disk is not None and disk.active else ""
     if why := why_may_be_up(health.topology, member) or runs:
         ways = (("", f"make sure that {name} is stopped, or that it answers"), again)
@@ -237,7 +244,8 @@ def _is_open_already(server: Server, to: Server) -> bool:
 
     ZooKeeper opens the new one before it closes the other, fails, and then serves no clients (measured with 3.9.5).
     """
-    here, there = server.client, to.client
+    here = server.client
+    there = to.client
     if here is None or there is None or here.port != there.port:
         return False
     return (here.host is None or here.host in WILDCARDS) is not (there.host is None or there.host in WILDCARDS)

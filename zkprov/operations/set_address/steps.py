@@ -52,7 +52,8 @@ def move(run: ActiveRun, step: Step) -> str:
     look_where_it_is(run.ensemble, run.plan, run.ledger.live())
     while True:
         health = run.gates.wait_until_passed(samples=samples)
-        live, samples = live_of(health), 1
+        live = live_of(health)
+        samples = 1
         if _present_address(live, step, moved) == moved.to.canonical:
             break
         _check_may_move(run, health, live, step, moved)

@@ -81,7 +81,8 @@ def silent_places(run: ActiveRun, step: Step, at: Server) -> set[HostPort]:
 
 def server_state(run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...]]:
     """The state of a server that was not moved back, after its name, and the commands that it needs."""
-    moved, present = run.plan.moved_server(step.server), live.get(step.server)
+    moved = run.plan.moved_server(step.server)
+    present = live.get(step.server)
     where = f"is at {present.place} in the configuration" if present else "is not a member"
     if present is None or run.ensemble.quick_look(step.host).serving:
         return where, ()

@@ -45,7 +45,8 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
         return plan_of(health, live, inventory, request, kind=SET_ROLE, steps=())
     if refusal := why_state_forbids(health, request.command):
         return refusal
-    after, host = server.with_role(request.role), asked.name if inventory.host(asked.name) else ""
+    after = server.with_role(request.role)
+    host = asked.name if inventory.host(asked.name) else ""
     # the configuration keeps an observer's group, but its weight there is 0
     was = live.seat(server.id)
     like = Seat(was.group) if was is not None else None
@@ -56,11 +57,13 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
     refusal = _vote_more(health, live, joiner, request) if after.votes else _vote_less(health, live, after, request)
     if refusal:
         return refusal
-    changed, up = live.with_server(after, joiner.seat if after.votes else None), voters_in_sync(health)
+    changed = live.with_server(after, joiner.seat if after.votes else None)
+    up = voters_in_sync(health)
     if refusal := refuse_observers_without_follower(health.topology, changed):
         return refusal
     kind, up = (StepKind.PROMOTE, up | {after.id}) if after.votes else (StepKind.DEMOTE, up - {after.id})
-    proofs, undo = prove_step(health.topology, live, changed, after), f"{host or after.id} keeps its role"
+    proofs = prove_step(health.topology, live, changed, after)
+    undo = f"{host or after.id} keeps its role"
     step = make_step(health, kind, after.id, host, live, changed, up, proofs, undo)
     if refusal := refuse_two_quorums(step):
         return refusal
@@ -75,7 +78,8 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
 
 
 def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRequest) -> Refusal | None:
-    voter, names = joiner.server, names_in(health.topology)
+    voter = joiner.server
+    names = names_in(health.topology)
     if len(live.voters) == 1:
         evidence = (f"members {live}", "ZooKeeper does not count an observer towards the new quorum (error -13)")
         ways = (
@@ -101,8 +105,10 @@ def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRe
 
 
 def _vote_less(health: Health, live: Members, observer: Server, request: SetRoleRequest) -> Refusal | None:
-    here, young = voters_in_sync(health), {n.id for n in health.newcomers}
+    here = voters_in_sync(health)
+    young = {n.id for n in health.newcomers}
     after = live.with_server(observer)
-    overrides, name = set(request.options.overrides), health.topology.name_of(observer.id)
+    overrides = set(request.options.overrides)
+    name = health.topology.name_of(observer.id)
     reasons = why_vote_must_stay(live, after, here, young, observer.id, up=True, overrides=overrides, name=name)
     return refusal_for(reasons[0], request.command) if reasons else None

@@ -63,7 +63,8 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
         return hops
 
     def _direct_path(self, health: Health, running: Mapping[int, Release], rest: Sequence[Release]) -> ReleasePath:
-        who, target = who_runs(health, running), self.target
+        who = who_runs(health, running)
+        target = self.target
         if rest[-1] > target:
             told_why = (*who, "an older release may not read what a newer one has written")
             ways = ((f"zkprov plan downgrade --to {target} --reason …", "shows whether that is possible"),)
@@ -122,7 +123,8 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
             yield f"{self.target} reads data of {old} (tested); clients that need features of {line} will fail"
 
     def path(self, health: Health, running: Mapping[int, Release], rest: Sequence[Release]) -> ReleasePath:
-        who, target = who_runs(health, running), self.target
+        who = who_runs(health, running)
+        target = self.target
         if rest[0] < target:
             ways = ((f"zkprov upgrade --to {target}", "upgrades to it"),)
             return Refusal("", f"{target} is newer than the running release.", who, ways)

@@ -147,7 +147,8 @@ def ways_to_one_release(health: Health, running: Mapping[int, Release]) -> tuple
     if ways := commands_to_one_release(running.values()):
         return ways
     first, second, *_ = sorted(set(running.values()))
-    oldest, names = [i for i in sorted(running) if running[i] == first], names_in(health.topology)
+    oldest = [i for i in sorted(running) if running[i] == first]
+    names = names_in(health.topology)
     path = ", then ".join(map(str, upgrade_path(first, second))) or "a release that others run"
     return (
         ("", f"change {listed(oldest, names)} manually to {path}, one server at a time; before each stop:"),
@@ -248,18 +249,18 @@ def _steps(
     *,
     hands_over: bool,
 ) -> list[Step]:
-    hosts, install = (
-        tuple(x.host for x in restarted),
-        make_step(health, StepKind.LAY_OUT, restarted[0].server.id, "", live, live, here),
-    )
+    hosts = tuple(x.host for x in restarted)
+    install = make_step(health, StepKind.LAY_OUT, restarted[0].server.id, "", live, live, here)
     steps = [msgspec.structs.replace(install, number=n, release=str(r), hosts=hosts) for n, r in enumerate(hops, 1)]
-    continued, settle_s = len(restarted) < len(live.servers), request.options.settle_s
+    continued = len(restarted) < len(live.servers)
+    settle_s = request.options.settle_s
     for before, release in zip((old, *hops), hops, strict=False):
         # the leader comes last, and hands over leadership if both releases allow it
         may = hands_over and before.allows_membership_changes and release.allows_membership_changes
         for member in restarted:
             over = may and member is restarted[-1]
-            once, undo = settings_of_first_start(health, member.host, before, release), f"start it with {before} again"
+            once = settings_of_first_start(health, member.host, before, release)
+            undo = f"start it with {before} again"
             given = {"release": str(release), "settings": once, "undo": undo}
             step = restart_step(health, live, member, here, len(steps) + 1, hands_over=over, **given)
             first = member is restarted[0] and not continued

@@ -26,7 +26,8 @@ from zkprov.plan.step import Step, StepKind
 
 def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> tuple[dict[str, tuple[str, ...]], dict[str, str]]:
     """(host → installed releases, host → why zkprov cannot switch it). Hosts that the inventory excludes are not asked."""
-    laid, fixed = {}, {}
+    laid = {}
+    fixed = {}
     for name in names:
         host = ensemble.inventory.host(name)
         if host is None or host.why_no_switch:

@@ -28,7 +28,8 @@ def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
     for event in events:
         read.take(event)
     read.close(run.state is State.RUNNING)
-    plan, options = run.plan, run.plan.options
+    plan = run.plan
+    options = run.plan.options
     attempts = [a.build() for a in read.attempts]
     steps = [_step(plan, n, read) for n in range(1, len(plan.steps) + 1)]
     pauses = read.pauses
@@ -76,7 +77,8 @@ def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
 
 
 def _step(plan: Plan, number: int, read: Reader) -> StepRow:
-    step, tries = plan.steps[number - 1], read.tries.get(number, [])
+    step = plan.steps[number - 1]
+    tries = read.tries.get(number, [])
     last = tries[-1] if tries else None
     return StepRow(
         number=number,

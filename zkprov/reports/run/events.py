@@ -33,9 +33,11 @@ class AttemptBuilder:
     """An attempt whose events are being read."""
 
     def __init__(self, number: int, kind: str, event: Event) -> None:
-        self.number, self.kind = number, kind
+        self.number = number
+        self.kind = kind
         self.began = self.last = event.time
-        self.who, self.from_step = "", 0
+        self.who = ""
+        self.from_step = 0
         self.end: dict[str, Value] | None = None
         self.writes: Account | None = None
         self.why = ""  # what stopped it
@@ -98,7 +100,8 @@ class Reader:
             case "run.resumed":
                 attempt.from_step = whole(said, "head") or 0
             case "run.aborting":
-                attempt.who, attempt.from_step = text(said, "by"), whole(said, "head") or 0
+                attempt.who = text(said, "by")
+                attempt.from_step = whole(said, "head") or 0
             case "run.stopped":
                 attempt.why = text(said, "why")
             case "writes":
@@ -147,7 +150,8 @@ class Reader:
 
     def _ended(self, event: Event, attempt: AttemptBuilder, ending: Ending, said: str) -> None:
         number, since = self.current_try or (-1, "")
-        since, self.current_try = since if number == event.step else event.time, None
+        since = since if number == event.step else event.time
+        self.current_try = None
         took = duration(event.evidence, "took_s")
         took_s = between(since, event.time) if took is None else took
         # a write always takes some time, so 0 means that the run had no canary
@@ -171,21 +175,25 @@ class Reader:
             name = text(said, "gate")
             count, held = self.gates.get(name, (0, 0))
             self.gates[name] = count, held + 1
-            verdict, summary, evidence = text(said, "verdict"), text(said, "summary"), lines(said, "evidence")
+            verdict = text(said, "verdict")
+            summary = text(said, "summary")
+            evidence = lines(said, "evidence")
             self.stops.append(GateStop(event.time, event.step, name, verdict, summary, evidence))
         if event.kind == "turned":
             leader = whole(said, "leader")
             # stored runs may have 0 for an unknown leader
             self._moment(event, leader=None if leader == 0 and not self._has_server_0 else leader)
         elif "leader" in said:
-            self.has_moments, leader = True, whole(said, "leader")
+            self.has_moments = True
+            leader = whole(said, "leader")
             leader = -1 if leader is None else leader
             self._moment(event, leader=leader, epoch=whole(said, "epoch"), config=text(said, "config"))
 
     def _moment(self, event: Event, *, leader: int | None = None, epoch: int | None = None, config: str = "") -> None:
         """Record leader, epoch and config from this event on. `leader` −1 means none. What is not given stays the same."""
         led = self._now.leader if leader is None else None if leader < 0 else leader
-        epoch, config = self._now.epoch if epoch is None else epoch, config or self._now.config or ""
+        epoch = self._now.epoch if epoch is None else epoch
+        config = config or self._now.config or ""
         before = self.moments[-1] if self.moments else None
         if before is not None and before.epoch is None and (before.leader, before.config) == (led, config):
             # the first survey adds the epoch to what the run began with
@@ -197,10 +205,12 @@ class Reader:
             self.moments.append(self._now)
 
     def _pause(self, event: Event) -> None:
-        began, lasted = text(event.evidence, "began"), duration(event.evidence, "lasted_s")
+        began = text(event.evidence, "began")
+        lasted = duration(event.evidence, "lasted_s")
         if lasted is None or not at(began):
             return
-        found, when = Pause(began, lasted, event.step), at(began)
+        found = Pause(began, lasted, event.step)
+        when = at(began)
         for place in range(len(self.pauses) - 1, max(-1, len(self.pauses) - 50), -1):
             if abs(self._pauses_at[place] - when) < SAME_S:
                 self.pauses[place] = max(found, self.pauses[place], key=lambda p: p.lasted_s)
@@ -218,7 +228,8 @@ class Reader:
         what = ""
         match event.kind:
             case "act":
-                what, config = text(said, "what"), text(said, "from_config")
+                what = text(said, "what")
+                config = text(said, "from_config")
                 if config and not self.has_moments:
                     self._moment(event, config=config)
             case "undo" | "mend" | "warning":

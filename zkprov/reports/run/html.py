@@ -82,8 +82,10 @@ def date_and_time(time: str) -> str:
 
 def options(report: RunReport) -> list[tuple[str, str]]:
     """The options of the run in words. Options without a meaning for its kind are left out."""
-    given, kind = report.options, report.kind
-    comes, goes = kind in ("add", "replace", "renew", "set-role"), kind in ("remove", "replace", "set-role")
+    given = report.options
+    kind = report.kind
+    comes = kind in ("add", "replace", "renew", "set-role")
+    goes = kind in ("remove", "replace", "set-role")
     shown = [
         ("healthy checks before a change", f"{given.samples}, {short_duration(given.interval_s)} apart", True),
         ("wait after a change", short_duration(given.settle_s), True),

@@ -19,7 +19,8 @@ def reboots_of(events: Iterable[Event]) -> list[Reboot]:
         if event.kind == "act" and "boot" in said:
             requested[str(said.get("what", "")).partition(":")[0]] = event
         elif event.kind == "rebooted":
-            host, took = str(said.get("host", "")), said.get("took_s")
+            host = str(said.get("host", ""))
+            took = said.get("took_s")
             took_s = float(took) if isinstance(took, int | float) and 0 <= took < 1e6 else 0.0
             request = requested.pop(host, None)
             began = request.time if request else _earlier(event.time, took_s)

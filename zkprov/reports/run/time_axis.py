@@ -45,14 +45,16 @@ class Axis:
         self._begins = [begin for begin, _ in self._spans]
         self._places: list[float] = []
         self.gaps: list[Gap] = []
-        place, before = 0.0, self._spans[0][0]
+        place = 0.0
+        before = self._spans[0][0]
         for begin, end in self._spans:
             if self._places:
                 width = active * SHORT
                 self.gaps.append(Gap(place, place + width, short_duration(round(begin - before, 1))))
                 place += width
             self._places.append(place)
-            place, before = place + (end - begin), end
+            place = place + (end - begin)
+            before = end
         self.length = max(place, 0.1)
 
     def place(self, time: float) -> float:

@@ -160,9 +160,11 @@ def _rows(report: RunReport, axis: Axis) -> list[Row]:
 
 
 def _row(steps: Sequence[StepRow], report: RunReport, axis: Axis) -> Row:
-    first, last = steps[0], steps[-1]
+    first = steps[0]
+    last = steps[-1]
     bars = [Bar(_between(axis, t.began, t.ended), t) for s in steps for t in s.tries]
-    name, numbers = step_label(first.name, first.host), {s.number for s in steps}
+    name = step_label(first.name, first.host)
+    numbers = {s.number for s in steps}
     reboots = [_between(axis, r.began, r.ended or report.ended) for r in report.reboots if r.step in numbers]
     if len(steps) == 1:
         return Row(str(first.number), name, first.ending, bars, reboots)
@@ -195,11 +197,13 @@ def _lane(name: str, value: Callable[[Moment], str], report: RunReport, axis: Ax
 def _seen(value: Callable[[Moment], str], report: RunReport, axis: Axis) -> list[tuple[float, float, str]]:
     """From where to where on the axis each value was seen."""
     found: list[tuple[float, float, str]] = []
-    moments, thin = report.moments, axis.length * THIN / 100
+    moments = report.moments
+    thin = axis.length * THIN / 100
     for number, moment in enumerate(moments):
         # an older journal does not tell when a value was last seen: it is valid until the next one
         end = moments[number + 1].time if number + 1 < len(moments) else report.ended
-        begin, until = axis.place(at(moment.time)), axis.place(at(moment.until if report.moments_told else end))
+        begin = axis.place(at(moment.time))
+        until = axis.place(at(moment.until if report.moments_told else end))
         text = value(moment)
         if found and (found[-1][2] == text or begin - found[-1][0] < thin):
             found[-1] = found[-1][0], until, text

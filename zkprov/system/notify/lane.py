@@ -51,7 +51,10 @@ class Lane:
         warn: Callable[[str], None],
         failed: Callable[[Receiver | None, Failure, float], None],
     ) -> None:
-        self._to, self._outbox, self._warn, self._failed = to, outbox, warn, failed
+        self._to = to
+        self._outbox = outbox
+        self._warn = warn
+        self._failed = failed
         self.thread: threading.Thread | None = None
         self.failure: Failure | None = None
         """Why the last round failed."""
@@ -95,7 +98,8 @@ class Lane:
         if self.is_locked:
             self._due = now + LOCKED_PAUSE_S
         elif failure is None:
-            self.failure, self._failures = None, 0
+            self.failure = None
+            self._failures = 0
             self._due = now + FIRST_PAUSE_S if self._queue() else math.inf
         elif not deadline.stop.is_set():
             self.failure = failure

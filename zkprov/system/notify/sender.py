@@ -33,9 +33,12 @@ class Sender:
     """Sends what is in an outbox. `warn`: gets each failure as one or two lines, possibly in another thread."""
 
     def __init__(self, outbox: Outbox, clock: Clock, warn: Callable[[str], None]) -> None:
-        self._outbox, self._clock, self._print_warning = outbox, clock, warn
+        self._outbox = outbox
+        self._clock = clock
+        self._print_warning = warn
         self._lanes: dict[Receiver | None, Lane] = {}
-        self._lanes_lock, self._warning_lock = threading.RLock(), threading.Lock()
+        self._lanes_lock = threading.RLock()
+        self._warning_lock = threading.Lock()
         self._ends = math.inf
         """When this process stops trying, by the monotonic clock."""
         self._last_at = 0.0

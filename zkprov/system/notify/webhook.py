@@ -76,7 +76,8 @@ def _post_in_time(address: str, body: bytes, proxy: str, stop: threading.Event, 
 
 
 def _post(adapter: HTTPAdapter, address: str, body: bytes, proxy: str, timeout_s: float) -> Failure | None:
-    scheme, bundle = urlsplit(address).scheme, named_bundle(os.environ)
+    scheme = urlsplit(address).scheme
+    bundle = named_bundle(os.environ)
     if scheme == "https" and bundle and not Path(bundle).exists():
         return Failure(f"the CA certificates are missing: {bundle}", Kind.UNREACHABLE)
     # without a session, which would take credentials from ~/.netrc, and read the whole body of a redirect
@@ -122,7 +123,8 @@ def _redirect_target(url: str, location: str) -> str:
         return "an invalid address"
     if webhook_problem(target) or not _HOST.fullmatch(shown_host(target)):
         return "an invalid address"
-    old, new = urlsplit(url), urlsplit(target)
+    old = urlsplit(url)
+    new = urlsplit(target)
     if (old.scheme, old.hostname, old.port) == (new.scheme, new.hostname, new.port):
         return "another path"
     port = f":{new.port}" if new.port else ""

@@ -23,7 +23,9 @@ def test_size_is_unknown_if_no_server_serves() -> None:
 
 
 def test_times_grow_with_znodes_and_with_bytes() -> None:
-    small, many, large = DataSize(1000, 10**6), DataSize(10**6, 10**6), DataSize(1000, 10**9)
+    small = DataSize(1000, 10**6)
+    many = DataSize(10**6, 10**6)
+    large = DataSize(1000, 10**9)
     for seconds in (write_s, send_s, load_s, sync_s):
         assert seconds(small) < 0.1 < min(seconds(many), seconds(large))
 

@@ -85,7 +85,8 @@ class TestStop:
     @pytest.mark.parametrize("where", ["next", "acting"])
     def test_a_newer_list_that_is_about_to_be_taken_counts_too(self, where: str) -> None:
         """Of {1,2,3} two would do; of {1,2,3,4,5}, which 1 is about to take, they would not."""
-        made, new = healthy(3), members(range(1, 6), version=0x800000001)
+        made = healthy(3)
+        new = members(range(1, 6), version=0x800000001)
         disk = disk_of(1, made.live, new) if where == "next" else disk_of(1, new)
         found = stop(made.having(1, disk=disk), 2)
         assert not found.ok and found.reasons[-1].rule == "R4" and "800000001" in why(found)

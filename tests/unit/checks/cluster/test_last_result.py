@@ -15,7 +15,8 @@ def test_computes_again_unless_both_arguments_are_the_last_ones():
         calls.append(first + second)
         return calls[-1]
 
-    one, two = [1], [2]
+    one = [1]
+    two = [2]
     assert joined(one, two) is joined(one, two)
     assert [joined(one, one), joined(two, one), joined(one, two)] == [[1, 1], [2, 1], [1, 2]]
     assert len(calls) == 4

@@ -63,14 +63,16 @@ def test_the_same_state() -> None:
 
 
 def test_an_election_between_two_surveys_is_noticed() -> None:
-    before, now = healthy(3), healthy(3, zxid=0x800000001)
+    before = healthy(3)
+    now = healthy(3, zxid=0x800000001)
     assert what_changed(before.health(Purpose.CHANGE), now.health(Purpose.CHANGE)) == (
         "the leader is zk3 in epoch 8, and was zk3 in epoch 7"
     )
 
 
 def test_a_voter_that_was_lost_is_noticed() -> None:
-    before, now = healthy(3), healthy(3).down(2)
+    before = healthy(3)
+    now = healthy(3).down(2)
     assert what_changed(before.health(Purpose.CHANGE), now.health(Purpose.CHANGE)) == "no longer in sync: zk2"
 
 

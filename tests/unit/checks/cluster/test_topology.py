@@ -27,13 +27,11 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Identity, LeaderView, Mode, Outcome, ServerFacts, Srvr
 
-MEMBER, JOINER, ROGUE, STRANGER, DOWN = (
-    ServerStanding.MEMBER,
-    ServerStanding.JOINER,
-    ServerStanding.ROGUE,
-    ServerStanding.STRANGER,
-    ServerStanding.DOWN,
-)
+MEMBER = ServerStanding.MEMBER
+JOINER = ServerStanding.JOINER
+ROGUE = ServerStanding.ROGUE
+STRANGER = ServerStanding.STRANGER
+DOWN = ServerStanding.DOWN
 UNREAD = dict.fromkeys(("config", "identity", "ledger"), Outcome.TIMEOUT)
 
 

@@ -77,7 +77,8 @@ def test_a_member_that_had_no_server_before_is_not_blamed_on_this_one():
 
 
 def test_a_list_of_one_port_proves_nothing_about_a_client_of_the_other():
-    kafka, partly = (system("kafka"), state(BOTH)), {"one_port": frozenset({"zk2", "zk3"})}
+    kafka = (system("kafka"), state(BOTH))
+    partly = {"one_port": frozenset({"zk2", "zk3"})}
     unseen = interval(look(ON_ZK3, kafka), look({1: "zk1"}, kafka, **partly))
     assert (find_losses(unseen), undecided_s(unseen)) == ((), 22)
     assert len(find_losses(interval(look(ON_ZK3, kafka, **partly), look({1: "zk1"}, kafka, **partly)))) == 1
@@ -147,13 +148,15 @@ def test_an_inactive_replica_is_strong_evidence():
     [("hbase", {"/backup-masters/m2,16000,1": 1}, "/master"), ("hdfs", {}, "/hadoop-ha/ns/ActiveStandbyElectorLock")],
 )
 def test_a_standby_that_takes_over_does_not_hide_the_lost_leader(preset, standby, lock):
-    before, now = state(standby, {lock: 2}), state(single={lock: 1})
+    before = state(standby, {lock: 2})
+    now = state(single={lock: 1})
     [loss] = losses(system(preset), before, now, ON_ZK3, {1: "zk1"}, expired=1)
     assert loss.stops and loss.what == f"{preset}: the former leader ({lock}) is not registered"
 
 
 def test_a_standby_does_not_hide_the_lost_leader_without_lists_of_sessions():
-    hdfs, lock = system("hdfs"), "/hadoop-ha/ns/ActiveStandbyElectorLock"
+    hdfs = system("hdfs")
+    lock = "/hadoop-ha/ns/ActiveStandbyElectorLock"
     before = look({}, (hdfs, state(single={lock: 2})), **NO_CONS)
     now = look({}, (hdfs, state(single={lock: 1})), expired=1, **NO_CONS)
     assert [loss.stops for loss in find_losses(interval(before, now))] == [True]
@@ -161,7 +164,8 @@ def test_a_standby_does_not_hide_the_lost_leader_without_lists_of_sessions():
 
 def test_a_former_leader_that_is_a_standby_now_is_not_lost():
     lock = "/hadoop-ha/ns/ActiveStandbyElectorLock"
-    before, now = state(single={lock: 2}), state(single={lock: 1})
+    before = state(single={lock: 2})
+    now = state(single={lock: 1})
     assert losses(system("hdfs"), before, now, ON_ZK3, {1: "zk1", 9: "zk2"}, expired=1, hosts={9: "10.0.0.2"}) == ()
 
 

@@ -21,8 +21,11 @@ from zkprov.checks.gates import data_consistency
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.survey.facts import Identity, Outcome, ZabState
 
-PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE
+PASS = Verdict.PASS
+FAIL = Verdict.FAIL
+UNKNOWN = Verdict.UNKNOWN
+LOOK = Purpose.LOOK
+CHANGE = Purpose.CHANGE
 CLIENT_PORT_ONLY = ("srvr", "config", "identity", "ledger")
 SESSIONS_ONLY = ("config", "identity", "ledger")
 
@@ -65,7 +68,8 @@ class TestSynced:
 
     def test_a_follower_that_is_late_but_moves_is_in_sync(self) -> None:
         """On a busy machine it has not applied yet what the leader had a second ago."""
-        before, now = healthy(3).reading(2, zxid=ZXID - 9), healthy(3, zxid=ZXID + 50).reading(2, zxid=ZXID - 2)
+        before = healthy(3).reading(2, zxid=ZXID - 9)
+        now = healthy(3, zxid=ZXID + 50).reading(2, zxid=ZXID - 2)
         earlier = msgspec.structs.replace(before.survey, began=now.survey.began - 1.5)
         assert of(data_consistency.synced, now, earlier=earlier).verdict is PASS
 

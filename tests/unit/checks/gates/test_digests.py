@@ -16,7 +16,9 @@ from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.survey.facts import IN_WORDS, MISMATCHES, Digests, Outcome
 
 EQUAL = Digests({ZXID - 33: 0xD16E57})
-FIRST, SECOND, THIRD = ZXID - 161, ZXID - 33, ZXID + 95
+FIRST = ZXID - 161
+SECOND = ZXID - 33
+THIRD = ZXID + 95
 RIGHT = {FIRST: 11, SECOND: 12, THIRD: 13}
 
 
@@ -142,7 +144,8 @@ class TestWithoutAdminServer:
     )
     def test_a_steady_count_proves_nothing_if_the_leader_may_send_none(self, leader_disk):
         made = self.steady_count(leader_disk)
-        change, look = of(digests_equal, made, CHANGE), of(digests_equal, made, LOOK)
+        change = of(digests_equal, made, CHANGE)
+        look = of(digests_equal, made, LOOK)
         assert (change.verdict, change.stops) == (UNKNOWN, True)
         assert (look.verdict, look.stops) == (UNKNOWN, False)
         assert "the leader may send no digests" in told(look)

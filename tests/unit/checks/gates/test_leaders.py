@@ -26,8 +26,11 @@ from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Conf, Identity, LeaderView, Mode, Outcome, Srvr
 
-PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-LOOK, CHANGE = Purpose.LOOK, Purpose.CHANGE
+PASS = Verdict.PASS
+FAIL = Verdict.FAIL
+UNKNOWN = Verdict.UNKNOWN
+LOOK = Purpose.LOOK
+CHANGE = Purpose.CHANGE
 CLIENT_PORT_ONLY = ("srvr", "config", "identity")
 SESSIONS_ONLY = ("config", "identity", "ledger")
 
@@ -247,7 +250,8 @@ class TestDeposed:
 
     def test_seen_to_serve_a_write(self) -> None:
         """It said to lead beside the other one before, and its zxid grew since then: a quorum acknowledged."""
-        before, now = woken().down(1), woken().down(1).reading(3, zxid=ZXID + 5).reading(2, zxid=0x800000007)
+        before = woken().down(1)
+        now = woken().down(1).reading(3, zxid=ZXID + 5).reading(2, zxid=0x800000007)
         assert gate(before, LOOK).verdict is UNKNOWN
         assert gate(now, LOOK, earlier=before).unsafe
         assert gate(now.reading(3, zxid=ZXID), LOOK, earlier=before).verdict is UNKNOWN

@@ -284,8 +284,10 @@ def test_an_earlier_joiner_is_not_taken_for_another_disk_with_its_id() -> None:
 
 def test_a_voter_that_nobody_looked_at_is_the_joiner_only_where_its_list_means_the_same_place() -> None:
     """A list on zk9 names a voter 5. Is it the joiner's own address, then it is the joiner; else there are two with that id."""
-    made, joiner = healthy(4).spare("zk5", "zk6", "zk9"), server(5)
-    five, observer = made.live.with_server(joiner), server(6, Role.OBSERVER)
+    made = healthy(4).spare("zk5", "zk6", "zk9")
+    joiner = server(5)
+    five = made.live.with_server(joiner)
+    observer = server(6, Role.OBSERVER)
     for host, servers in (("10.0.0.5", 7), ("10.0.0.77", 8)):
         named = members((1, 2, 3, 4), version=VERSION - 5).with_server(server(5, host=host))
         seen = made.having("zk9", disk=disk_of(9, named, active=False))
@@ -306,7 +308,8 @@ def test_a_server_of_the_step_is_found_again_by_its_place() -> None:
 
 
 def test_a_crash_counts_every_stage_on_every_server() -> None:
-    before, after = members((1, 2, 3)), members((1, 2, 3, 4), version=VERSION + 1)
+    before = members((1, 2, 3))
+    after = members((1, 2, 3, 4), version=VERSION + 1)
     three = tuple(ServerUnderProof(f"zk{i}", i, (ObservedConfig(before, "x"),)) for i in (1, 2, 3))
     crashed = state_within_step((*three, ServerUnderProof("zk9", 9)), before, after)
     assert [len(s.lists) for s in crashed] == [3, 3, 3, 0]

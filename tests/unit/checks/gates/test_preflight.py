@@ -122,7 +122,8 @@ class TestTheProgram:
             server = held.enter_context(socket.create_server(("127.0.0.1", 0)))
             closed = held.enter_context(socket.socket())
             closed.bind(("127.0.0.1", 0))
-            at, none = server.getsockname()[1], closed.getsockname()[1]
+            at = server.getsockname()[1]
+            none = closed.getsockname()[1]
             # who takes nobody from a full queue answers as little as a packet filter does
             silent = held.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0))
             lost = silent.getsockname()[1]

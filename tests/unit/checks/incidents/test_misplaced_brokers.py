@@ -15,7 +15,8 @@ from zkprov.model.survey.facts import ClientSession, Outcome, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, MovedBrokers
 
 KAFKA = Dependent("kafka", PRESETS["kafka"], "/kafka", watch=Watch.DETECTED)
-OLD, NEW = ("zk1",), ("zk4", "zk5")
+OLD = ("zk1",)
+NEW = ("zk4", "zk5")
 
 
 def registered(**sessions: int) -> DependentState:

@@ -136,7 +136,8 @@ class FakeWorld:
 
     def __init__(self, *made: FakeSurvey, opens: bool | None = True) -> None:
         self._surveys = [m.survey for m in made]
-        self.opens, self.asked = opens, 0
+        self.opens = opens
+        self.asked = 0
         self.clock = SteppedClock()
 
     def survey(self, **_: object) -> Survey:

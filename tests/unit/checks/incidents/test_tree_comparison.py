@@ -17,7 +17,8 @@ from zkprov.model.survey.znode_stats import Compared, Difference, Reading, Scope
 from zkprov.reports.documents import status_document
 from zkprov.reports.monitoring import nagios
 
-A, B = Znode(1, 1, 0, 3, 0), Znode(1, 2, 1, 3, 0)
+A = Znode(1, 1, 0, 3, 0)
+B = Znode(1, 2, 1, 3, 0)
 Versions = dict[str, int]
 """A tree: path → the version of its znode."""
 

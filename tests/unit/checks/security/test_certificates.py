@@ -208,7 +208,8 @@ def test_members_that_trust_each_other_by_their_own_certificates(hosts: Hosts) -
         trusted: list[str] = []
         for i in (1, 2, 3):
             alone(i, by[i - 1], "")
-        made, trusts = healthy(3), "".join(trusted)
+        made = healthy(3)
+        trusts = "".join(trusted)
         for i in (1, 2, 3):
             (hosts.folder / f"zk{i}" / "trust.pem").write_text(trusts)
             place = str(hosts.folder / f"zk{i}")
@@ -224,7 +225,8 @@ def test_members_that_trust_each_other_by_their_own_certificates(hosts: Hosts) -
 
 
 def test_stores_that_are_not_pem_are_told_and_stop_nothing(hosts: Hosts) -> None:
-    made, settings = hosts.three(), hosts.settings(2)
+    made = hosts.three()
+    settings = hosts.settings(2)
     for name in ("keys.pem", "trust.pem"):
         (hosts.folder / "zk2" / name).write_bytes(b"\xfe\xed\xfe\xed" + b"\0" * 400)
     result = gate(hosts.member(made, 2, settings))
@@ -239,7 +241,8 @@ def test_an_encrypted_key_is_told_and_stops_nothing(hosts: Hosts) -> None:
 
 
 def test_a_store_that_cannot_be_read_is_unknown(hosts: Hosts) -> None:
-    made, settings = hosts.three(), hosts.settings(2)
+    made = hosts.three()
+    settings = hosts.settings(2)
     (hosts.folder / "zk2" / "keys.pem").unlink()
     (hosts.folder / "zk2" / "keys.pem").mkdir()
     made = hosts.member(made, 2, settings)
@@ -251,7 +254,8 @@ def test_a_store_that_cannot_be_read_is_unknown(hosts: Hosts) -> None:
 
 
 def test_a_store_that_is_not_there_fails(hosts: Hosts) -> None:
-    made, settings = hosts.three(), hosts.settings(2)
+    made = hosts.three()
+    settings = hosts.settings(2)
     (hosts.folder / "zk2" / "trust.pem").unlink()
     assert gate(hosts.member(made, 2, settings)).summary == f"zk2: {hosts.folder}/zk2/trust.pem does not exist"
 

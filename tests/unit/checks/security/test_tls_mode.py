@@ -20,7 +20,8 @@ __all__ = ["hosts"]
 @pytest.mark.parametrize("posture", [TlsMode.QUORUM, TlsMode.TLS])
 def test_tls_on_one_side_only(hosts: Hosts, posture: TlsMode) -> None:
     """The joiner plain and the members not, and the other way round; one member of three; clients' TLS alone."""
-    plain, tls = healthy(3), hosts.three()
+    plain = healthy(3)
+    tls = hosts.three()
     to_plain = hosts.joiner(plain, posture=posture)
     assert to_plain.stops and to_plain.evidence[0].server == "zk4"
     assert to_plain.summary.startswith(
@@ -90,7 +91,8 @@ def test_postures_are_settings() -> None:
 )
 def test_who_gets_in_is_one_thing_everywhere(hosts: Hosts, setting: str, value: str, said: str, variable: str) -> None:
     """A joiner that differs is refused, whichever side is the stricter; a member that does is told, and stops nothing."""
-    odd, plain = {setting: value}, hosts.three()
+    odd = {setting: value}
+    plain = hosts.three()
     joined = hosts.joiner(plain, more=odd)
     assert joined.stops and [e.server for e in joined.evidence] == ["zk4"]
     assert f"zk4: {setting} {said} zk1, zk2, zk3" in joined.summary and variable in joined.remedy

@@ -79,7 +79,8 @@ def test_whatever_is_wrong_there_nothing_is_offered(tmp_path: Path, text: str) -
 
 
 def test_no_program_is_run_for_it(tmp_path: Path) -> None:
-    script, proof = tmp_path / "hosts", tmp_path / "ran"
+    script = tmp_path / "hosts"
+    proof = tmp_path / "ran"
     script.write_text(f"#!/bin/sh\ntouch {proof}\necho '{{}}'\n")
     script.chmod(0o755)
     assert completed(f"zkprov -i {script} remove-node z") == []

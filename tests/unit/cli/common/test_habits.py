@@ -27,7 +27,9 @@ def every_option() -> Iterator[tuple[str, click.Option]]:
 
 def parsed(line: str) -> dict:
     """The values that the command would get."""
-    command, context, words = zkprov, click.Context(zkprov), line.split()
+    command = zkprov
+    context = click.Context(zkprov)
+    words = line.split()
     while isinstance(command, click.Group):
         name, command, words = command.resolve_command(context, words)
     return command.make_context(name, words, parent=context).params

@@ -48,7 +48,8 @@ def parse(line: str) -> tuple[str, ...]:
             break
         name, below, words = command.resolve_command(ctx, words)
         assert name and below
-        command, path = below, (*path, name)
+        command = below
+        path = (*path, name)
         ctx = command.make_context(name, list(words), parent=ctx)
     return path
 

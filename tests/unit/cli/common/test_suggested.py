@@ -149,7 +149,8 @@ def test_heal_with_plan_is_a_preview(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def typed_context(line: str) -> click.Context:
-    ctx, words = click.Context(zkprov, info_name="zkprov"), line.split()
+    ctx = click.Context(zkprov, info_name="zkprov")
+    words = line.split()
     while isinstance(ctx.command, click.Group):
         name, command, words = ctx.command.resolve_command(ctx, words)
         assert command is not None
@@ -160,7 +161,8 @@ def typed_context(line: str) -> click.Context:
 
 @pytest.mark.parametrize("origin", ["-i", "ZKPROV_INVENTORY", "config.toml"])
 def test_a_missing_inventory_says_where_its_path_is_from(origin: str, tmp_path: Path) -> None:
-    missing, config = str(tmp_path / "missing"), tmp_path / "config.toml"
+    missing = str(tmp_path / "missing")
+    config = tmp_path / "config.toml"
     config.write_text(f'inventory = "{missing}"\n')
     config.chmod(0o600)
     environment = {"ZKPROV_CONFIG": str(config), "ZKPROV_INVENTORY": None if origin == "config.toml" else missing}

@@ -62,7 +62,8 @@ while not os.path.exists(ARGUMENTS["go"]):
     time.sleep(0.01)
 print(1)
 """
-    ready, go = threading.Event(), tmp_path / "go"
+    ready = threading.Event()
+    go = tmp_path / "go"
     with ThreadPoolExecutor(1) as beside:
         said = beside.submit(connections.run, keys.host(sshds()), program, {"go": str(go)}, timeout_s=60, ready=ready)
         assert ready.wait(60) and not said.done()
@@ -205,7 +206,8 @@ def test_a_late_answer(connections: Connections, keys: Keys, sshds: Make) -> Non
 
 def test_who_is_answered_is_not_disturbed_by_who_is_not(connections: Connections, keys: Keys, sshds: Make) -> None:
     """The connection that a late answer makes doubtful carries another question to its end."""
-    reached, go = threading.Event(), threading.Event()
+    reached = threading.Event()
+    go = threading.Event()
 
     def behave(channel: paramiko.Channel, command: str) -> None:
         reached.set()
@@ -368,7 +370,8 @@ def test_closed_connections_ask_nothing(keys: Keys, sshds: Make) -> None:
 
 
 def test_closing_ends_what_is_asked(keys: Keys, sshds: Make) -> None:
-    reached, ended = threading.Event(), threading.Event()
+    reached = threading.Event()
+    ended = threading.Event()
 
     def wait(channel: paramiko.Channel, command: str) -> None:
         reached.set()

@@ -25,7 +25,8 @@ class Sudo:
     """Behaves like an sshd with sudo. `password`: None if it needs none. `tried`: each line that it took for a password."""
 
     def __init__(self, password: str | None = RIGHT, allows: bool = True) -> None:
-        self.password, self.allows = password, allows
+        self.password = password
+        self.allows = allows
         self.tried: list[str] = []
 
     def __call__(self, channel: paramiko.Channel, command: str) -> None:

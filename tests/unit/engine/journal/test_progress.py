@@ -34,7 +34,8 @@ def report_for(meter: ProgressMeter, clock: ManualClock, phase: str, seconds: in
 
 
 def test_emits_once_a_second_and_a_new_phase_at_once() -> None:
-    clock, emitted = ManualClock(), list[Event]()
+    clock = ManualClock()
+    emitted = list[Event]()
     meter = ProgressMeter(Events("4f1c00", clock.now, [emitted.append]), clock, "zk4", limit_s=300)
     report_for(meter, clock, "starting", 3)
     clock.seconds -= 0.5
@@ -52,7 +53,8 @@ def test_emits_once_a_second_and_a_new_phase_at_once() -> None:
 
 
 def test_alternating_phases_do_not_defeat_the_throttle() -> None:
-    clock, emitted = ManualClock(), list[Event]()
+    clock = ManualClock()
+    emitted = list[Event]()
     meter = ProgressMeter(Events("4f1c00", clock.now, [emitted.append]), clock)
     for _ in range(50):
         meter.report("starting")
@@ -73,7 +75,8 @@ def test_journal_keeps_each_phase_and_one_event_a_minute(tmp_path: Path) -> None
 
 
 def test_reports_do_not_list_progress() -> None:
-    clock, reader = ManualClock(), Reader()
+    clock = ManualClock()
+    reader = Reader()
     events = Events("4f1c00", clock.now, [reader.take])
     events.emit("run.begun", titles=["add zk4"])
     report_for(ProgressMeter(events, clock, "zk4"), clock, "starting", 3)

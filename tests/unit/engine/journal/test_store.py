@@ -304,7 +304,8 @@ class TestMeasured:
 )
 def test_only_one_thread_at_a_time_uses_the_connection(path: Path, monkeypatch: pytest.MonkeyPatch, use) -> None:
     """On Python 3.14, two threads can otherwise get each other's rows."""
-    journal, execute = begun(path, "a"), journal_file._Connection.execute
+    journal = begun(path, "a")
+    execute = journal_file._Connection.execute
     other = threading.Thread(target=journal.documents, args=("notification",))
     had_to_wait = []
 

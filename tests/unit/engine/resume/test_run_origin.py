@@ -41,7 +41,8 @@ class GivenLedger:
     """A ledger with this run. The simulation does not check ACLs, so its protection is given too."""
 
     def __init__(self, run: RunDocument, *, protected: bool = False) -> None:
-        self._run, self._protected = run, protected
+        self._run = run
+        self._protected = protected
 
     def read_run(self) -> RunDocument:
         return self._run

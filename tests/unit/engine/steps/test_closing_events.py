@@ -37,7 +37,8 @@ class Time:
 
 def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None) -> tuple[Canary, Time]:
     """A canary whose writes took so long, begun a second apart; None: it failed, after a second."""
-    time, left = Time(monkeypatch), list(took_s)
+    time = Time(monkeypatch)
+    left = list(took_s)
     canary = Canary(lambda: None, [])  # type: ignore[arg-type, return-value]
 
     def write(_: object) -> None:

@@ -82,7 +82,8 @@ def test_a_changed_record_does_not_count(tmp_path: Path) -> None:
 
 
 def test_a_full_disk_leaves_whole_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    file, room = DeadLetterFile(tmp_path, ORIGIN, "0a"), 30
+    file = DeadLetterFile(tmp_path, ORIGIN, "0a")
+    room = 30
     file.append(write(3))
     real = os.write
 

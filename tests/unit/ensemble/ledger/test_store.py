@@ -104,7 +104,8 @@ def ledger(tree: Tree, stop: threading.Event | None = None) -> Ledger:
 
 
 def test_before_3_5_there_is_no_list_to_read_and_it_is_the_one_that_was_seen() -> None:
-    tree, live = Tree(), plan().base
+    tree = Tree()
+    live = plan().base
     fixed = Ledger(tree, False, fixed=live)  # type: ignore[arg-type]
     assert fixed.live() == live
     with pytest.raises(NotHealthyError):
@@ -170,7 +171,8 @@ def test_a_run_that_was_taken_over_is_told_and_changes_nothing(fate: str, begun:
 def test_two_that_saw_the_same_run_do_not_both_get_it() -> None:
     tree = Tree()
     ledger(tree).claim(document(state=State.STOPPED))
-    one, other = ledger(tree), ledger(tree)
+    one = ledger(tree)
+    other = ledger(tree)
     assert one.read_run() == other.read_run()
     one.claim(document(attempt=1))
     with pytest.raises(BusyError):
@@ -215,7 +217,8 @@ def test_no_text_of_another_client_reaches_a_terminal_as_it_is() -> None:
     tree = Tree()
     tree.nodes["/zkprov/paused"] = (b"\x1b[2J" + b"x" * 100_000, 0)
     tree.nodes[RUN] = (msgspec.json.encode(document(who="ann\x1b]0;\n")), 0)
-    reason, run = ledger(tree).paused(), ledger(tree).read_run()
+    reason = ledger(tree).paused()
+    run = ledger(tree).read_run()
     assert reason is not None and reason.startswith("?[2J") and len(reason) < 1000
     assert run is not None and run.who == "ann?]0; "
 

@@ -99,7 +99,8 @@ def test_a_server_whose_configuration_has_another_name_is_no_server_without_one(
 
 
 def test_reads_the_run_in_the_fence(machine: dict[str, Any], tmp_path: Path) -> None:
-    fenced, free = host(tmp_path, 1, 2888), host(tmp_path, 2, 2890)
+    fenced = host(tmp_path, 1, 2888)
+    free = host(tmp_path, 2, 2890)
     LocalHost(fenced).fence("4f1c00", 2)
     look = LocalDisks([fenced, free]).of_look()
     disks = [look.read(one).value for one in (fenced, free)]

@@ -65,7 +65,8 @@ def test_a_password_that_others_can_read_is_not_used(ensemble, tmp_path) -> None
 def test_a_run_stops_before_it_strands_a_broker(ensemble, stubs: Stubs, is_known: bool) -> None:  # noqa: F811
     """The run waits only for a broker that cannot be asked, because that one may be restarting."""
     at = [str(stubs.listen(broker(own=own, leaders=(1,), connect="10.0.0.2,10.0.0.3/kafka"))) for own in (1, 2)]
-    parts, plan = Parts(), removing(2)
+    parts = Parts()
+    plan = removing(2)
     parts.runner.ensemble = ensemble(brokers=at if is_known else ["7"])
     parts.runner.begin(plan, 1, 0)
     removal = next(step for step in plan.steps if step.kind is StepKind.REMOVE)
@@ -79,7 +80,9 @@ def test_a_run_stops_before_it_strands_a_broker(ensemble, stubs: Stubs, is_known
 def test_ok_to_remove_and_check_ask_the_brokers(ensemble, stubs: Stubs) -> None:  # noqa: F811
     at = stubs.listen(broker(connect="10.0.0.2,10.0.0.3/kafka"))
     health = healthy(5).health()
-    asking, silent, unnamed = ensemble(brokers=[str(at)]), ensemble(brokers=["127.0.0.1:1"]), ensemble()
+    asking = ensemble(brokers=[str(at)])
+    silent = ensemble(brokers=["127.0.0.1:1"])
+    unnamed = ensemble()
     for given, removed in ((asking, "zk2"), (silent, "zk1")):
         refused = check_removal(given, health, ok_to_remove(health, [removed]))
         assert [reason.rule for reason in refused.reasons] == ["R13"]

@@ -20,7 +20,9 @@ class Leader:
     """A client, its reply and the clock in one. It answers each reconfig after `takes_s`, with `error` if there is one."""
 
     def __init__(self, error=None, *, takes_s=0.0, write_error=exceptions.BadVersionError):
-        self._error, self._takes_s, self._write_error = error, takes_s, write_error
+        self._error = error
+        self._takes_s = takes_s
+        self._write_error = write_error
         self.waited_s = 0.0
         self.requests = []
         self.writes = []
@@ -93,7 +95,8 @@ def test_without_an_answer_the_outcome_is_unknown_and_the_request_is_not_repeate
 
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_signal_ends_the_wait_for_the_answer(change):
-    leader, stop = Leader(takes_s=60), threading.Event()
+    leader = Leader(takes_s=60)
+    stop = threading.Event()
     stop.set()
     assert CHANGES[change](leader, clock=leader, stop=stop).answer is Answer.UNKNOWN
     assert leader.waited_s == 0
@@ -149,7 +152,8 @@ def test_a_complete_configuration_changes_exactly_the_named_server(after, why):
 
 @pytest.mark.parametrize("has_client_part", [True, False])
 def test_the_test_of_rights_can_change_nothing(has_client_part):
-    leader, member = Leader(exceptions.BadVersionError(), takes_s=1), server(1, client=has_client_part)
+    leader = Leader(exceptions.BadVersionError(), takes_s=1)
+    member = server(1, client=has_client_part)
     assert reconfig.why_no_reconfig(leader, member, leader) == ""
     ways = (member.line, None, None) if has_client_part else (None, None, member.line)
     assert leader.requests == [(*ways, reconfig.NEVER_A_VERSION)]

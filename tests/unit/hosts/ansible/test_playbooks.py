@@ -356,11 +356,10 @@ def test_without_a_folder_of_their_own_there_are_no_hooks(inventory: Path, tmp_p
 
 def test_plays_on_several_hosts_at_once(folder: Path, tmp_path: Path) -> None:
     """Each waits for all of the others, so that none would end if they came one after another; and all write into one folder of records."""
-    names, here = (
-        [f"zk{i}" for i in range(1, 5)],
-        f"ansible_connection=local ansible_python_interpreter={sys.executable}",
-    )
-    inventory, met = tmp_path / "four.ini", tmp_path / "met"
+    names = [f"zk{i}" for i in range(1, 5)]
+    here = f"ansible_connection=local ansible_python_interpreter={sys.executable}"
+    inventory = tmp_path / "four.ini"
+    met = tmp_path / "met"
     inventory.write_text("[zk]\n" + "".join(f"{name} {here}\n" for name in names))
     met.mkdir()
     everybody = f"touch {met}/$ME; until [ $(ls {met} | wc -l) = {len(names)} ]; do sleep 0.05; done"

@@ -110,7 +110,8 @@ def test_an_authentication_scheme_of_secure_clients_needs_its_class() -> None:
 
 
 def test_which_releases_it_concerns() -> None:
-    since, before = StartProblem("z:1", "x", Release(3, 7, 0)), StartProblem("z:1", "x", before=Release(3, 9, 0))
+    since = StartProblem("z:1", "x", Release(3, 7, 0))
+    before = StartProblem("z:1", "x", before=Release(3, 9, 0))
     told = [(x.stops(Release(3, 6, 4)), x.stops(Release(3, 7, 2)), x.stops(Release(3, 9, 5))) for x in (since, before)]
     assert told == [(False, True, True), (True, True, False)]
     assert not since.stops(None)

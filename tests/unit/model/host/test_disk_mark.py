@@ -98,7 +98,8 @@ class TestMark:
         for folder in (*folders, Path(local.host.data_dir)):
             for name in (COPY, NOTE):
                 (folder / name).unlink(missing_ok=True)
-        whole, left = local_module.write_file, [writes]
+        whole = local_module.write_file
+        left = [writes]
 
         def write(path: str, content: bytes) -> None:
             if not left[0]:

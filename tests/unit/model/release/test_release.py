@@ -199,7 +199,8 @@ def test_what_to_mind_on_the_way() -> None:
 
 
 def test_what_a_release_can_do() -> None:
-    old, new = Release.parse("3.5.10"), Release.parse("3.6.0")
+    old = Release.parse("3.5.10")
+    new = Release.parse("3.6.0")
     for feature in ("has_autocreate", "has_digests", "has_multi_address"):
         assert not getattr(old, feature)
         assert getattr(new, feature)

@@ -43,7 +43,8 @@ def test_of_nothing(tmp_path: Path, data: bytes) -> None:
 
 
 def test_names_epochs_and_times(tmp_path: Path) -> None:
-    data, logs = tmp_path / "data", tmp_path / "logs"
+    data = tmp_path / "data"
+    logs = tmp_path / "logs"
     for folder in (data, logs):
         folder.mkdir()
     (data / "acceptedEpoch").write_text("9\n")

@@ -139,7 +139,8 @@ def test_damage_is_told_with_its_line(tmp_path: Path, content: str, damage: str)
 
 
 def test_a_java_key_store_is_not_looked_into(tmp_path: Path) -> None:
-    jks, p12 = b"\xfe\xed\xfe\xed\0\0\0\2" + os.urandom(900), b"\x30\x82\x0a\x5f\x02\x01\x03" + os.urandom(900)
+    jks = b"\xfe\xed\xfe\xed\0\0\0\2" + os.urandom(900)
+    p12 = b"\x30\x82\x0a\x5f\x02\x01\x03" + os.urandom(900)
     keys, trust = read(tmp_path, jks, trust=p12)
     assert (keys.form, keys.chain, keys.damage, keys.matches) == (KeyForm.NOT_PEM, (), "", None)
     assert (trust.pem_file, trust.certificates, trust.damage) == (False, (), "")

@@ -64,7 +64,8 @@ def test_what_the_inventory_or_the_host_decides(
 
 
 def test_what_must_be_equal() -> None:
-    members, running = [MEMBER, MEMBER], (Jvm(FLAGS), Jvm(FLAGS))
+    members = [MEMBER, MEMBER]
+    running = (Jvm(FLAGS), Jvm(FLAGS))
     entry = over_ssh(settings={"tickTime": "2000"}, jvm_flags=("-Djute.maxbuffer=9",))
     assert list(unequal(entry, FILES, members, running, BIG)) == [
         "tickTime must be the same on all servers, but zk4 will have 2000 (members: 1000): correct zkprov_settings",

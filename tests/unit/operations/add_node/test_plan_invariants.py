@@ -307,7 +307,8 @@ class TestSeason:
 
 class TestEntry:
     def test_ids(self) -> None:
-        live, listed = members((1, 2, 3)), inventory(4, zk4=host(4, id=4))
+        live = members((1, 2, 3))
+        listed = inventory(4, zk4=host(4, id=4))
         ledger = LedgerEntries("6f1d", {i: LedgerMember(0) for i in (1, 2, 3, 6)})
         assert free_id(live, None, inventory(4), set()) == 4
         assert free_id(live, None, listed, set()) == 5

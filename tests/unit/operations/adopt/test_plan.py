@@ -69,7 +69,9 @@ def test_who_is_stuck_goes_first_and_the_leader_stays_last(settle_s: float) -> N
 
 def test_half_way() -> None:
     plan = planned(survey_of(STATIC))
-    flag, first, second = plan.steps[0], plan.steps[1], plan.steps[2]
+    flag = plan.steps[0]
+    first = plan.steps[1]
+    second = plan.steps[2]
     assert plan.stopped_nobody and unfinished_adoption(plan, flag, "zoo.cfg is as it was") == ""
     one = begun(plan, 1)
     assert not one.stopped_nobody

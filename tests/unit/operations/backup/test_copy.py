@@ -35,7 +35,8 @@ class Hosts(dict[str, Any]):
 
     def __init__(self, count: int, *, meet: int = 1, failing: tuple[str, ...] = (), connection: str = "ssh") -> None:
         self.log: list[tuple[str, str]] = []
-        self.failing, self.lock = failing, threading.Lock()
+        self.failing = failing
+        self.lock = threading.Lock()
         self.under_way = self.most = 0
         self.while_copying: Callable[[], object] = partial(threading.Barrier(meet).wait, patient(20))
         for name in (f"zk{i}" for i in range(1, count + 1)):
@@ -89,7 +90,8 @@ def test_of_several_that_fail_the_first_is_told() -> None:
 
 
 def test_stopped_none_is_begun_any_more() -> None:
-    stop, hosts = threading.Event(), Hosts(6)
+    stop = threading.Event()
+    hosts = Hosts(6)
     hosts.while_copying = stop.set
     with pytest.raises(InterruptedRun, match="stopped by a signal"):
         copy(hosts, 1, stop)
@@ -109,7 +111,8 @@ def test_the_thread_that_waits_hears_of_signals() -> None:
     import os
     import signal
 
-    stop, hosts = threading.Event(), Hosts(2)
+    stop = threading.Event()
+    hosts = Hosts(2)
     hosts.while_copying = lambda: stop.wait(patient(20))
     before = signal.signal(signal.SIGUSR1, lambda *_: stop.set())
     try:

@@ -25,7 +25,8 @@ def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Here:
 
 
 def test_reports_bytes_from_none_to_all(world: Here) -> None:
-    host, events = world.host("zk1"), SimpleQueue[Event]()
+    host = world.host("zk1")
+    events = SimpleQueue[Event]()
     with copy_progress.copy_progress([host], NAME, Meters.outside_run(events.put)):
         first, before = (events.get(timeout=patient(20)).evidence for _ in range(2))
         saved = backups.copy(host, NAME, "", data=True)

@@ -43,7 +43,10 @@ class Hangs(LocalHost):
 
     def __init__(self, host: Any, act: str, free: threading.Event, at: Any) -> None:
         super().__init__(host)
-        self.act, self.free, self.at, self.hung = act, free, at, False
+        self.act = act
+        self.free = free
+        self.at = at
+        self.hung = False
 
     def backup(self, act: str, **given: Any) -> Any:
         if act == self.act and not self.hung:
@@ -129,7 +132,8 @@ def test_a_host_that_lets_us_in_and_says_nothing_does_not_hold_the_command_up(tm
 
 
 def test_each_answer_in_order_and_what_nobody_foresaw_is_raised() -> None:
-    stop, problem = threading.Event(), NotHealthyError("no")
+    stop = threading.Event()
+    problem = NotHealthyError("no")
 
     def fails(what: Exception) -> int:
         raise what

@@ -17,7 +17,8 @@ from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
 from zkprov.operations.bootstrap.steps import first_advice
 from zkprov.plan.plan import Refusal
 
-OURS, ALONE = "bootstrap-zk1", members((1,), version=0)
+OURS = "bootstrap-zk1"
+ALONE = members((1,), version=0)
 GROUP = inventory(3, **{f"zk{n}": host(n, release="3.9.5") for n in (1, 2, 3)})
 BARE = FakeSurvey((), ALONE).spare("zk1", "zk2", "zk3")
 

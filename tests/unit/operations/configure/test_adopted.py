@@ -13,10 +13,12 @@ from zkprov.plan.plan import Refusal
 
 
 def drift_without_password(wanted: str) -> Drift:
-    health, listed = healthy(3).health(), host(1, foreign_config_manager=STOPPED)
+    health = healthy(3).health()
+    listed = host(1, foreign_config_manager=STOPPED)
     assert health.topology.live is not None
     there = Fact("files", Outcome.OK, Installed({"zoo.cfg": f"tickTime=2000\n{SUPER_DIGEST}=sealed\n"}))
-    member, facts = health.topology.live.get(1), health.topology.member(1)
+    member = health.topology.live.get(1)
+    facts = health.topology.member(1)
     seen = ComparedHost(listed, member, facts, there, WantedFiles({"zoo.cfg": wanted}))
     return configure_plan(health, [seen], hosts=[listed])
 

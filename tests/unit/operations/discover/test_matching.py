@@ -28,7 +28,8 @@ def listening(address: str, *more: HostPort, **changes: Any) -> ServerSetup:
 
 @pytest.mark.parametrize("address", ["127.0.0.2", "10.0.0.99"])
 def test_a_process_on_another_address_is_not_the_member(address: str) -> None:
-    impostor, member = listening(address, pid=7, user="nosudo"), listening("10.0.0.1")
+    impostor = listening(address, pid=7, user="nosudo")
+    member = listening("10.0.0.1")
     assert only_server("zk1", HostSetup((impostor, member), addresses=OWN), LINE, None) == member
     assert only_server("zk1", HostSetup((impostor,), addresses=OWN), LINE, None) is None
 

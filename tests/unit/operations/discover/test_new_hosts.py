@@ -117,7 +117,8 @@ def test_the_archives_are_those_that_adopt_needs(running: list[str], needed: lis
 
 
 def test_a_release_counts_once_its_checksum_is_there(tmp_path: Path) -> None:
-    path, text = tmp_path / "hosts.yml", inventory_text(drafted(three()), "hosts.yml")
+    path = tmp_path / "hosts.yml"
+    text = inventory_text(drafted(three()), "hosts.yml")
     path.write_text(text)
     assert read_inventory(str(path)).hosts[0].source_of("3.9.5") is None
     path.write_text(text.replace('sha512: ""', f"sha512: {'a' * 128}"))

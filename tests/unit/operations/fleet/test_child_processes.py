@@ -189,7 +189,8 @@ def test_those_that_go_on_are_told_to_stop_and_killed_where_they_do_not(
         "print('ready', flush=True); time.sleep(60)"
     )
     monkeypatch.setattr(fleet_change, "GIVE_UP_S", 1.0)
-    stop, ends = threading.Event(), list[EnsembleResult]()
+    stop = threading.Event()
+    ends = list[EnsembleResult]()
     with Fleet(tmp_path, stop) as running:
         options = FleetOptions(parallel=2)
         thread = threading.Thread(

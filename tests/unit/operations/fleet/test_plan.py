@@ -353,7 +353,8 @@ ansible_connection=local
 
 def test_ensembles_that_are_not_there(write, tmp_path: Path) -> None:
     """The way through other zkprovs, without a server: nobody has a plan, so the first is told and the rest is not begun."""
-    journal, junit = tmp_path / "journal.db", tmp_path / "junit.xml"
+    journal = tmp_path / "journal.db"
+    junit = tmp_path / "junit.xml"
     base = ["--journal", str(journal), "-i", write(NOBODY)]
     done = CliRunner().invoke(zkprov, [*base, "check", "--all", "--output", "json"])
     assert done.exit_code == 4

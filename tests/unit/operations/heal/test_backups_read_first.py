@@ -100,14 +100,16 @@ WHY = {"damaged": "is damaged", "gone": "recover-1", "no files for the founder":
 def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, wrong: str
 ) -> None:
-    hosts, two = Hosts(tmp_path, "zk1", "zk2"), members((1, 2))
+    hosts = Hosts(tmp_path, "zk1", "zk2")
+    two = members((1, 2))
     survivors = tuple(Survivor(i, f"zk{i}", two, backups.read_data_extent(hosts[f"zk{i}"])) for i in (1, 2))
     founder: Line = two.servers[0]
     made = Recovery("kafka", two, founder, "zk1", survivors, (), ("zk1", "zk2"), ("zk2",))
     seal = backups.seal
 
     def sealed(host: LocalHost, name: str, about: Any) -> Any:
-        found, place = seal(host, name, about), Path(host.host.backups) / name
+        found = seal(host, name, about)
+        place = Path(host.host.backups) / name
         if wrong == "damaged":
             (place / "data" / "myid").write_text("9")
         if wrong == "gone":

@@ -71,7 +71,8 @@ def test_what_an_earlier_run_knew_is_ours() -> None:
 
 
 def test_a_side_that_was_not_read_is_not_decided_against_by_clients_or_epoch() -> None:
-    a, b = side("A", identity=APP, epoch=9, clients=sessions("zk1", "0x1")), side("B")
+    a = side("A", identity=APP, epoch=9, clients=sessions("zk1", "0x1"))
+    b = side("B")
     assert decided(a, b) == ("A", "history")
     assert decided(a, b, unread={"B"}) == ("", "")
     assert decided(a, side("B", members=members((4, 5), version=7)), unread={"B"}) == ("B", "config")

@@ -155,7 +155,8 @@ def test_folders_of_this_machine_are_noted_in_full(
 
 def test_of_one_side_in_one_command(journal: Journal) -> None:
     """A letter of 4 alone could not have been acknowledged by itself: on how many disks it is, is counted over all of its side."""
-    first, second = a_heal("aaa"), a_heal("bbb")
+    first = a_heal("aaa")
+    second = a_heal("bbb")
     ended(journal, first, State.ABORTED, 2, at=1)
     before = still_lost(world(*lying("aaa", 4)), journal)
     rest = [x for x in split(second).lost[0].servers if x.host != "zk4"]

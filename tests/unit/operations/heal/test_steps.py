@@ -70,7 +70,8 @@ def test_the_sides_of_a_plan_are_known_again_and_others_are_named() -> None:
 
 def test_who_looks_for_a_leader_and_holds_another_history_is_a_side_by_its_disk() -> None:
     """The loop of epochs: the files of 1 to 3 say seven by now, and what they hold is older than what 4 to 7 have."""
-    seven, old = members(range(1, 8), version=0), Identity("/app", 0x100000002, 1_772_323_200_000)
+    seven = members(range(1, 8), version=0)
+    old = Identity("/app", 0x100000002, 1_772_323_200_000)
     young = Identity("/app", 0x100000002, 1_790_000_000_000)
     made = outage(identity=young)
     for i in (1, 2, 3):

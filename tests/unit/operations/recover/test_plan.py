@@ -17,7 +17,8 @@ from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 FIVE = members(range(1, 6))
-FAR, FARTHER = DataExtent(7, 7, 0x700000100, 0, 1_772_323_200_000), DataExtent(7, 7, 0x700000200, 0, 1_772_323_260_000)
+FAR = DataExtent(7, 7, 0x700000100, 0, 1_772_323_200_000)
+FARTHER = DataExtent(7, 7, 0x700000200, 0, 1_772_323_260_000)
 
 
 def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5, made: FakeSurvey | None = None) -> FakeSurvey:

@@ -34,7 +34,8 @@ def world(host: Host, survey: Survey | None = None, *others: InventoryHost) -> E
 
 class SilentHost:
     def __init__(self, host: InventoryHost) -> None:
-        self.host, self.name = host, host.name
+        self.host = host
+        self.name = host.name
 
     def backup(self, act: str, **given: object) -> None:
         raise UnreachableError("connection refused", outcome="refused", place=self.name)

@@ -60,17 +60,21 @@ def test_each_step_keeps_the_rules(data: st.DataObject) -> None:
     def key(i: int) -> tuple[bool, bool, bool, int]:
         return (i in voters, i not in down, i == leader, i)
 
-    now, up, allowed = set(voters), voters - down, True
+    now = set(voters)
+    up = voters - down
+    allowed = True
     for gone in sorted(leaving, key=key):
         if gone in observers:
             continue
-        after, rest = now - {gone}, up - {gone}
+        after = now - {gone}
+        rest = up - {gone}
         least = may_fail(now, up) if gone in down else min(may_fail(now, up), 1)
         allowed = bool(after) and majority(after, rest) and may_fail(after, rest) >= least
         allowed = allowed and not majority(after, young & after)
         if not allowed:
             break
-        now, up = after, rest
+        now = after
+        up = rest
     assert isinstance(plan, Plan) is allowed, plan
     if not isinstance(plan, Plan):
         assert plan.rule in ("R2", "R4") and plan.evidence is not None and plan.next

@@ -14,7 +14,8 @@ from zkprov.plan.plan import Options, Plan
 def test_what_is_left_after_a_replacement_that_failed() -> None:
     """The old server is still a member; only after its removal is there just one to add."""
     made = healthy(3, observers=(7,)).spare("zk4")
-    health, handler = made.health(Purpose.CHANGE), HANDLERS["replace"]
+    health = made.health(Purpose.CHANGE)
+    handler = HANDLERS["replace"]
     voter = plan_replace(health, inventory(), ReplaceRequest(PROVENANCE, Options(), (host(4),), "zk1"))
     watching = Options(role=Role.OBSERVER)
     observer = plan_replace(health, inventory(), ReplaceRequest(PROVENANCE, watching, (host(4),), "zk7"))

@@ -54,7 +54,8 @@ def test_nobody_is_stopped_whom_the_rest_needs(data: st.DataObject) -> None:
     plan = restart(ensemble(members(sorted(voters), sorted(observers)), leader).down(*down, disk=True), *asked)
 
     turns = sorted(asked, key=lambda i: (i not in down, i in voters, i == leader, i))
-    up, allowed = voters - down, True
+    up = voters - down
+    allowed = True
     for turn in turns:
         if turn in voters and turn not in down and not majority(voters, up - {turn}):
             allowed = False

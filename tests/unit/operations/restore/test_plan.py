@@ -25,7 +25,8 @@ from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 
 NAME = "20260301T000000Z-4f1c2a"
-OURS, OTHER = Identity("/zkprov/ensemble", 5, 1000), Identity("/zkprov/ensemble", 5, 9000)
+OURS = Identity("/zkprov/ensemble", 5, 1000)
+OTHER = Identity("/zkprov/ensemble", 5, 9000)
 BACKUP = Backup(NAME, 50_000_000, zxid=0x200000009, ensemble="kafka-zk", host="zk2", release="3.9.5", data=True)
 CONTENT = BackupContent(BACKUP, members=members((1, 2, 3), version=0x100000000), identity=OURS, epoch=2)
 NAMES = [f"zk{n}" for n in range(1, 6)]
@@ -194,14 +195,16 @@ def test_only_a_quorum_of_disks_confirms_the_members() -> None:
 
 
 def test_a_backup_with_a_newer_configuration_than_the_disks_names_the_members() -> None:
-    old, newer = members((1, 2, 3), version=0x100000000), members((3, 4, 5), version=0x500000000)
+    old = members((1, 2, 3), version=0x100000000)
+    newer = members((3, 4, 5), version=0x500000000)
     now = lost(1, wiped=(2, 3, 4, 5)).having(1, disk=disk_of(1, old, active=False))
     made = accepted(planned(now, saved(members=newer), hosts=5, wiped=wiped(2, 3, 4, 5)))
     assert (made.base, made.host, set(made.hosts)) == (newer, "zk3", set(NAMES))
 
 
 def test_a_former_member_that_belongs_to_another_ensemble_is_not_touched() -> None:
-    theirs, of_four = members((4, 8, 9), version=0x100000000), saved(members=members((1, 2, 3, 4), version=1))
+    theirs = members((4, 8, 9), version=0x100000000)
+    of_four = saved(members=members((1, 2, 3, 4), version=1))
     now = healthy(3).also(serving(4, theirs, 9, identity=OTHERS))
     refused(planned(now, of_four, hosts=4), "may belong to another ensemble")
     stopped = now.down(4).having(4, disk=disk_of(4, theirs, active=False))

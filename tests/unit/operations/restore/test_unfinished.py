@@ -34,7 +34,8 @@ def begun_until(stage: str, plan: Recovery = PLAN) -> UnfinishedRecovery:
 def test_an_unrelated_server_does_not_end_it() -> None:
     other = serving(4, members((4, 8, 9)), 9, identity=OTHERS)
     plan = accepted(planned(healthy(3).also(other), ON_FIRST, hosts=4))
-    begun, now = begun_until("moving", plan), EMPTY.also(other)
+    begun = begun_until("moving", plan)
+    now = EMPTY.also(other)
     assert why_outdated(begun, now.health(), {})
     assert not why_outdated(begun, health_without_unrelated(plan, now.survey), {})
 
@@ -70,7 +71,8 @@ def test_is_not_replaced_while_a_server_serves() -> None:
 
 
 def test_stores_no_value_that_may_be_secret() -> None:
-    flags, settings = ("-Djute.maxbuffer=4000000",), {"tickTime": "3000"}
+    flags = ("-Djute.maxbuffer=4000000",)
+    settings = {"tickTime": "3000"}
     completed = host(1, heap="7g", jvm_flags=(*flags, "-Dour.word=s3cr3t"), settings=settings | {"our.word": "s3cr3t"})
     taken = taken_by(completed, host(1))
     assert b"s3cr3t" not in msgspec.json.encode(taken)

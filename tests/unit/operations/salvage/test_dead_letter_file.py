@@ -283,7 +283,8 @@ def test_what_became_of_letters_is_damaged(tmp_path: Path, damage: str) -> None:
 
 
 def test_a_path_without_writes_is_an_error(tmp_path: Path) -> None:
-    file, inventory = made(tmp_path / "stranded", LETTERS), tmp_path / "hosts.yml"
+    file = made(tmp_path / "stranded", LETTERS)
+    inventory = tmp_path / "hosts.yml"
     with DeadLetterFile(file, to_apply=True) as letters:
         letters.record(3, Outcome(Fate.REPLAYED))
         letters.check_matching(["/", "/a/", "/a/*", "/s"])

@@ -21,7 +21,9 @@ from zkprov.storage.data_tree import Znode
 from zkprov.storage.transactions import head_of
 from zkprov.storage.tree_diff import Side, differences
 
-E1, E2, E3 = 1 << 32, 2 << 32, 3 << 32
+E1 = 1 << 32
+E2 = 2 << 32
+E3 = 3 << 32
 ROOT = [zk.node(""), zk.node("/zookeeper"), zk.node("/zookeeper/quota"), zk.node("/zookeeper/config")]
 
 
@@ -293,7 +295,8 @@ def test_what_is_no_servers_data_is_one_clear_error(tmp_path: Path, what: str) -
 
 
 def test_a_kept_side_without_its_logs_is_refused(tmp_path: Path) -> None:
-    lost, kept = zk.disk(tmp_path / "lost", COMMON, nodes=ROOT), zk.disk(tmp_path / "kept", [], nodes=ROOT)
+    lost = zk.disk(tmp_path / "lost", COMMON, nodes=ROOT)
+    kept = zk.disk(tmp_path / "kept", [], nodes=ROOT)
     done = CliRunner().invoke(zkprov, ["salvage", str(lost), "--kept", str(kept), "-o", str(tmp_path / "f")])
     assert isinstance(done.exception, BadInput) and "DATADIR:LOGDIR" in done.exception.remedy
 

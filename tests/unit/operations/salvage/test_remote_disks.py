@@ -59,7 +59,8 @@ def test_what_names_a_host_and_what_a_folder_here(tmp_path: Path, monkeypatch: p
 def test_a_disk_is_copied_whole_for_us_alone_and_read_under_its_own_name(
     server: Server, world: Ensemble, tmp_path: Path
 ) -> None:
-    out, said = tmp_path / "lost", list[str]()
+    out = tmp_path / "lost"
+    said = list[str]()
     server.log("log.100000008", log(0x100000008, padding=5 << 20))
     (server.data / "version-2" / "zkprov-disk").write_text("a mark")
     found = fetch_disks(world, [of(server)], copies_beside(out), said.append)
@@ -163,9 +164,11 @@ def test_what_is_typed_wrong_is_said_before_anything_is_reached(tmp_path: Path) 
 
 def test_the_kept_side_may_be_a_folder_while_the_disks_lie_on_hosts(tmp_path: Path) -> None:
     """The inventory says then where the disks are, `--kept` what they are compared with. This machine stands for the host."""
-    inventory, out = tmp_path / "inventory.yml", tmp_path / "lost"
+    inventory = tmp_path / "inventory.yml"
+    out = tmp_path / "lost"
     inventory.write_text("all: {children: {kafka: {hosts: {zk4: {ansible_connection: local}}}}}\n")
-    lost, kept = tmp_path / "lost-side", tmp_path / "kept"
+    lost = tmp_path / "lost-side"
+    kept = tmp_path / "kept"
     zk.disk(lost, [*COMMON, *LOST], nodes=ROOT)
     zk.disk(kept, [*COMMON, *KEPT], nodes=ROOT)
     done = typed(f"zk4:{lost}", "--kept", str(kept), "-i", str(inventory), "-o", str(out), "--output", "json")

@@ -71,7 +71,8 @@ class FakeClient:
 
     def __init__(self) -> None:
         self.handler = self
-        self.zxid, self.writes = 10, 0
+        self.zxid = 10
+        self.writes = 0
         self.nodes = {"/": Znode(b"", 0, 0, ())}
         self.dies_at: tuple[int, bool] | None = None
         self.dies_by: type[BaseException] = Power
@@ -132,7 +133,9 @@ class FakeClient:
             raise exceptions.BadVersionError
         with self._writing():
             self.zxid += 1
-            node.data, node.mzxid, node.version = data or b"", self.zxid, version + 1
+            node.data = data or b""
+            node.mzxid = self.zxid
+            node.version = version + 1
         return Answer()
 
     def delete_async(self, path: str, version: int) -> Answer:
@@ -157,7 +160,9 @@ def simulated_clock() -> SimulatedClock:
     return Process(World(0)).clock
 
 
-S, T, GONE = KeptZnode(11, 0, 0), KeptZnode(12, 0, 0), KeptZnode(13, 0, 0)
+S = KeptZnode(11, 0, 0)
+T = KeptZnode(12, 0, 0)
+GONE = KeptZnode(13, 0, 0)
 STORY = [
     letter(1, Kind.SET, "/s", b"2", why=Why.CHANGED_THERE, kept=S, last=sum_of(b"3")),
     letter(2, Kind.CREATE, "/n", b"n"),
@@ -255,7 +260,8 @@ def test_an_answer_that_is_lost_is_looked_for_and_nothing_is_written_twice(tmp_p
     apply(whole, made(tmp_path / "whole", STORY))
     for number in range(1, whole.writes + 1):
         client = FakeClient()
-        client.dies_at, client.dies_by = (number, after), exceptions.ConnectionLoss
+        client.dies_at = (number, after)
+        client.dies_by = exceptions.ConnectionLoss
         found = apply(client, made(tmp_path / f"{number}", STORY))
         assert client.state() == whole.state() and client.writes == whole.writes + (not after)
         assert [o.said for o in found.values()].count("it was replayed already") == after

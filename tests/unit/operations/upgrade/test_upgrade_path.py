@@ -28,7 +28,8 @@ def test_ways() -> None:
     st.sets(st.sampled_from((*ALL, "3.4.14", "3.5.3", "3.6.0", "3.7.0", "3.8.4"))),
 )
 def test_one_minor_release_at_a_time_of_those_that_can_be_had(old: str, new: str, known: set[str]) -> None:
-    first, last = Release.parse(old), Release.parse(new)
+    first = Release.parse(old)
+    last = Release.parse(new)
     had = frozenset(Release.parse(r) for r in known)
     found = upgrade_path(first, last, had)
     assert bool(found) is bool(upgrade_path(first, last)), "what can be had takes no way away, and makes none"

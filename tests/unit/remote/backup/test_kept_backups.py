@@ -38,7 +38,8 @@ def test_who_lists_them_while_one_is_made_sees_no_error(
     host: InventoryHost, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     """The moment after a folder was found without its manifest cannot be timed."""
-    local, manifest = LocalHost(host), program.manifest
+    local = LocalHost(host)
+    manifest = program.manifest
     backups.copy(local, NAME, "", data=False)
 
     def just_before(folder: str) -> Any:
@@ -105,7 +106,8 @@ def test_the_newest_are_kept_and_none_goes_before_the_new_one_is_whole(host: Inv
 
 def test_the_last_ones_made_are_kept_whatever_a_clock_said(either: Host) -> None:
     """`backup_keep` is 2."""
-    ahead, back = [f"2030112{n}T000000Z-{n}" for n in (1, 2)], [f"2026112{n}T000000Z-{n}" for n in (3, 2, 1)]
+    ahead = [f"2030112{n}T000000Z-{n}" for n in (1, 2)]
+    back = [f"2026112{n}T000000Z-{n}" for n in (3, 2, 1)]
     for name in ahead:
         made(either, name, data=False)
     made(either, back[0], data=False)
@@ -141,7 +143,8 @@ def test_hosts_alike_that_share_a_folder_keep_their_own(host: InventoryHost, ser
 def test_one_that_was_sealed_while_the_folder_was_waited_for_stays(
     host: InventoryHost, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    local, alone = LocalHost(host), program.locked
+    local = LocalHost(host)
+    alone = program.locked
     backups.copy(local, NAME, "", data=True)
 
     def waits(folder: str) -> Any:

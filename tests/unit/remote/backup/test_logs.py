@@ -21,7 +21,8 @@ __all__ = ["host", "server"]
 def test_of_a_log_that_grows_while_it_is_copied_no_half_transaction_is_taken(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    source, target = tmp_path / "log.1", tmp_path / "copy"
+    source = tmp_path / "log.1"
+    target = tmp_path / "copy"
     source.write_bytes(log(1, 2, 3))
     target.mkdir()
     monkeypatch.setattr(program, "filled", lambda _: len(log(1, 2, padding=0)))

@@ -233,7 +233,8 @@ class TestWhich:
         assert written.find_run("4f1c00").id == "4f1c00"
 
     def test_history_of_one_goes_by_the_same(self, journal: Path) -> None:
-        whole_id, beginning = ran(journal, "history", "4f1c00").output, ran(journal, "history", "4f1").output
+        whole_id = ran(journal, "history", "4f1c00").output
+        beginning = ran(journal, "history", "4f1").output
         assert whole_id == beginning and "step.done" in whole_id
         refused(ran(journal, "history", "4f1", "--limit", "3"), "they filter the list")
 

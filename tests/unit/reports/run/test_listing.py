@@ -39,7 +39,8 @@ def test_it_is_the_same_text_as_of_the_whole_list(count: int, capsys: pytest.Cap
 
 def test_a_resumed_run_has_its_first_start(tmp_path: Path) -> None:
     """As in its report."""
-    path, first = tmp_path / "journal.db", 1_795_903_200.0
+    path = tmp_path / "journal.db"
+    first = 1_795_903_200.0
     with contextlib.closing(Journal(path)) as journal:
         journal.begin(plan("aaa"), "hosts.yml", "you@here", first)
         journal.record(Event(rfc3339(first), "aaa", 0, "run.begun"))
@@ -51,7 +52,8 @@ def test_a_resumed_run_has_its_first_start(tmp_path: Path) -> None:
 def test_the_runs_of_a_removed_lab_have_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A new lab may have its name. The runs of another ensemble with that name stay as they are."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    made, path = plan("aaa"), tmp_path / "journal.db"
+    made = plan("aaa")
+    path = tmp_path / "journal.db"
     folder = tmp_path / "zkprov" / "labs" / made.ensemble
     folder.mkdir(parents=True)
     with contextlib.closing(Journal(path)) as journal:

@@ -16,16 +16,22 @@ from zkprov.system.notify.outbox import Outbox
 from zkprov.system.notify.receiver import Receiver
 from zkprov.system.notify.sender import KEPT_S, MOST, Sender
 
-TO, OTHER = Receiver(("page",)), Receiver(("mail",))
-DOWN, REFUSED = Failure("down", Kind.UNREACHABLE), Failure("refused", Kind.REFUSED)
+TO = Receiver(("page",))
+OTHER = Receiver(("mail",))
+DOWN = Failure("down", Kind.UNREACHABLE)
+REFUSED = Failure("refused", Kind.REFUSED)
 
 
 class Scene:
     """`fails`: returns the failure for a receiver and a body. `tried`, `heard`: the bodies."""
 
     def __init__(self, monkeypatch):
-        self.clock, self.outbox, self.stop = Hand(), Outbox(), threading.Event()
-        self.warned, self.tried, self.heard = [], [], []
+        self.clock = Hand()
+        self.outbox = Outbox()
+        self.stop = threading.Event()
+        self.warned = []
+        self.tried = []
+        self.heard = []
         self.fails = lambda to, body: None
         self.sender = Sender(self.outbox, self.clock, self.warned.append)
         monkeypatch.setattr(policy, "deliver", self.deliver)

@@ -43,7 +43,8 @@ def send(address, summary=SUMMARY):
 
 
 def watched(*surveys):
-    changes, found = Changes(), []
+    changes = Changes()
+    found = []
     for number, survey in enumerate(surveys):
         document = status_document(survey.health())
         notification = changes.seen(document, 100 * number) or changes.seen(document, 100 * number + SHAKY_S)
@@ -125,7 +126,8 @@ def test_a_message_that_one_channel_gets_is_a_partial_delivery(hook):
 
 @pytest.mark.parametrize("address", [SLACK, PAGERDUTY, TEAMS])
 def test_a_failure_names_its_cause_and_no_token(hook, monkeypatch, address):
-    hook.status, hook.headers = 302, {"Location": "/login"}
+    hook.status = 302
+    hook.headers = {"Location": "/login"}
     assert send(address).cause == "HTTP 302 Found"
     assert len(hook.requests) == 1
     monkeypatch.delenv("REQUESTS_CA_BUNDLE")

@@ -39,7 +39,8 @@ def test_the_body_arrives_unchanged(hook, status):
 
 @pytest.mark.parametrize("status", [301, 302, 303, 307, 308])
 def test_a_redirect_is_a_failure_and_is_not_followed(hook, status):
-    hook.status, hook.headers = status, {"Location": "/login?next=secret"}
+    hook.status = status
+    hook.headers = {"Location": "/login?next=secret"}
     assert post(hook.url).cause == f"HTTP {status} redirects to another path; name the final address"
     assert len(hook.requests) == 1
 
@@ -52,7 +53,8 @@ def test_a_redirect_is_a_failure_and_is_not_followed(hook, status):
     ],
 )
 def test_a_redirect_names_only_the_host(hook, location, shown):
-    hook.status, hook.headers = 302, {"Location": location}
+    hook.status = 302
+    hook.headers = {"Location": location}
     assert f"redirects to {shown};" in post(hook.url).cause
 
 
@@ -69,7 +71,8 @@ def test_any_other_status_is_a_failure(hook, status, refused):
 
 @pytest.mark.parametrize(("header", "pause_s"), [("120", 120), ("Wed, 21 Oct 2015 07:28:00 GMT", 0), ("soon", 0)])
 def test_retry_after_is_passed_on(hook, header, pause_s):
-    hook.status, hook.headers = 429, {"Retry-After": header}
+    hook.status = 429
+    hook.headers = {"Retry-After": header}
     failure = post(hook.url)
     assert (failure.cause, failure.pause_s) == ("HTTP 429 Too Many Requests", pause_s)
 
@@ -79,7 +82,8 @@ def test_retry_after_is_passed_on(hook, header, pause_s):
     [("me:secret", "me:secret"), ("m%40e:s%2F%3A%C3%A4%25", "m@e:s/:ä%"), ("me:s@€", "me:s@€"), ("token", "token:")],
 )
 def test_user_and_password_become_basic_authentication(hook, monkeypatch, written, meant):
-    looked_up, real = [], socket.getaddrinfo
+    looked_up = []
+    real = socket.getaddrinfo
     monkeypatch.setattr(socket, "getaddrinfo", lambda host, *more: looked_up.append(host) or real("127.0.0.1", *more))
     assert post(hook.url.replace("//", f"//{written}@")) is None
     assert hook.requests[0].headers["Authorization"] == f"Basic {base64.b64encode(meant.encode()).decode()}"
@@ -169,7 +173,8 @@ def test_an_endless_body_is_not_read(hook, status, delivered):
 
 
 def test_headers_that_trickle_are_cut_off(hook):
-    ended, stop = threading.Event(), threading.Event()
+    ended = threading.Event()
+    stop = threading.Event()
     trickle = without_end(b"HTTP/1.1 200 OK\r\nX: ", b"x", ended)
     hook.answer = lambda out: stop.set() or trickle(out)
     assert deliver(Receiver(webhook=hook.url), MESSAGE, stop).kind is Kind.UNANSWERED

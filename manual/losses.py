@@ -146,9 +146,9 @@ def with_dead_letters(write: Write, letters: Path) -> Write:
     def keeping(record: int) -> None:
         try:
             write(record)
-        except RetryFailedError as wrong:
+        except RetryFailedError as error:
             with lock, letters.open("a") as file:
-                file.write(json.dumps({"record": record, "why": type(wrong).__name__}) + "\n")
+                file.write(json.dumps({"record": record, "why": type(error).__name__}) + "\n")
                 file.flush()
                 os.fsync(file.fileno())
             raise

@@ -84,8 +84,8 @@ class Client:
             return Answer(NoAuthError())
         try:
             return Answer(work(self.tree.nodes[path]))
-        except Exception as wrong:
-            return Answer(wrong)
+        except Exception as error:
+            return Answer(error)
 
     def _expanded(self, acl: Iterable[Any]) -> list[Any]:
         """As ZooKeeper does: `auth` stands for every identity of the session but the super user's."""

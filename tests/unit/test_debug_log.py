@@ -307,9 +307,9 @@ def test_an_unexpected_error_shows_its_traceback_without_secrets(log: Log, monke
     monkeypatch.delenv("ZKPROV_TRACEBACK", raising=False)
     try:
         raise KeyError("x") from ValueError(SECRET)
-    except KeyError as wrong:
-        print_failure(wrong, [])
-        assert exit_code_of(wrong, []) == 1
+    except KeyError as error:
+        print_failure(error, [])
+        assert exit_code_of(error, []) == 1
     assert "\nValueError\n" in log() and "\nKeyError\n" in log()
     assert "Traceback" in log() and __file__ in log() and "again with -v" in log()
     assert SECRET not in log()

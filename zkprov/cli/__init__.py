@@ -157,9 +157,9 @@ class LazyGroup(click.Group):
         """Like any group. The commands in an error's remedy get the options that select the ensemble."""
         try:
             return super().invoke(ctx)
-        except Exception as wrong:
-            if isinstance(remedy := getattr(wrong, "remedy", None), str):
-                wrong.remedy = "\n".join(completed(line) for line in remedy.splitlines())  # type: ignore[attr-defined]
+        except Exception as error:
+            if isinstance(remedy := getattr(error, "remedy", None), str):
+                error.remedy = "\n".join(completed(line) for line in remedy.splitlines())  # type: ignore[attr-defined]
             raise
 
     def list_commands(self, ctx: click.Context) -> list[str]:
@@ -243,9 +243,9 @@ def run_command_line(words: list[str], around: Surroundings) -> int:
     except BrokenPipeError:
         sys.stderr.close()
         return 1
-    except (Exception, KeyboardInterrupt) as wrong:
+    except (Exception, KeyboardInterrupt) as error:
         from zkprov.cli.common.failure import exit_code_of, print_failure
 
-        around.show(wrong, partial(print_failure, wrong, words))
-        return exit_code_of(wrong, words)
+        around.show(error, partial(print_failure, error, words))
+        return exit_code_of(error, words)
     return code if isinstance(code, int) else 0

@@ -53,8 +53,8 @@ class SaslConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no t
                 if challenge is None:
                     break
                 said = exchange.answer(bytes(challenge))
-        except (Refused, AuthFailedError) as wrong:
-            self.refused = f"SASL: {wrong}" if isinstance(wrong, Refused) else str(wrong)
+        except (Refused, AuthFailedError) as error:
+            self.refused = f"SASL: {error}" if isinstance(error, Refused) else str(error)
             self.settled.set()
             raise AuthFailedError(self.refused) from None
         self.settled.set()

@@ -65,9 +65,9 @@ class Child:
                     pass_fds=self._log.descriptors,
                     start_new_session=True,
                 )
-        except OSError as wrong:
-            self._logged.end(wrong)
-            raise BadInput(f"cannot start another zkprov process: {wrong.strerror}", remedy="--parallel 1") from None
+        except OSError as error:
+            self._logged.end(error)
+            raise BadInput(f"cannot start another zkprov process: {error.strerror}", remedy="--parallel 1") from None
 
     @property
     def code(self) -> int | None:

@@ -79,16 +79,16 @@ class Executor(ActiveRun):
             return self.stopped_result(
                 self.current_step, InterruptedRun(problem.problem, place=problem.place, remedy=problem.remedy)
             )
-        except (GateFailed, ZkprovError) as wrong:
+        except (GateFailed, ZkprovError) as error:
             step = self.current_step
             if self.stop.is_set():
                 return self.stopped_result(step, InterruptedRun("stopped by a signal", remedy="zkprov resume"))
             assert step is not None  # noqa: S101 — only a step raises these
-            if isinstance(wrong, GateFailed):
-                failed = self._fail(step, wrong.gate.summary, wrong.gate, code=3 if wrong.gate.unsafe else 4)
-                return self._with_time_limit(failed, wrong)
-            code = wrong.exit_code if isinstance(wrong, BusyError) else 4
-            return self._fail(step, str(wrong), None, remedy_of(wrong), code)
+            if isinstance(error, GateFailed):
+                failed = self._fail(step, error.gate.summary, error.gate, code=3 if error.gate.unsafe else 4)
+                return self._with_time_limit(failed, error)
+            code = error.exit_code if isinstance(error, BusyError) else 4
+            return self._fail(step, str(error), None, remedy_of(error), code)
         except Exception:
             self._try_state(State.STOPPED, self.current_step.number if self.current_step else 1)
             raise

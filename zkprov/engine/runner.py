@@ -289,10 +289,10 @@ class Runner:
                     live = run.handler.give_up(run, step, undone)
                     left = run.unfence(given_up=True)
                     run.end(State.ABORTED, standing.head)
-                except (ZkprovError, GateFailed) as wrong:
-                    remedy = remedy_before(wrong, "zkprov abort", "zkprov resume    continues it instead")
+                except (ZkprovError, GateFailed) as error:
+                    remedy = remedy_before(error, "zkprov abort", "zkprov resume    continues it instead")
                     return emit_run_ended(
-                        run, run.stopped_result(step, InterruptedRun(f"not aborted: {wrong}", remedy=remedy))
+                        run, run.stopped_result(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
                     )
                 return emit_run_ended(
                     run, with_missing_members(run, run.handler.aborted(run, step, live, undone, left))

@@ -130,8 +130,8 @@ def _within(
     def carried_out() -> None:
         try:
             returned.append(work())
-        except BaseException as wrong:  # raised again below
-            raised.append(wrong)
+        except BaseException as error:  # raised again below
+            raised.append(error)
 
     thread = threading.Thread(target=carried_out, daemon=True, name="zkprov-lock")
     thread.start()

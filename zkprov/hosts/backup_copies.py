@@ -56,8 +56,8 @@ class BackupCopy:
         """What its manifest says. Raises `BadInput` if this zkprov cannot read that."""
         try:
             found = msgspec.convert(self._ask("whole"), Backup)
-        except msgspec.ValidationError as wrong:
-            raise BadInput(f"its manifest cannot be read: {wrong}", place=self.folder) from None
+        except msgspec.ValidationError as error:
+            raise BadInput(f"its manifest cannot be read: {error}", place=self.folder) from None
         readable(found.format, self.folder)
         return msgspec.structs.replace(found, name=self.name)
 

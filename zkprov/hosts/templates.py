@@ -115,8 +115,8 @@ def _check(host: InventoryHost) -> None:
     for key, value in host.settings.items():
         try:
             entry(key, value)
-        except ValueError as wrong:
-            raise BadInput(f"zkprov_settings: {wrong}", place=host.name, remedy="Write it in one line.") from None
+        except ValueError as error:
+            raise BadInput(f"zkprov_settings: {error}", place=host.name, remedy="Write it in one line.") from None
         if why := why_not_settable(key, value):
             raise BadInput(f"zkprov_settings: {key} cannot be set ({why})", place=host.name, remedy="Remove it.")
 

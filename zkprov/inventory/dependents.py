@@ -41,8 +41,8 @@ def dependents_of(path: str, variables: Mapping[str, Mapping[str, Any]]) -> tupl
         found = tuple(_dependent(unquoted(system)) for system in (systems if isinstance(systems, list) else [systems]))
         if twice := next((str(d) for n, d in enumerate(found) if str(d) in map(str, found[:n])), ""):
             raise ValueError(f"{twice} is in it twice")
-    except ValueError as wrong:
-        what = f"{VARIABLE}: {problem_with(VARIABLE, variables[name], wrong)}"
+    except ValueError as error:
+        what = f"{VARIABLE}: {problem_with(VARIABLE, variables[name], error)}"
         raise BadInput(what, place=f"{path}: {name}", remedy=EXAMPLE) from None
     return found
 

@@ -173,8 +173,8 @@ def _range_length(first: str, last: str, step: str) -> int:
 def _yaml_fault(file: SourceFile) -> BadInput | None:
     try:
         text = decoded(file.content, str(file.path))
-    except BadInput as wrong:
-        return wrong
+    except BadInput as error:
+        return error
     try:
         for node in nodes_of(text, str(file.path)):
             has_unknown_tag = node.tag.startswith("!") and node.tag not in _YAML_TAGS
@@ -182,8 +182,8 @@ def _yaml_fault(file: SourceFile) -> BadInput | None:
                 start, meaning = ("*", "an alias") if node.is_undefined else ("!", "a tag")
                 what = f"not YAML: a value that starts with {start} is {meaning}, and this one is not defined"
                 return BadInput(what, place=f"{file.path}:{node.line}", remedy="put the value in quotes")
-    except yaml.MarkedYAMLError as wrong:
-        return _syntax_error(file, text, wrong)
+    except yaml.MarkedYAMLError as error:
+        return _syntax_error(file, text, error)
     except yaml.reader.ReaderError:
         control = re.search(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f]", text)
         line = text.count("\n", 0, control.start() if control else 0) + 1

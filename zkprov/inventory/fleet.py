@@ -138,8 +138,8 @@ def hosts_matched(found: Listing, pattern: str) -> frozenset[str]:
         parts = [part for part in known._subset or () if part]
         nothing = [part for part in parts if not known.get_hosts(part.lstrip("!&") or " ", ignore_limits=True)]
         matched = known.list_hosts("all") if parts else []
-    except (AnsibleError, OSError, ValueError) as wrong:
-        raise BadInput(f"{pattern!r}: {wrong}"[:300], place="--limit", remedy=remedy) from None
+    except (AnsibleError, OSError, ValueError) as error:
+        raise BadInput(f"{pattern!r}: {error}"[:300], place="--limit", remedy=remedy) from None
     if nothing or not parts:
         what = f"{nothing[0]!r} matches no group and no host" if nothing else "the pattern is empty"
         raise BadInput(what, place="--limit", remedy=remedy)

@@ -34,8 +34,8 @@ def sasl_of_options(user: str, password_file: str) -> Sasl:
     """
     try:
         name = str(READERS["sasl_user"](user))
-    except ValueError as wrong:
-        raise BadInput(str(wrong), place="--sasl-user", remedy=REMEDIES["sasl_user"]) from None
+    except ValueError as error:
+        raise BadInput(str(error), place="--sasl-user", remedy=REMEDIES["sasl_user"]) from None
     if given := os.environ.get(SASL_PASSWORD):
         password = _check_password(given, SASL_PASSWORD, "$" + SASL_PASSWORD)
     elif password_file:

@@ -122,8 +122,8 @@ def _read_lab(name: str, path: str) -> FleetEnsemble:
 
     try:
         ensembles = {ensemble.name: ensemble for ensemble in read_fleet(path).ensembles}
-    except BadInput as wrong:
-        return FleetEnsemble(name, wrong=wrong)
+    except BadInput as error:
+        return FleetEnsemble(name, wrong=error)
     if name not in ensembles:
         missing = BadInput(f"there is no group {name!r}", place=path, remedy=f"zkprov lab down --name {name}")
         return FleetEnsemble(name, wrong=missing)

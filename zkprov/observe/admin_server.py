@@ -174,8 +174,8 @@ def decode(body: bytes, kind: type[A]) -> A:
     """Decode an answer. Raises `Unanswered` if it reports an error or does not answer this command."""
     try:
         answer = msgspec.json.decode(body, type=kind)
-    except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-        raise Unanswered(Outcome.JUNK, f"not the JSON of an AdminServer: {str(wrong)[:200]}") from None
+    except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+        raise Unanswered(Outcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
     if answer.error is not None:
         raise Unanswered(*meaning(answer.error))
     if answer.command != COMMANDS[kind]:
@@ -271,8 +271,8 @@ class Connection:
             return None
         try:
             context = self._tls()
-        except BadInput as wrong:
-            raise Unanswered(Outcome.DENIED, wrong.problem) from None
+        except BadInput as error:
+            raise Unanswered(Outcome.DENIED, error.problem) from None
         if context is None:
             raise Unanswered(Outcome.DENIED, "it accepts only HTTPS (admin.forceHttps): set zkprov_ca_file")
         return context

@@ -112,8 +112,8 @@ def membership_of(text: str, place: str) -> Members:
     """The configuration in `text`: lines as in a dynamic file, with `version=`. Raises ValueError."""
     try:
         return parse_members(text, place)
-    except ZkprovError as wrong:
-        raise ValueError(str(wrong)) from None
+    except ZkprovError as error:
+        raise ValueError(str(error)) from None
 
 
 # " /10.0.0.7:51234[1](queued=0,recved=3,sent=3,sid=0x1000…,lop=PING,est=…,to=10000,…)"; there may
@@ -188,8 +188,8 @@ def classify(word: str, text: str, parse: Callable[[str], T]) -> T:
         raise Unanswered(Outcome.TRUNCATED, f"incomplete answer: {half}") from None
     except ReadOnly as why:
         raise Unanswered(Outcome.NOT_SERVING, str(why)) from None
-    except ValueError as wrong:
-        raise Unanswered(Outcome.JUNK, str(wrong)[:300]) from None
+    except ValueError as error:
+        raise Unanswered(Outcome.JUNK, str(error)[:300]) from None
 
 
 async def ask(dialer: Dialer, at: HostPort, word: str, parse: Callable[[str], T]) -> Fact[T]:

@@ -97,16 +97,16 @@ async def _converse(
         node = _Conversation(at, reader, writer)
         try:
             await node.read_versions()
-        except (Unanswered, ConnectionError) as wrong:
+        except (Unanswered, ConnectionError) as error:
             if writer.get_extra_info("ssl_object") is None and await _speaks_tls(at, dialer):
                 raise Unanswered(Outcome.JUNK, ONLY_TLS.format(prefix)) from None
-            raise wrong if isinstance(wrong, Unanswered) else Unanswered(Outcome.JUNK, NOT_KAFKA) from None
+            raise error if isinstance(error, Unanswered) else Unanswered(Outcome.JUNK, NOT_KAFKA) from None
         if login is not None:
             await node.log_in(*login)
         try:
             yield node
-        except (ConnectionError, Unanswered) as wrong:
-            if login is None and (isinstance(wrong, ConnectionError) or wrong.outcome is Outcome.TRUNCATED):
+        except (ConnectionError, Unanswered) as error:
+            if login is None and (isinstance(error, ConnectionError) or error.outcome is Outcome.TRUNCATED):
                 raise Unanswered(Outcome.DENIED, WANTS_LOGIN.format(prefix)) from None
             raise
 

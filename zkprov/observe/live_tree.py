@@ -54,10 +54,10 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
                     place="--kept",
                     remedy="name a copy of one of its members' data: --kept DIR (zkprov backup create, then fetch)",
                 )
-    except (KazooException, KazooTimeoutError) as wrong:
+    except (KazooException, KazooTimeoutError) as error:
         if isinstance(client.handler, Handler):
             CLIENT_ANSWER.check(client.handler.refused_bytes, "--kept")
-        what = f"the ensemble could not be read: {type(wrong).__name__} {wrong}".rstrip()
+        what = f"the ensemble could not be read: {type(error).__name__} {error}".rstrip()
         raise NotHealthyError(what, place="--kept", remedy="zkprov status") from None
     return tree, unread
 

@@ -140,8 +140,8 @@ def decode(data: bytes, kind: type[D], path: str) -> D:
     """
     try:
         head = msgspec.json.decode(data, type=Document)
-    except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-        raise InvalidEntry(path, f"not a ledger entry: {wrong}") from None
+    except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+        raise InvalidEntry(path, f"not a ledger entry: {error}") from None
     if head.format > FORMAT:
         writer = f"zkprov {plain_name(head.zkprov[:20])}" if head.zkprov else "a newer zkprov"
         raise NewerFormat(
@@ -149,8 +149,8 @@ def decode(data: bytes, kind: type[D], path: str) -> D:
         )
     try:
         document = msgspec.json.decode(data, type=kind)
-    except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-        raise InvalidEntry(path, str(wrong)) from None
+    except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+        raise InvalidEntry(path, str(error)) from None
     if document.flaw:
         raise InvalidEntry(path, f"invalid entry: {document.flaw}")
     return document
@@ -194,8 +194,8 @@ async def read_config(session: Session) -> Members:
         raise Unanswered(Outcome.ABSENT, f"{CONFIG} is empty: a standalone server, or one before 3.5")
     try:
         return membership_of(text + "\n", f"{CONFIG} of {session.at}")
-    except ValueError as wrong:
-        raise Unanswered(Outcome.JUNK, str(wrong)[:300]) from None
+    except ValueError as error:
+        raise Unanswered(Outcome.JUNK, str(error)[:300]) from None
 
 
 async def read_identity(session: Session) -> Identity:
@@ -259,8 +259,8 @@ async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEnt
         # takes a function: a coroutine that the deadline cancels before it begins would print a warning
         try:
             return await work()
-        except ValueError as wrong:
-            problems.append(wrong)
+        except ValueError as error:
+            problems.append(error)
         except Unanswered as reason:
             if reason.outcome is not Outcome.DENIED:
                 raise

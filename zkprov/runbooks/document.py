@@ -174,9 +174,9 @@ class _Reader:
                 what = f"windows overlap: the window of {one} is still open when the next one opens at {other}"
                 self._say(what, (*path, "length"), "shorten the length, or make the recurrence less frequent")
                 return None
-        except (ValueError, TypeError, OverflowError, ZeroDivisionError) as wrong:
+        except (ValueError, TypeError, OverflowError, ZeroDivisionError) as error:
             example = "write an RRULE (RFC 5545) like FREQ=WEEKLY;BYDAY=SA, and UNTIL in UTC with a Z"
-            self._say(f"not a recurrence: {wrong}", (*path, "recurrence"), example)
+            self._say(f"not a recurrence: {error}", (*path, "recurrence"), example)
             return None
         return window
 
@@ -203,8 +203,8 @@ class _Reader:
             return None
         try:
             given = {key: fill_in(value, self._parameters) for key, value in given.items()}
-        except ValueError as wrong:
-            self._say(str(wrong), path, self._known_parameters)
+        except ValueError as error:
+            self._say(str(error), path, self._known_parameters)
             return None
         self._note_secret_parameters(said)
         if isinstance(words := given.get("command"), list) and not all(type(word) in (str, int) for word in words):
@@ -212,8 +212,8 @@ class _Reader:
             return None
         try:
             return receiver_in(given)
-        except BadInput as wrong:
-            self._say(wrong.problem, (*path, wrong.place) if wrong.place else path, wrong.remedy)
+        except BadInput as error:
+            self._say(error.problem, (*path, error.place) if error.place else path, error.remedy)
             return None
 
     def _note_secret_parameters(self, notify: Mapping[str, Any]) -> None:
@@ -304,8 +304,8 @@ class _Reader:
         for key, value in given.items():
             try:
                 values[key] = fill_in(value, self._parameters)
-            except ValueError as wrong:
-                self._say(str(wrong), (*path, key), self._known_parameters)
+            except ValueError as error:
+                self._say(str(error), (*path, key), self._known_parameters)
         for key, problem, remedy in verb.problems(values, {s.name: s.verb for s in self._steps}):
             self._say(problem, (*path, key) if key else path, remedy)
         return None if len(self._wrong) > before_count else values
@@ -367,9 +367,9 @@ class _Reader:
     def _one(self, path: tuple[str | int, ...], said: Any, convert: Callable[[Any], T], remedy: str) -> T | None:
         try:
             return convert(said)
-        except (ValueError, TypeError, ZoneInfoNotFoundError, OSError) as wrong:
-            distant_year = isinstance(wrong, ValueError) and "between" in str(wrong)
-            self._say((str(wrong) if distant_year else f"invalid value: {said!r}")[:200], path, remedy)
+        except (ValueError, TypeError, ZoneInfoNotFoundError, OSError) as error:
+            distant_year = isinstance(error, ValueError) and "between" in str(error)
+            self._say((str(error) if distant_year else f"invalid value: {said!r}")[:200], path, remedy)
             return None
 
 

@@ -261,8 +261,8 @@ class Scheduled:
     def _keep(self, records: Records, known: ScheduledFile) -> None:
         try:
             sealed = seal(known.notify, records.journal.path) if known.notify else ""
-        except BadInput as wrong:
-            self._say(f"warning: the receiver cannot be stored: {wrong.problem}")
+        except BadInput as error:
+            self._say(f"warning: the receiver cannot be stored: {error.problem}")
             sealed = self._stored(records).sealed
         stored = msgspec.structs.replace(known, notify=None, sealed=sealed)
         records.journal.keep(SCHEDULED, self._key, msgspec.json.encode(stored))

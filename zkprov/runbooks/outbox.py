@@ -60,8 +60,8 @@ class JournalOutbox(Outbox):
     def add(self, one: Waiting) -> None:
         try:
             self._store(one)
-        except ZkprovError as wrong:
-            self._warn(f"a notification cannot be stored\n{wrong.problem}")
+        except ZkprovError as error:
+            self._warn(f"a notification cannot be stored\n{error.problem}")
             super().add(one)
 
     def remove(self, one: Waiting) -> None:
@@ -115,6 +115,6 @@ def _try_lock(descriptor: int) -> bool:
     """False if another process has the lock."""
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as wrong:
-        return not isinstance(wrong, BlockingIOError)
+    except OSError as error:
+        return not isinstance(error, BlockingIOError)
     return True

@@ -181,9 +181,9 @@ class Records:
     def _read(self, document: bytes) -> RunbookRecord:
         try:
             return msgspec.json.decode(document, type=RunbookRecord)
-        except (msgspec.MsgspecError, ValueError) as wrong:
+        except (msgspec.MsgspecError, ValueError) as error:
             raise BadInput(
-                f"cannot read the record of a runbook: {wrong}",
+                f"cannot read the record of a runbook: {error}",
                 place=str(self.journal.path),
                 remedy="use the version of zkprov that wrote it, or a newer one",
             ) from None

@@ -32,8 +32,8 @@ def seal(to: Receiver, journal: Path) -> str:
         if not path.exists():
             _create_key(path, Fernet.generate_key())
         return Fernet(_read_key(path)).encrypt(msgspec.json.encode(to)).decode()
-    except OSError as wrong:
-        raise BadInput(f"{path} cannot be used: {wrong.strerror}") from None
+    except OSError as error:
+        raise BadInput(f"{path} cannot be used: {error.strerror}") from None
     except ValueError:
         raise BadInput(f"{path} is damaged: remove it") from None
 

@@ -137,8 +137,8 @@ def _own_problems(name: str, values: Mapping[str, Value], before: Mapping[str, s
     if name == "notify":
         try:
             receiver_in(values)
-        except BadInput as wrong:
-            yield wrong.place, wrong.problem, wrong.remedy
+        except BadInput as error:
+            yield error.place, error.problem, error.remedy
     elif "command" in values:
         command = values["command"]
         if not isinstance(command, list) or not command or not str(command[0]) or any("\0" in str(w) for w in command):

@@ -77,8 +77,8 @@ def read(path: Path) -> Text:
     """Raises `BadInput`, with file, line and remedy, for a file that is not valid."""
     try:
         data = limited_read.read_bytes(path, RUNBOOK, pipe=True)
-    except OSError as wrong:
-        raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy="name a readable file") from None
+    except OSError as error:
+        raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy="name a readable file") from None
     # The digest in the record of a run covers the byte order mark of UTF-8.
     mark = "\ufeff" if data.startswith(codecs.BOM_UTF8) else ""
     return parse(mark + decoded(data, str(path)), str(path))
@@ -124,10 +124,10 @@ def _parse(text: str, name: str, digest: str) -> Text:
     lines: dict[Path_, int] = {}
     try:
         documents = list(_documents(text, name))
-    except yaml.YAMLError as wrong:
-        mark = getattr(wrong, "problem_mark", None) or getattr(wrong, "context_mark", None)
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
         line = f":{mark.line + 1}" if mark else ""
-        what = str(getattr(wrong, "problem", None) or wrong).splitlines()[0]
+        what = str(getattr(error, "problem", None) or error).splitlines()[0]
         if mark and text[mark.index : mark.index + 1] == "\t":
             what = "the line has a tab, where YAML needs blanks"
         raise BadInput(f"not YAML: {what}", place=f"{name}{line}", remedy="correct that line") from None

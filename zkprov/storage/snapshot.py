@@ -226,5 +226,5 @@ class _Gunzip:
                     self._rest, self._zip = self._zip.unused_data, zlib.decompressobj(31)
                 if found:
                     return found
-        except zlib.error as wrong:
-            raise DamagedData(f"not a valid gzip file: {wrong}") from None
+        except zlib.error as error:
+            raise DamagedData(f"not a valid gzip file: {error}") from None

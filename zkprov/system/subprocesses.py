@@ -80,9 +80,9 @@ def run(
                 pass_fds=(*keep_open, *log.descriptors),
                 start_new_session=True,  # Ctrl-C at the terminal must reach it only once, through `stop`
             )
-    except (OSError, ValueError) as wrong:
-        logged.end(wrong)
-        return ProgramResult(127, said=f"cannot be started: {getattr(wrong, 'strerror', None) or wrong}")
+    except (OSError, ValueError) as error:
+        logged.end(error)
+        return ProgramResult(127, said=f"cannot be started: {getattr(error, 'strerror', None) or error}")
     output = bytearray()
     said = bytearray()
     readers = [

@@ -102,9 +102,9 @@ class Sequences(RuleBasedStateMachine):
         self._lines += [template.format(**names) for template in templates]
         try:
             player.do(parse(self._lines).actions[-1])
-        except Exception as wrong:
+        except Exception as error:
             self._player = None
-            raise BrokenPromise(tuple(self._lines), "\n".join((*player.lines, last_line(wrong)))) from None
+            raise BrokenPromise(tuple(self._lines), "\n".join((*player.lines, last_line(error)))) from None
 
     def _names(self, picks: tuple[int, int]) -> dict[str, str]:
         assert self._player is not None

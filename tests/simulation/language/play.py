@@ -128,7 +128,7 @@ class Triggers:
         except ZkprovError:
             # with such an error, a test makes the act of this point fail
             raise
-        except Exception as wrong:
+        except Exception as error:
             # raised here, it would reach zkprov, which might catch it
-            self.failure = wrong
+            self.failure = error
             running.kill()

@@ -185,8 +185,8 @@ def parse(lines: Sequence[str]) -> Script:
     for line in lines:
         try:
             _add_line(script, line.strip())
-        except ScriptError as wrong:
-            raise ScriptError(f"{line.strip()!r}: {wrong}") from None
+        except ScriptError as error:
+            raise ScriptError(f"{line.strip()!r}: {error}") from None
     if not script.setup.voters:
         raise ScriptError("a scenario begins with `healthy N` or `static N`")
     return script

@@ -43,8 +43,8 @@ def read_startup(machine: Machine) -> Startup:
     try:
         settings, static = _zoo_cfg(files[host.zoo_cfg])
         config, proposed = _configs(machine, settings, static)
-    except BadInput as wrong:
-        raise DoesNotStart(f"Invalid config, exiting abnormally: {wrong}") from None
+    except BadInput as error:
+        raise DoesNotStart(f"Invalid config, exiting abnormally: {error}") from None
 
     my_id = files.get(f"{host.data_dir}/myid", "").strip()
     is_alone = len(config.voters) <= 1 and settings.get("standaloneEnabled", "true") == "true"

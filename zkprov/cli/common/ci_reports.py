@@ -45,13 +45,13 @@ def report_options(command: F) -> F:
         except click.exceptions.Exit as end:
             code = end.exit_code
             raise
-        except (click.Abort, KeyboardInterrupt) as wrong:
+        except (click.Abort, KeyboardInterrupt) as error:
             code = 7
-            reports.account.stopped(code, type(wrong)("stopped; nothing was changed"))
+            reports.account.stopped(code, type(error)("stopped; nothing was changed"))
             raise
-        except BaseException as wrong:
-            code = int(getattr(wrong, "exit_code", 1))
-            reports.account.stopped(code, wrong)
+        except BaseException as error:
+            code = int(getattr(error, "exit_code", 1))
+            reports.account.stopped(code, error)
             raise
         finally:
             reports.finish(code)
@@ -103,8 +103,8 @@ class Reports:
 
             try:
                 replace_file(self._junit, junit(account, at=rfc3339(self._at)))
-            except OSError as wrong:
-                warn(f"cannot write {self._junit}: {wrong.strerror}")
+            except OSError as error:
+                warn(f"cannot write {self._junit}: {error.strerror}")
 
     def cut_off(self) -> None:
         """Write the reports of a command that a signal ends at once (`SignalHandler`)."""
@@ -124,8 +124,8 @@ class Reports:
         try:
             with Path(path).open("ab") as file:
                 file.write(summary(self.account).encode(errors="replace"))
-        except OSError as wrong:
-            _command(f"::warning title=zkprov::cannot write the step summary%3A {wrong.strerror}")
+        except OSError as error:
+            _command(f"::warning title=zkprov::cannot write the step summary%3A {error.strerror}")
 
 
 def current() -> Reports | None:

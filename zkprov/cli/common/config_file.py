@@ -101,9 +101,9 @@ def _read(path: Path) -> Defaults:
 
     try:
         content = read_bytes(path, CONFIG_FILE)
-    except OSError as wrong:
+    except OSError as error:
         remedy = f"correct that, or use no configuration file: export {VARIABLE}={os.devnull}"
-        raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy=remedy) from None
+        raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy=remedy) from None
     # `plan add-node` takes the table of `add-node`
     commands = [name for name in COMMANDS if name not in (*WITHOUT_DEFAULTS, "plan")]
     defaults = parse_defaults(decoded(content, str(path)), str(path), commands)
@@ -167,8 +167,8 @@ def _checked(key: str, value: str, option: click.Parameter, path: str) -> str:
     """The value, if the option accepts it. Click's own error would blame the command line."""
     try:
         converted = option.type.convert(value, None, None)
-    except click.BadParameter as wrong:
-        raise BadInput(f"{key}: {wrong.message}", place=path, remedy=f"correct or remove `{key}`") from None
+    except click.BadParameter as error:
+        raise BadInput(f"{key}: {error.message}", place=path, remedy=f"correct or remove `{key}`") from None
     if key == "season":
         _check_season(converted, path)
     return value

@@ -47,9 +47,9 @@ def check_writable(path: Path, option: str) -> None:
         part = _part(path)
         part.touch()
         part.unlink()
-    except OSError as wrong:
+    except OSError as error:
         remedy = f"name a writable file with {option}"
-        raise BadInput(f"cannot be written: {wrong.strerror}", place=str(path), remedy=remedy) from None
+        raise BadInput(f"cannot be written: {error.strerror}", place=str(path), remedy=remedy) from None
 
 
 def replace_file(path: Path, data: bytes) -> None:

@@ -182,10 +182,10 @@ def naming_origin(typed: str | None) -> Iterator[None]:
     """Add to the error about a missing inventory where its path comes from, unless it was typed."""
     try:
         yield
-    except BadInput as wrong:
+    except BadInput as error:
         ctx = click.get_current_context()
         is_typed = typed or (ctx.find_root().obj or {}).get("inventory")
-        if is_typed or not wrong.place or os.path.exists(wrong.place):  # noqa: PTH110 — Path raises for a long name
+        if is_typed or not error.place or os.path.exists(error.place):  # noqa: PTH110 — Path raises for a long name
             raise
         if variable := os.environ.get("ZKPROV_INVENTORY"):
             path = variable
@@ -193,8 +193,8 @@ def naming_origin(typed: str | None) -> Iterator[None]:
         else:
             path = configured_value(ctx, "inventory") or ""
             origin = f"the configuration file {path_in_use(ctx)}"
-        if wrong.place in sources_of(path):
-            wrong.remedy = f"the path comes from {origin}; correct it there, or use -i"
+        if error.place in sources_of(path):
+            error.remedy = f"the path comes from {origin}; correct it there, or use -i"
         raise
 
 

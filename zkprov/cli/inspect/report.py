@@ -59,6 +59,6 @@ def _write(path: Path, made: RunReport) -> None:
     text = page(made)
     try:
         replace_file(path, text.encode(errors="replace"))
-    except OSError as wrong:
+    except OSError as error:
         remedy = "name a writable file with --html"
-        raise BadInput(f"cannot write the page: {wrong.strerror}", place=str(path), remedy=remedy) from None
+        raise BadInput(f"cannot write the page: {error.strerror}", place=str(path), remedy=remedy) from None

@@ -30,8 +30,8 @@ def tour(settle: str) -> None:
     began = time.monotonic()
     try:
         _tour(one, other, settle)
-    except UnexpectedExit as wrong:
-        click.echo(f"\nthe tour failed: {wrong}", err=True)
+    except UnexpectedExit as error:
+        click.echo(f"\nthe tour failed: {error}", err=True)
         raise click.exceptions.Exit(1) from None
     except KeyboardInterrupt:
         left = _remove(one, other)

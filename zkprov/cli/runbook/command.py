@@ -128,9 +128,9 @@ def validate(ctx: click.Context, files: tuple[Path, ...], values: tuple[str, ...
     for file in files:
         try:
             book = book_of(file, values)
-        except BadInput as wrong:
-            show_error(wrong)
-            worst = wrong.exit_code
+        except BadInput as error:
+            show_error(error)
+            worst = error.exit_code
         else:
             window = f", window {book.window.recurrence or 'once'} ({book.zone})" if book.window else ""
             click.echo(f"{file}: {book.name}: {counted(len(book.steps), 'step')}{window}: valid")

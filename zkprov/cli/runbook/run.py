@@ -90,18 +90,18 @@ def timer_call(ctx: click.Context, file: Path, *, scheduled: bool) -> Iterator[S
         with contextlib.suppress(ZkprovError), records_of(ctx) as records:
             call.note_start(records)
         raise
-    except Exception as wrong:
-        problem = wrong.problem if isinstance(wrong, AlreadyNotified) else wrong
+    except Exception as error:
+        problem = error.problem if isinstance(error, AlreadyNotified) else error
         fresh = True
         try:
             with records_of(ctx) as records:
                 fresh = call.notify_blocked(records, problem)
         except ZkprovError:
             call.blocked_without_journal(problem)
-        if not isinstance(wrong, AlreadyNotified):
+        if not isinstance(error, AlreadyNotified):
             raise
         if fresh:
-            show_error(wrong.problem)
+            show_error(error.problem)
 
 
 def _typed_answer(first: bool) -> bool | None:

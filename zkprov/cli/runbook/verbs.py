@@ -83,8 +83,8 @@ def _parser(command: click.Command) -> Callable[[Sequence[str]], str]:
         """Click's error message for these arguments; empty if they are valid. Nothing is run."""
         try:
             command.make_context(command.name or "", list(words)).close()
-        except click.ClickException as wrong:
-            return wrong.format_message()
+        except click.ClickException as error:
+            return error.format_message()
         return ""
 
     return said

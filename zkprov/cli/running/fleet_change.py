@@ -182,10 +182,10 @@ class _FleetChange:
             for reader in list(readers):
                 try:
                     reader(ensemble, event)
-                except (OSError, ValueError) as wrong:
+                except (OSError, ValueError) as error:
                     # a closed terminal or a full disk must not stop the change; the journal has all events
                     readers.remove(reader)
-                    warn(f"cannot print the progress any more: {wrong}")
+                    warn(f"cannot print the progress any more: {error}")
 
         fleet.on_event = heard
         fleet.until = self.until

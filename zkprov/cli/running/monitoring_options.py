@@ -81,10 +81,10 @@ class Outlets:
             try:
                 replace_file(self._metrics, metrics(document, health.topology.survey.began))
                 self._wrong = ""
-            except OSError as wrong:
-                if self._wrong != str(wrong):
-                    warn(f"cannot write {self._metrics}: {wrong.strerror}")
-                self._wrong = str(wrong)
+            except OSError as error:
+                if self._wrong != str(error):
+                    warn(f"cannot write {self._metrics}: {error.strerror}")
+                self._wrong = str(error)
         if self._tell is not None and (notification := self._changes.seen(document, time.monotonic())) is not None:
             from zkprov.cli.running.notified_commands import from_any_folder
             from zkprov.reports.notifications import watch_message
@@ -152,8 +152,8 @@ def plugin(command: F) -> F:
 
         try:
             return command(*args, **given)
-        except (ZkprovError, click.UsageError) as wrong:
-            said, code = nagios_failed(str(wrong) if isinstance(wrong, ZkprovError) else wrong.format_message())
+        except (ZkprovError, click.UsageError) as error:
+            said, code = nagios_failed(str(error) if isinstance(error, ZkprovError) else error.format_message())
             click.echo(said)
             click.get_current_context().exit(code)
 

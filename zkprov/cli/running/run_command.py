@@ -137,9 +137,9 @@ def event_lines(path: str | None) -> Iterator[Callable[[Event], None] | None]:
         return
     try:
         stream = sys.stdout.buffer if path == "-" else Path(path).open("ab", buffering=0)  # noqa: SIM115 — closed below, but stdout is not
-    except OSError as wrong:
+    except OSError as error:
         raise BadInput(
-            f"cannot be written: {wrong.strerror}", place=path, remedy="name a writable file with --events"
+            f"cannot be written: {error.strerror}", place=path, remedy="name a writable file with --events"
         ) from None
 
     def write(event: Event) -> None:

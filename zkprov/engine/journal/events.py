@@ -60,9 +60,9 @@ class Events:
                 if self._waived is None:
                     raise
                 self._waived.add(reader)  # each further attempt may take seconds
-            except Exception as wrong:
+            except Exception as error:
                 self._readers.remove(reader)
-                lost.append(str(getattr(wrong, "strerror", None) or wrong or type(wrong).__name__))
+                lost.append(str(getattr(error, "strerror", None) or error or type(error).__name__))
         for why in lost:
             self.emit("reader.lost", why=why)
 

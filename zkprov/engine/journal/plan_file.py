@@ -32,9 +32,9 @@ def save_plan(plan: Plan, path: Path) -> None:
     try:
         part.write_bytes(data + b"\n")
         part.replace(path)
-    except OSError as wrong:
+    except OSError as error:
         part.unlink(missing_ok=True)
-        what = f"cannot be written: {wrong.strerror}"
+        what = f"cannot be written: {error.strerror}"
         raise BadInput(what, place=str(path), remedy="give --out another file") from None
 
 
@@ -43,8 +43,8 @@ def load_plan(path: Path) -> Plan:
     again = PLAN_FILE.remedy
     try:
         data = read_bytes(path, PLAN_FILE, pipe=True)
-    except OSError as wrong:
-        raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy=again) from None
+    except OSError as error:
+        raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy=again) from None
     try:
         head = msgspec.json.decode(data)
         if isinstance(head, dict) and isinstance(head.get("format"), int) and head["format"] > FORMAT:
@@ -56,8 +56,8 @@ def load_plan(path: Path) -> Plan:
             what = "this is output of `plan configure`, which cannot be applied"
             raise BadInput(what, place=str(path), remedy="zkprov restart --config  writes the current differences")
         document = msgspec.json.decode(data, type=PlanFile)
-    except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-        raise BadInput(f"this is not a plan, or it is incomplete: {wrong}", place=str(path), remedy=again) from None
+    except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+        raise BadInput(f"this is not a plan, or it is incomplete: {error}", place=str(path), remedy=again) from None
     # the digest is that of the bytes in the file, because a plan from an older zkprov has fewer fields than `document.plan`
     written = msgspec.json.format(bytes(msgspec.json.decode(data, type=_RawPlanFile).plan), indent=-1)
     if document.sha256 != hashlib.sha256(written).hexdigest():

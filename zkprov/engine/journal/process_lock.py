@@ -43,9 +43,9 @@ def lock(path: Path, who: str) -> int | str:
             return holder or "another process"
         os.ftruncate(descriptor, 0)
         os.pwrite(descriptor, f"{who} (pid {os.getpid()})".encode(), 0)
-    except OSError as wrong:
+    except OSError as error:
         remedy = "set --journal or ZKPROV_JOURNAL to a writable file"
-        raise BadInput(f"cannot be written: {wrong.strerror}", place=str(path), remedy=remedy) from None
+        raise BadInput(f"cannot be written: {error.strerror}", place=str(path), remedy=remedy) from None
     return descriptor
 
 

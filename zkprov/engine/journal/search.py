@@ -49,5 +49,5 @@ def parse_time(text: str, now: float, *, end: bool = False) -> float:
         if end and DATE.fullmatch(text):
             found += timedelta(days=1)
         return (found if found.tzinfo else found.replace(tzinfo=UTC)).timestamp()
-    except OverflowError as wrong:
-        raise ValueError(str(wrong)) from None
+    except OverflowError as error:
+        raise ValueError(str(error)) from None

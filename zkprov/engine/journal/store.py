@@ -51,8 +51,8 @@ class _Connection(sqlite3.Connection):
         while True:
             try:
                 return super().execute(sql, parameters)
-            except sqlite3.OperationalError as wrong:
-                if "locked" not in str(wrong) or time.monotonic() > deadline:
+            except sqlite3.OperationalError as error:
+                if "locked" not in str(error) or time.monotonic() > deadline:
                     raise
             time.sleep(0.02)
 
@@ -143,9 +143,9 @@ class Journal:
     def _translating_errors(self, problem: type[ZkprovError] = BadInput) -> Iterator[None]:
         try:
             yield
-        except sqlite3.Error as wrong:
-            database.raise_if_interrupted(wrong)
-            text = database.error_text(wrong)
+        except sqlite3.Error as error:
+            database.raise_if_interrupted(error)
+            text = database.error_text(error)
             if "malformed" not in text and ("disk" in text or "full" in text):
                 remedy = "free disk space for the journal; zkprov changes nothing that it cannot record"
             elif "locked" in text:
@@ -155,9 +155,9 @@ class Journal:
             else:
                 remedy = "move the file away; `zkprov resume` then uses the record in the ensemble"
             raise problem(f"the journal cannot be used: {text}", place=str(self.path), remedy=remedy) from None
-        except OSError as wrong:
+        except OSError as error:
             raise problem(
-                f"the journal cannot be used: {wrong.strerror}",
+                f"the journal cannot be used: {error.strerror}",
                 place=str(self.path),
                 remedy="set --journal or ZKPROV_JOURNAL",
             ) from None
@@ -274,8 +274,8 @@ class Journal:
             plan = msgspec.json.decode(row[4], type=Plan)
             known = dict(zip(Run.__struct_fields__, row, strict=True))
             return Run(**{**known, "plan": plan, "state": State(row[8])})
-        except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-            raise self._unreadable(f"run {row[0]}", wrong) from None
+        except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+            raise self._unreadable(f"run {row[0]}", error) from None
 
     def _unreadable(self, what: str, wrong: Exception) -> BadInput:
         remedy = "use the zkprov that wrote it"
@@ -332,8 +332,8 @@ class Journal:
         rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq", run)
         try:
             return tuple(msgspec.json.decode(row[0], type=Event) for row in rows)
-        except (msgspec.MsgspecError, ValueError) as wrong:
-            raise self._unreadable(f"an event of run {run}", wrong) from None
+        except (msgspec.MsgspecError, ValueError) as error:
+            raise self._unreadable(f"an event of run {run}", error) from None
 
     def was_begun(self, run: str, step: int) -> bool:
         """Whether the run may have begun this step. True if the journal has no events of the run."""

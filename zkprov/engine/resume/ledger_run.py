@@ -103,8 +103,8 @@ class Acceptance:
         flaw = misplaced_server(plan, topology_of(survey), self._ensemble.inventory)
         try:
             plan = handler_of(plan, self._handlers).known(plan, survey, self._ensemble.inventory)
-        except ValueError as wrong:
-            flaw = flaw or str(wrong)
+        except ValueError as error:
+            flaw = flaw or str(error)
         if flaw:
             raise BadInput(
                 f"this run does not fit the ensemble: {flaw}",

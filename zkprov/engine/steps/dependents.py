@@ -49,8 +49,8 @@ class DependentChecks:
         ensemble.dependents = tuple(system for system in found.systems if system.paths.found == KAFKA.found)
         try:
             unasked = unchecked_brokers(ensemble, self._run.plan)
-        except BadInput as wrong:
-            raise _interrupted_by(wrong) from None
+        except BadInput as error:
+            raise _interrupted_by(error) from None
         self.clients.begin(found.systems, (*found.gaps, *unasked))
         self._has_begun = True
 
@@ -116,8 +116,8 @@ def _ask_brokers(run: ActiveRun, step: Step) -> None:
     while True:
         try:
             refused = why_stranded(run.ensemble, run.plan, step)
-        except BadInput as wrong:
-            raise _interrupted_by(wrong) from None
+        except BadInput as error:
+            raise _interrupted_by(error) from None
         if refused is None:
             return
         # brokers that are being restarted are soon complete again

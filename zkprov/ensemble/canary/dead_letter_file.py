@@ -138,8 +138,8 @@ class DeadLetterFile:
     def _writing(self) -> Iterator[None]:
         try:
             yield
-        except OSError as wrong:
-            problem = f"failed writes cannot be stored: {(wrong.strerror or str(wrong)).lower()}"
+        except OSError as error:
+            problem = f"failed writes cannot be stored: {(error.strerror or str(error)).lower()}"
             raise NotHealthyError(problem, place=str(self.path), remedy="free disk space there") from None
 
 

@@ -87,9 +87,9 @@ class NumberedWrites:
         try:
             self._leftovers = take_leftovers(folder, known_as)
             self._file: DeadLetterFile | None = DeadLetterFile(folder, Origin(known_as, self.folder), name)
-        except NotHealthyError as wrong:
+        except NotHealthyError as error:
             self._file = None
-            self.problem = str(wrong)
+            self.problem = str(error)
 
     @property
     def begun(self) -> bool:
@@ -153,8 +153,8 @@ class NumberedWrites:
         """An unexpected exception must not look like a success."""
         try:
             await work
-        except Exception as wrong:
-            self.problem = self.problem or f"the canary stopped: {type(wrong).__name__}: {str(wrong)[:200]}"
+        except Exception as error:
+            self.problem = self.problem or f"the canary stopped: {type(error).__name__}: {str(error)[:200]}"
 
     async def _follow_members(self) -> None:
         while True:
@@ -205,8 +205,8 @@ class NumberedWrites:
                     usual_s = max(EVERY_S, len(self._members) / MOST_S)
                     pause_s = interval_s(usual_s, len(self._numbers.unverified)) * random.uniform(0.8, 1.2)  # noqa: S311
                     await self._pause(pause_s)
-                except FAILURES as wrong:
-                    member.drop(wrong)
+                except FAILURES as error:
+                    member.drop(error)
                     attempt += 1
                     await self._pause(delay_s(attempt, random.random()))  # noqa: S311
         finally:
@@ -254,9 +254,9 @@ class NumberedWrites:
         try:
             async with asyncio.timeout(self._answer_s):
                 await session.write_number(self.folder, number)
-        except BaseException as wrong:
+        except BaseException as error:
             session.cut()
-            self._store(FailedWrite(number, member.name, session.fence, str(wrong)[:200] or type(wrong).__name__))
+            self._store(FailedWrite(number, member.name, session.fence, str(error)[:200] or type(error).__name__))
             raise
         self._numbers.acknowledge(number, delayed=again)
 
@@ -276,8 +276,8 @@ class NumberedWrites:
         if self._file is not None and not self.problem:
             try:
                 self._file.append(record)
-            except NotHealthyError as wrong:
-                self.problem = str(wrong)
+            except NotHealthyError as error:
+                self.problem = str(error)
 
     def _any_member(self, first: str = "") -> Member | None:
         """A member with a session that may write, if possible the one named `first`."""
@@ -294,8 +294,8 @@ class NumberedWrites:
                 try:
                     await self._settle(write, member, session)
                     attempts.pop(number, None)
-                except FAILURES as wrong:
-                    member.drop(wrong)
+                except FAILURES as error:
+                    member.drop(error)
                     attempts[number] = attempts.get(number, 0) + 1
                     await asyncio.sleep(delay_s(attempts[number], random.random()))  # noqa: S311
             await asyncio.sleep(0.05)
@@ -333,8 +333,8 @@ class NumberedWrites:
                         await self._write(member, session)  # if it fails, it is a failed write of this canary
                 for folder in left.folders:
                     await self._delete_folder(folder, session)
-            except FAILURES as wrong:
-                member.drop(wrong)
+            except FAILURES as error:
+                member.drop(error)
                 attempt += 1
                 await asyncio.sleep(delay_s(attempt, random.random()))  # noqa: S311
             else:
@@ -372,8 +372,8 @@ class NumberedWrites:
                 async with asyncio.timeout(self._answer_s):
                     await session.delete_all(self.folder, names)
                 self._numbers.deleted(names)
-            except FAILURES as wrong:
-                member.drop(wrong)
+            except FAILURES as error:
+                member.drop(error)
         return complete
 
     async def _read(self, member: Member, listings: dict[str, list[str]], marks: list[int]) -> None:
@@ -391,8 +391,8 @@ class NumberedWrites:
                 else:
                     marks.append(await session.mark(self.folder, b"%d" % self._numbers.highest))
                 listings[member.name] = await session.children(self.folder) or []
-        except FAILURES as wrong:
-            member.drop(wrong)
+        except FAILURES as error:
+            member.drop(error)
 
     # The end --------------------------------------------------------------------------------------------------------
 

@@ -195,8 +195,8 @@ class LedgerRequests:
             yield
         except (BadVersionError, NodeExistsError, NoNodeError):
             raise
-        except (KazooException, KazooTimeoutError, ValueError) as wrong:
-            name = type(wrong).__name__
+        except (KazooException, KazooTimeoutError, ValueError) as error:
+            name = type(error).__name__
             if name == "NoAuthError":
                 may_not = f"the ensemble refused a write: zkprov has no permission (NoAuthError){self._writers()}"
                 permit = (
@@ -204,7 +204,7 @@ class LedgerRequests:
                     "zkprov grant"
                 )
                 raise NotAllowed(may_not, place=what, remedy=permit) from None
-            if isinstance(wrong, (OperationTimeoutError, *lock.lost_connection_errors())):
+            if isinstance(error, (OperationTimeoutError, *lock.lost_connection_errors())):
                 raise NoAnswerError("the ensemble did not answer in time", place=what, remedy=remedy) from None
-            refused = f"the ensemble refused a write: {name} {wrong}".rstrip()
+            refused = f"the ensemble refused a write: {name} {error}".rstrip()
             raise NotHealthyError(refused, place=what, remedy=REMEDIES.get(name, remedy)) from None

@@ -195,8 +195,8 @@ class Ledger(LedgerRequests):
             return self._fixed
         try:
             live = membership_of((found[0] if found else b"").decode(errors="replace").strip() + "\n", CONFIG)
-        except ValueError as wrong:
-            raise NotHealthyError(str(wrong), place=CONFIG, remedy="zkprov status") from None
+        except ValueError as error:
+            raise NotHealthyError(str(error), place=CONFIG, remedy="zkprov status") from None
         if not live.servers:
             raise NotHealthyError("the configuration is empty", place=CONFIG, remedy="zkprov status")
         return live
@@ -286,9 +286,9 @@ class Ledger(LedgerRequests):
             if not 0 <= run.attempt <= MOST_ATTEMPTS:
                 raise ValueError("no run has so many attempts")
             return msgspec.structs.replace(run, run=printable(run.run)[:40], who=printable(run.who)[:LONGEST_TEXT])
-        except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
+        except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             remedy = f"it blocks all changes; {how_to_clear(RUN)}"
-            raise ZkprovError(f"cannot be read: {wrong}", place=RUN, remedy=remedy) from None
+            raise ZkprovError(f"cannot be read: {error}", place=RUN, remedy=remedy) from None
 
     def claim(self, document: RunDocument) -> None:
         """Write this run to `/zkprov/run`. Raises `BusyError` if another run has written there in the meantime."""

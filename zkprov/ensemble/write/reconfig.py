@@ -137,8 +137,8 @@ def why_no_right(client: KazooClient) -> str:
         return ""
     except NoAuthError:
         return NO_RIGHT
-    except request_errors() as wrong:
-        return f"cannot check the right to reconfig: {type(wrong).__name__}"
+    except request_errors() as error:
+        return f"cannot check the right to reconfig: {type(error).__name__}"
     return "cannot check the right to reconfig"
 
 
@@ -183,13 +183,13 @@ def _send(
                 return Outcome(Answer.UNKNOWN, "no answer yet")
             reply.wait(0.02)
         reply.get(block=False)
-    except lost_connection_errors() as wrong:
-        return Outcome(Answer.UNKNOWN, type(wrong).__name__)
-    except KazooException as wrong:
-        name = type(wrong).__name__
+    except lost_connection_errors() as error:
+        return Outcome(Answer.UNKNOWN, type(error).__name__)
+    except KazooException as error:
+        name = type(error).__name__
         return Outcome(Answer.REFUSED, f"{REFUSALS.get(name, 'ZooKeeper refused')} ({name})")
-    except RuntimeError as wrong:
+    except RuntimeError as error:
         # kazoo has no class for the code -123, and reports only its number
-        disabled = "-123" in str(wrong)
-        return Outcome(Answer.REFUSED, "reconfigEnabled is false" if disabled else f"ZooKeeper refused: {wrong}")
+        disabled = "-123" in str(error)
+        return Outcome(Answer.REFUSED, "reconfigEnabled is false" if disabled else f"ZooKeeper refused: {error}")
     return Outcome(Answer.APPLIED)

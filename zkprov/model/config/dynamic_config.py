@@ -70,9 +70,9 @@ def parse_server_line(id_text: str, value: str, place: str) -> Server:
         return Server(
             server_id, tuple(dict.fromkeys(addresses)), given.pop() if given else Role.PARTICIPANT, client, secure
         )
-    except ValueError as wrong:
+    except ValueError as error:
         raise BadInput(
-            f"server.{id_text}: {wrong}",
+            f"server.{id_text}: {error}",
             place=place,
             remedy=f"ZooKeeper does not start with such a line. Write {FORM}.",
         ) from None
@@ -130,8 +130,8 @@ def read_list(
                 if not key.startswith(f"{kind}."):
                     raise _Wrong(f"write {kind}.N")
                 _once(groups if kind == "group" else weights, _id(key.removeprefix(f"{kind}.")), line, at)
-            except _Wrong as wrong:
-                raise BadInput(f"{key}: {wrong}", place=at, remedy=f"Write {kind}.N=…, N being a number.") from None
+            except _Wrong as error:
+                raise BadInput(f"{key}: {error}", place=at, remedy=f"Write {kind}.N=…, N being a number.") from None
         elif key == "version":
             if version is not None:
                 raise BadInput(
@@ -199,16 +199,16 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
     for server_id, line in weights.items():
         try:
             weight[server_id] = _id(line.value, "a weight")
-        except _Wrong as wrong:
-            raise BadInput(f"{line.key}: {wrong}", place=f"{place}:{line.number}", remedy="Write a number.") from None
+        except _Wrong as error:
+            raise BadInput(f"{line.key}: {error}", place=f"{place}:{line.number}", remedy="Write a number.") from None
     group_of: dict[int, int] = {}
     voters = plain.voters
     for gid, line in groups.items():
         at = f"{place}:{line.number}"
         try:
             ids = [_id(part) for part in _java_split(line.value, ":") or [""]]
-        except _Wrong as wrong:
-            raise BadInput(f"{line.key}: {wrong}", place=at, remedy=f"Write {line.key}=1:2:3.") from None
+        except _Wrong as error:
+            raise BadInput(f"{line.key}: {error}", place=at, remedy=f"Write {line.key}=1:2:3.") from None
         for server_id in ids:
             if server_id in group_of:
                 raise BadInput(f"server {server_id} is in two groups", place=at, remedy="Keep it in one group.")

@@ -69,8 +69,8 @@ def _toml(text: str, path: str) -> dict[str, Any]:
     remedy = 'write one key on each line, with its value in quotes: season = "20m"'
     try:
         return tomllib.loads(with_plain_blanks(re.sub(r"\r\n?", "\n", text)))
-    except ValueError as wrong:
-        raise BadInput(f"not TOML: {wrong}", place=path, remedy=remedy) from None
+    except ValueError as error:
+        raise BadInput(f"not TOML: {error}", place=path, remedy=remedy) from None
     except RecursionError:
         raise BadInput("not TOML: it is nested too deeply", place=path, remedy=remedy) from None
 

@@ -31,8 +31,8 @@ def decoded(data: bytes, place: str) -> str:
     encoding = "UTF-16" if is_utf16(data) else "UTF-8"
     try:
         return data.decode(encoding).removeprefix("\ufeff")
-    except UnicodeDecodeError as wrong:
-        line = data[: wrong.start].decode(encoding, "replace").count("\n") + 1
+    except UnicodeDecodeError as error:
+        line = data[: error.start].decode(encoding, "replace").count("\n") + 1
         raise BadInput(f"not {encoding}", place=f"{place}:{line}", remedy="save the file as UTF-8") from None
 
 

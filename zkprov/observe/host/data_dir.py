@@ -150,10 +150,10 @@ def _records(path: str, flawed: Flawed) -> Iterator[tuple[int, bytes]]:
     try:
         with _open(path) as stream:
             yield from records(stream, path, os.fstat(stream.fileno()).st_size, flawed)
-    except OSError as wrong:
-        if isinstance(wrong, PermissionError):
-            _raise_unreadable(wrong)
-        flawed(Flaw(path, 0, f"cannot be read from the disk: {wrong.strerror}"))
+    except OSError as error:
+        if isinstance(error, PermissionError):
+            _raise_unreadable(error)
+        flawed(Flaw(path, 0, f"cannot be read from the disk: {error.strerror}"))
 
 
 def gap_between(last: int, zxid: int) -> str:
@@ -179,8 +179,8 @@ def transactions(files: DataFiles, flawed: Flawed, beyond: int = -1) -> Iterator
 def parse_transaction(body: bytes, zxid: int, files: DataFiles, flawed: Flawed) -> Transaction | None:
     try:
         return transaction(body)
-    except DamagedData as wrong:
-        flawed(Flaw(files.name, 0, f"transaction {zxid:#x}: {wrong.what}; it is skipped"))
+    except DamagedData as error:
+        flawed(Flaw(files.name, 0, f"transaction {zxid:#x}: {error.what}; it is skipped"))
         return None
 
 
@@ -189,12 +189,12 @@ def tree_of(path: str, zxid: int, flawed: Flawed) -> Tree | None:
     try:
         with _open(path) as stream:
             return Tree.of_snapshot(Snapshot(plain_chunks(stream, path)), zxid)
-    except DamagedData as wrong:
-        flawed(Flaw(path, wrong.offset, f"{wrong.what}: this snapshot is not used"))
-    except OSError as wrong:
-        if isinstance(wrong, PermissionError):
-            _raise_unreadable(wrong)
-        flawed(Flaw(path, 0, f"cannot be read from the disk: {wrong.strerror}"))
+    except DamagedData as error:
+        flawed(Flaw(path, error.offset, f"{error.what}: this snapshot is not used"))
+    except OSError as error:
+        if isinstance(error, PermissionError):
+            _raise_unreadable(error)
+        flawed(Flaw(path, 0, f"cannot be read from the disk: {error.strerror}"))
     return None
 
 

@@ -59,8 +59,8 @@ def _one(
         answer = msgspec.convert(document, _Answer)
     except UnreachableError as problem:
         return Reach(host.name, problem=str(problem))
-    except msgspec.ValidationError as wrong:
-        return Reach(host.name, problem=f"invalid answer: {wrong}")
+    except msgspec.ValidationError as error:
+        return Reach(host.name, problem=f"invalid answer: {error}")
     found = {(h, p): answer.ports.get(f"{h} {p}", "unknown") for h, p in ports}
     # the clock difference, wrong by half the round trip at most
     ahead = answer.now - (began + time.time()) / 2

@@ -70,6 +70,6 @@ def cut_by_leaders(path: Path) -> Iterator[CutByLeader]:
                     match[1], 16
                 ):
                     yield CutByLeader(int(match[2]), last, int(match[1], 16))
-    except OSError as wrong:
+    except OSError as error:
         remedy = "name a server's log file, such as zookeeper.log"
-        raise BadInput(f"cannot be read: {wrong.strerror}", place=str(path), remedy=remedy) from None
+        raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy=remedy) from None

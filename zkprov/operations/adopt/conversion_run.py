@@ -81,8 +81,8 @@ class ConversionRun(ConversionSteps):
             else:
                 result = msgspec.structs.replace(result, undone=self.roll_back(), stands=self._unchanged)
             self._release_host()
-        except (GateFailed, ZkprovError) as wrong:
-            return self._end(State.STOPPED, 7, wrong, following=("zkprov abort", "zkprov resume"))
+        except (GateFailed, ZkprovError) as error:
+            return self._end(State.STOPPED, 7, error, following=("zkprov abort", "zkprov resume"))
         self.journal.finish(plan.id, State.ABORTED, self.clock.now())
         return emit_run_ended(self, result)
 
@@ -104,8 +104,8 @@ class ConversionRun(ConversionSteps):
                 self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=self.plan.made_by)
             # if the server has failed since its restart, that step is repeated
             self.take_steps(first if self._is_member() else min(first, self.restart.number), last - 1)
-        except (GateFailed, ZkprovError) as wrong:
-            return self._failed(wrong)
+        except (GateFailed, ZkprovError) as error:
+            return self._failed(error)
         except Exception:
             with contextlib.suppress(ZkprovError):
                 self.journal.finish(self.plan.id, State.STOPPED, self.clock.now())
@@ -116,8 +116,8 @@ class ConversionRun(ConversionSteps):
             self.current_step = self.plan.steps[-1]
             self.fence(last)
             return self.runner.continue_heal(self.plan, last, self.attempt, self._with_outage)
-        except ZkprovError as wrong:
-            return self._end(State.STOPPED, 7, wrong, following=("zkprov resume", "zkprov abort"))
+        except ZkprovError as error:
+            return self._end(State.STOPPED, 7, error, following=("zkprov resume", "zkprov abort"))
 
     def _with_outage(self, result: Result) -> Result:
         """The canary begins after the outage, so it has not seen the longest write pause."""

@@ -83,8 +83,8 @@ class RepairRun(RepairSteps):
         if step := self._restart_to_complete(record.head):
             try:
                 self.act(step)
-            except (GateFailed, ZkprovError) as wrong:
-                evidence.append(f"the members were not restarted: {wrong}")
+            except (GateFailed, ZkprovError) as error:
+                evidence.append(f"the members were not restarted: {error}")
         left = self._release_hosts()
         evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
         self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
@@ -130,8 +130,8 @@ class RepairRun(RepairSteps):
             if left := self._release_hosts():
                 what = f"{', '.join(left)} could not be reached and still has this run's fence"
                 raise InterruptedRun(what, remedy=how_to_reach(left)[0])
-        except (GateFailed, ZkprovError) as wrong:
-            return self._stopped_result(wrong)
+        except (GateFailed, ZkprovError) as error:
+            return self._stopped_result(error)
         except Exception:
             self._record_stop()
             raise

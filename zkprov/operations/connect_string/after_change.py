@@ -35,8 +35,8 @@ def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
             servers = _count_sessions(ensemble, health.topology)
             why = "" if found[-1].connect_string else found[-1].why
             found.append(msgspec.structs.replace(found[-1], servers=servers, uneven=is_uneven(servers), why=why))
-        except Exception as wrong:  # the change is done, whatever goes wrong here
-            found.append(msgspec.structs.replace(found[-1], why=str(wrong) or type(wrong).__name__))
+        except Exception as error:  # the change is done, whatever goes wrong here
+            found.append(msgspec.structs.replace(found[-1], why=str(error) or type(error).__name__))
 
     ensemble.tasks.start(look, "zkprov-clients", wait_s=limit_s)
     return found[-1]

@@ -83,8 +83,8 @@ def _last_run(ensemble: Ensemble, health: Health) -> tuple[LastRun | None, str]:
             if run.format <= FORMAT:
                 return LastRun(run.plan, run.state, run.head), ""
             problem = f"written by zkprov {run.zkprov[:20]!r}"
-        except (msgspec.MsgspecError, ValueError, RecursionError) as wrong:
-            problem = str(wrong)
+        except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+            problem = str(error)
     return None, f"the last run cannot be read, so servers that it adds or removes may be in the string: {problem}"
 
 

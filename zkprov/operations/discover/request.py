@@ -197,6 +197,6 @@ def unfit(field: str, value: Any) -> str:
         return "it contains a template"
     try:
         READERS[field](value)
-    except ValueError as wrong:
-        return str(wrong)
+    except ValueError as error:
+        return str(error)
     return ""

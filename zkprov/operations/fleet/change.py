@@ -127,8 +127,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
                     events = self._folder / f"{len(self._children)}" / "events"
                     try:
                         running[name] = self._start(name, arguments(name, events))
-                    except BadInput as wrong:
-                        ends.append(EnsembleResult(name, 1, headline=str(wrong), next=(wrong.remedy,)))
+                    except BadInput as error:
+                        ends.append(EnsembleResult(name, 1, headline=str(error), next=(error.remedy,)))
             self.on_running(tuple(running))
             if not running and not begin:
                 return ends

@@ -121,8 +121,8 @@ class HealRun(HealSteps):
             else:
                 self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=plan.made_by)
             self.take_steps(first, rest - 1)
-        except (GateFailed, ZkprovError) as wrong:
-            return self._stopped_result(wrong)
+        except (GateFailed, ZkprovError) as error:
+            return self._stopped_result(error)
         except Exception:
             with contextlib.suppress(ZkprovError):
                 self.journal.finish(plan.id, State.STOPPED, self.clock.now())
@@ -132,8 +132,8 @@ class HealRun(HealSteps):
             self.journal.advance(plan.id, max(first, rest), plan)
             complete = partial(with_disk_notes_at_end, plan, ensemble=self.ensemble, journal=self.journal)
             return self.runner.continue_heal(plan, max(first, rest), self.attempt, complete)
-        except ZkprovError as wrong:
-            return self._stopped_result(wrong, fenced=True)
+        except ZkprovError as error:
+            return self._stopped_result(error, fenced=True)
 
     def _stopped_result(self, wrong: GateFailed | ZkprovError, *, fenced: bool = False) -> Result:
         """The result of a failed run, which ends here if no server can have been stopped."""

@@ -54,8 +54,8 @@ def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery |
         return None
     try:
         return msgspec.json.decode(found[0], type=UnfinishedRecovery)
-    except msgspec.MsgspecError as wrong:
-        what = f"the unfinished recovery cannot be read: {wrong}"
+    except msgspec.MsgspecError as error:
+        what = f"the unfinished recovery cannot be read: {error}"
         raise BadInput(what, place="journal", remedy="use the zkprov that began it") from None
 
 

@@ -117,8 +117,8 @@ class StartRun(PlanRun):
                 self._fenced_host(name)
             self.take_steps(first, len(plan.steps))
             self._await_all()
-        except (GateFailed, ZkprovError) as wrong:
-            return self._end(self._failed(wrong))
+        except (GateFailed, ZkprovError) as error:
+            return self._end(self._failed(error))
         return self._end(Result(plan.id, State.DONE, 0, f"Done: started {', '.join(plan.hosts)}."))
 
     def _fenced_host(self, name: str) -> Host:

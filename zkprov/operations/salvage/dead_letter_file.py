@@ -56,9 +56,9 @@ def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
     part = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         os.close(os.open(part, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o600))
-    except OSError as wrong:
+    except OSError as error:
         raise BadInput(
-            f"cannot be created: {wrong.strerror}", place=str(path), remedy="give --out another folder"
+            f"cannot be created: {error.strerror}", place=str(path), remedy="give --out another folder"
         ) from None
     try:
         with contextlib.closing(database.connect(part, "rw")) as db:
@@ -80,13 +80,13 @@ def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
         with part.open("rb") as made:
             os.fsync(made.fileno())
         os.link(part, path)
-    except (sqlite3.OperationalError, OSError) as wrong:
-        if isinstance(wrong, sqlite3.Error):
-            database.raise_if_interrupted(wrong)
-        if isinstance(wrong, FileExistsError):
+    except (sqlite3.OperationalError, OSError) as error:
+        if isinstance(error, sqlite3.Error):
+            database.raise_if_interrupted(error)
+        if isinstance(error, FileExistsError):
             raise BadInput("the file exists already", place=str(path), remedy="give --out another name") from None
         raise NotHealthyError(
-            f"cannot be written: {wrong}", place=str(path), remedy="free disk space there, or give --out another folder"
+            f"cannot be written: {error}", place=str(path), remedy="free disk space there, or give --out another folder"
         ) from None
     finally:
         part.unlink(missing_ok=True)
@@ -119,9 +119,9 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             if to_apply:
                 self._db.execute("PRAGMA journal_mode=WAL")
                 self._db.execute("PRAGMA synchronous=FULL")
-        except sqlite3.DatabaseError as wrong:
+        except sqlite3.DatabaseError as error:
             self.close()
-            raise self._error_for(wrong) from None
+            raise self._error_for(error) from None
         except BadInput:
             self.close()
             raise
@@ -149,8 +149,8 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             raise BusyError(
                 "another process is replaying it", place=str(self.path), remedy="wait until it ends"
             ) from None
-        except OSError as wrong:
-            raise BadInput(f"cannot be written: {wrong.strerror}", place=str(self.path), remedy=NOT_ONE) from None
+        except OSError as error:
+            raise BadInput(f"cannot be written: {error.strerror}", place=str(self.path), remedy=NOT_ONE) from None
 
     def _error_for(self, wrong: sqlite3.DatabaseError) -> BadInput | BusyError:
         database.raise_if_interrupted(wrong)
@@ -189,8 +189,8 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             )
         try:
             self.origin = msgspec.json.decode(sealed, type=Origin)
-        except msgspec.MsgspecError as wrong:
-            raise BadInput(f"not a file of stranded writes: {wrong}", place=place, remedy=NOT_ONE) from None
+        except msgspec.MsgspecError as error:
+            raise BadInput(f"not a file of stranded writes: {error}", place=place, remedy=NOT_ONE) from None
 
     def letters(self, only: Iterable[str] = (), kinds: Iterable[str] = ()) -> Iterator[tuple[DeadLetter, Outcome]]:
         """The writes of these kinds, to these paths and below them, in order.
@@ -208,14 +208,14 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         """Raises `BadInput` if the outcomes are damaged, which the checksum does not cover."""
         try:
             yield from self._db.execute(query, values)
-        except sqlite3.DatabaseError as wrong:
-            raise self._error_for(wrong) from None
+        except sqlite3.DatabaseError as error:
+            raise self._error_for(error) from None
 
     def _read(self, row: tuple[Any, ...]) -> tuple[DeadLetter, Outcome]:
         try:
             return _letter(row), _outcome(row)
-        except (ValueError, TypeError) as wrong:
-            raise BadInput(f"damaged: {wrong}", place=str(self.path), remedy=NOT_ONE) from None
+        except (ValueError, TypeError) as error:
+            raise BadInput(f"damaged: {error}", place=str(self.path), remedy=NOT_ONE) from None
 
     def numbers(self, only: Iterable[str]) -> list[int]:
         """The numbers of the writes to these paths, in order."""
@@ -248,10 +248,10 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         values = (number, outcome.fate.value, *msgspec.structs.astuple(outcome)[1:])
         try:
             self._db.execute("INSERT OR REPLACE INTO fate VALUES (?, ?, ?, ?, ?, ?, ?)", values)
-        except sqlite3.Error as wrong:
-            database.raise_if_interrupted(wrong)
+        except sqlite3.Error as error:
+            database.raise_if_interrupted(error)
             raise NotHealthyError(
-                f"the result of write {number} cannot be recorded: {wrong}",
+                f"the result of write {number} cannot be recorded: {error}",
                 place=str(self.path),
                 remedy="free disk space there, then repeat the command",
             ) from None

@@ -123,10 +123,10 @@ class Replayer:
                         again if not again.do and again.fate is Fate.REPLAYED else Decision(False, Fate.CONFLICT, said)
                     )
                 return self._settle(letter, found.fate, found.said) if not found.do else self._imagine(letter, live)
-            except _lost() as wrong:
+            except _lost() as error:
                 if self._stop.is_set() or self._clock.monotonic() - began > PATIENCE_S:
                     raise InterruptedRun(
-                        f"the ensemble does not answer ({type(wrong).__name__}); write {letter.number} may have been replayed",
+                        f"the ensemble does not answer ({type(error).__name__}); write {letter.number} may have been replayed",
                         place=letter.path,
                         remedy="zkprov check  when it is safe, repeat the same command: it checks this write first",
                     ) from None
@@ -135,9 +135,9 @@ class Replayer:
     def _caught_up(self) -> None:
         try:
             znode_writes.catch_up(self._client)
-        except _lost() as wrong:
+        except _lost() as error:
             raise NotHealthyError(
-                f"the ensemble does not answer ({type(wrong).__name__})", remedy="zkprov status"
+                f"the ensemble does not answer ({type(error).__name__})", remedy="zkprov status"
             ) from None
 
     def _read_live(self, letter: DeadLetter) -> tuple[LiveZnode | None, LiveZnode | None]:

@@ -127,8 +127,8 @@ def service_of(address: str, place: str) -> Receiver:
 def _command_of(text: str, place: str) -> Receiver:
     try:
         words = tuple(shlex.split(text))
-    except ValueError as wrong:
-        raise BadInput(f"not a valid command: {wrong}", place=place, remedy="quote it as for a shell") from None
+    except ValueError as error:
+        raise BadInput(f"not a valid command: {error}", place=place, remedy="quote it as for a shell") from None
     if words and shutil.which(words[0]) is not None:
         return Receiver(words)
     remedy = "name a program, a webhook (https://…) or a service (slack://…)"

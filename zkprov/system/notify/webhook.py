@@ -87,8 +87,8 @@ def _post(adapter: HTTPAdapter, address: str, body: bytes, proxy: str, timeout_s
         proxies = {scheme: proxy} if proxy else {}
         with adapter.send(request, stream=True, timeout=timeout_s, verify=bundle or True, proxies=proxies) as answer:
             return _judge(answer, url)
-    except Exception as wrong:  # the traceback of a thread would print the address
-        return network_failure(wrong)
+    except Exception as error:  # the traceback of a thread would print the address
+        return network_failure(error)
     finally:
         adapter.close()
 

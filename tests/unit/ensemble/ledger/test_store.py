@@ -61,8 +61,8 @@ class Tree:
             return Answer(ConnectionLoss())
         try:
             value = work()
-        except Exception as wrong:
-            value = wrong
+        except Exception as error:
+            value = error
         return Answer(ConnectionLoss() if fate == "lost after" else value)
 
     def create_async(self, path: str, data: bytes, acl: Any = None, makepath: bool = False) -> Answer:

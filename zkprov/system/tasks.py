@@ -50,9 +50,14 @@ class Threads:
 THREADS = Threads()
 
 
-def at_once(tasks: Tasks, ask: Callable[[Item], Answer], items: Sequence[Item]) -> list[Answer]:
-    """The answers for `items`, in their order. If calls raise exceptions, the first is raised when all have ended."""
+def at_once(
+    tasks: Tasks, ask: Callable[[Item], Answer], items: Sequence[Item], *, most: int = MOST_AT_ONCE
+) -> list[Answer]:
+    """The answers for `items`, in their order, from up to `most` calls at a time.
+
+    If calls raise exceptions, the first is raised when the calls that have begun have ended.
+    """
     if not items:
         return []
-    with tasks.pool(min(MOST_AT_ONCE, len(items))) as pool:
+    with tasks.pool(min(most, len(items))) as pool:
         return list(pool.map(ask, items))

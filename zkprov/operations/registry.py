@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zkprov.engine.handler import Handler, StepHandler, nothing_to_undo
-from zkprov.engine.steps.step_tools import season, settle
+from zkprov.engine.steps.waits import season, settle
 from zkprov.operations.add_node import steps as add_node
 from zkprov.operations.adopt import steps as adopt
 from zkprov.operations.adopt.conversion_run import ConversionHandler, ConversionRun

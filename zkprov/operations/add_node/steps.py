@@ -29,18 +29,10 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
+from zkprov.engine.steps.reconfiguration import agreement, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.server_start import GLANCE_S, await_follower, start_server
-from zkprov.engine.steps.step_tools import (
-    agreement,
-    check_one_quorum,
-    confirm_on_disks,
-    live_of,
-    promoted_recently,
-    record_newcomer,
-    send_reconfig,
-    still_fresh_after_intent,
-    take_fence,
-)
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.server_files import render_joiner

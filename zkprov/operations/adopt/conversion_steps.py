@@ -17,8 +17,8 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_of
-from zkprov.engine.steps.step_tools import take_fence
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError

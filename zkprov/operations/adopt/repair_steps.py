@@ -19,9 +19,10 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.run.active_run import LOOK_S, PlanRun, RunContext
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
+from zkprov.engine.steps.reconfiguration import agreement
 from zkprov.engine.steps.server_start import START_S, StartWatch
-from zkprov.engine.steps.step_tools import agreement, take_fence
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER

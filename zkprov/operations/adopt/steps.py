@@ -18,8 +18,10 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
+from zkprov.engine.steps.intent import take_fence
+from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.reconfiguration import agreement, live_of
 from zkprov.engine.steps.server_start import log_of
-from zkprov.engine.steps.step_tools import agreement, confirm_on_disks, live_of, take_fence
 from zkprov.ensemble.write import reconfig
 from zkprov.ensemble.write.reconfig_rights import rights_remedy
 from zkprov.hosts.host import Host

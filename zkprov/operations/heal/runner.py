@@ -19,7 +19,8 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.closing_events import emit_run_ended
-from zkprov.engine.steps.step_tools import confirm_on_disks, live_of
+from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError

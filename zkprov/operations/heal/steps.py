@@ -24,9 +24,10 @@ from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
+from zkprov.engine.steps.reconfiguration import check_one_quorum
 from zkprov.engine.steps.server_start import log_of
-from zkprov.engine.steps.step_tools import check_one_quorum, take_fence
 from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import STOP_S, Host

@@ -19,15 +19,10 @@ from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
+from zkprov.engine.steps.intent import take_fence
+from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.steps.reconfiguration import agreement, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving
-from zkprov.engine.steps.step_tools import (
-    agreement,
-    check_one_quorum,
-    confirm_on_disks,
-    live_of,
-    record_newcomer,
-    take_fence,
-)
 from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.cluster.members import Members

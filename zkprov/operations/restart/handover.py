@@ -12,8 +12,8 @@ from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.engine.steps.server_start import GLANCE_S
-from zkprov.engine.steps.step_tools import live_of
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.cluster.members import Members, Seat

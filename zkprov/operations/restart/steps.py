@@ -24,16 +24,10 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.reconfiguration import agreement, await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving, log_of, start_server
-from zkprov.engine.steps.step_tools import (
-    agreement,
-    await_reconfig,
-    check_one_quorum,
-    confirm_on_disks,
-    live_of,
-    still_fresh_after_intent,
-    take_fence,
-)
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import STOP_S, Host

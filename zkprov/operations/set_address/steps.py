@@ -12,15 +12,10 @@ from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.reconfiguration import agreement, live_of, send_reconfig
 from zkprov.engine.steps.server_start import GLANCE_S, await_serving, log_of
-from zkprov.engine.steps.step_tools import (
-    agreement,
-    confirm_on_disks,
-    live_of,
-    send_reconfig,
-    still_fresh_after_intent,
-    take_fence,
-)
 from zkprov.ensemble.hosts.reachability import listening_places
 from zkprov.ensemble.surveys.moved_members import look_where_it_is
 from zkprov.model.cluster.members import Members

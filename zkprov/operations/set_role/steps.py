@@ -5,7 +5,7 @@ from __future__ import annotations
 from zkprov.engine.handler import StepHandler
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED, server_name
-from zkprov.engine.steps.step_tools import take_fence
+from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.model.cluster.members import Members
 from zkprov.operations.add_node.steps import promote

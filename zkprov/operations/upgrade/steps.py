@@ -12,7 +12,7 @@ from zkprov.engine.handler import StepHandler, nothing_to_undo
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import server_names
-from zkprov.engine.steps.step_tools import take_fence
+from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotSwitchable, ZkprovError

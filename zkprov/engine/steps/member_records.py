@@ -1,0 +1,67 @@
+"""Records in the ledger what a step has done to members: which are newcomers, and which disks have the configuration."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Set
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from zkprov.checks.cluster.newcomers import is_another_disk, ledger_of
+from zkprov.checks.cluster.server_reports import has_list_on_disk
+from zkprov.checks.health import Health
+from zkprov.model.cluster.members import Members
+from zkprov.model.errors import ZkprovError
+from zkprov.model.survey.ledger_entries import LedgerMember
+
+if TYPE_CHECKING:
+    from zkprov.engine.run.active_run import ActiveRun
+
+
+def promoted_recently(run: ActiveRun) -> set[int]:
+    """The voters that this run has made and that are still newcomers, even if the leader's clock has jumped."""
+    now = run.clock.monotonic()
+    season_s = run.plan.options.season_s
+    return {server_id for server_id, came in run.promoted_at.items() if now - came < season_s}
+
+
+def record_newcomer(
+    run: ActiveRun, health: Health, live: Members, server_id: int, host: str, *, new_disk: bool = False
+) -> frozenset[int]:
+    """Records a voter that is new in the ledger, or has a `new_disk`. Returns its id, or nothing if it was known already."""
+    facts = health.topology.member(server_id)
+    disk = facts.disk.value.disk_id if facts and facts.disk.value else None
+    known = ledger_of(health.topology.survey)
+    entry = known.members.get(server_id) if known else None
+    came = new_disk or entry is None or is_another_disk(entry, disk)
+    if came:
+        season = run.plan.options.season_s
+        founder = known is not None and known.founding
+        if not founder:
+            run.promoted_at[server_id] = run.clock.monotonic()
+        run.ledger.add_member(server_id, LedgerMember(0, disk or "", live.version, founder, season))
+    # it has data now, so a wipe of that data alone can be detected from now on
+    with contextlib.suppress(ZkprovError):
+        run.ensemble.host(host).mark_disk()
+    return frozenset({server_id}) if came else frozenset()
+
+
+def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int] = frozenset()) -> None:
+    """Records which voters have this configuration on disk. If one falls silent, it acts under this version or a later one (R1).
+
+    `new`: voters whose entries are newer than the survey
+    """
+    known = ledger_of(health.topology.survey)
+    found: dict[int, LedgerMember] = {}
+    for facts in health.topology.members:
+        server_id = health.topology.member_id(facts)
+        entry = known.members.get(server_id) if known and server_id not in new else None
+        if (
+            entry is not None
+            and facts.disk.value is not None
+            and entry.confirmed < live.version
+            and has_list_on_disk(facts, live)
+        ):
+            found[server_id] = msgspec.structs.replace(entry, confirmed=live.version)
+    run.ledger.update_members(found)

@@ -1,10 +1,38 @@
 """Files that come with zkprov: playbooks, templates, and the programs that run on hosts with the standard library alone."""
 
-import re
+from collections.abc import Iterator
 from functools import lru_cache
+from importlib.util import resolve_name
 from pathlib import Path
 
 PACKAGE = Path(__file__).parent
+REMOTE_PACKAGE = "zkprov_remote"
+"""The name of `zkprov.remote` on a host."""
+
+PROGRAMS = {
+    "backup": "backup.actions",
+    "backup_load": "backup.load",
+    "boot": "server.boot",
+    "capacity": "read.capacity",
+    "disk_files": "backup.disk_files",
+    "host_actions": "server.host_actions",
+    "host_facts": "read.host_facts",
+    "installed": "read.installed",
+    "interpreter": "read.interpreter",
+    "jvm": "read.jvm",
+    "layout": "server.layout",
+    "new_server": "server.new_server",
+    "next_start": "start.next_start",
+    "private_files": "server.private_files",
+    "reachability": "read.reachability",
+    "release_actions": "server.release_actions",
+    "server_error": "read.server_error",
+    "server_setup": "read.server_setup",
+    "standalone": "server.standalone",
+    "stop_server": "server.stop_server",
+}
+"""Name of a program for hosts → its module in `zkprov.remote`."""
+
 _program_names: dict[str, str] = {}
 
 
@@ -19,27 +47,47 @@ def resource_text(folder: str, name: str) -> str:
     return (resource_folder(folder) / name).read_text()
 
 
-def module_text(name: str) -> str:
-    """The text of the module `name` of `remote`."""
-    return resource_text("remote", f"{name}.py")
+def module_text(module: str) -> str:
+    """The text of a module of `zkprov.remote`, such as `files.zoo_cfg`."""
+    return resource_text("remote", module.replace(".", "/") + ".py")
 
 
-@lru_cache(maxsize=16)
+def imported_modules(module: str) -> Iterator[str]:
+    """The modules of `zkprov.remote` that `module` imports. Parsing its whole text would slow down every command."""
+    package = f"{REMOTE_PACKAGE}.{module}".rpartition(".")[0]
+    for line in module_text(module).splitlines():
+        if line.lstrip().startswith("from ."):
+            relative_name = line.split()[1]
+            yield resolve_name(relative_name, package).removeprefix(f"{REMOTE_PACKAGE}.")
+
+
+def needed_modules(module: str) -> list[str]:
+    """`module`, and all modules of `zkprov.remote` that it imports directly or indirectly."""
+    needed: set[str] = set()
+    pending = [module]
+    while pending:
+        current = pending.pop()
+        if current not in needed:
+            needed.add(current)
+            pending.extend(imported_modules(current))
+    return sorted(needed)
+
+
+@lru_cache(maxsize=len(PROGRAMS))
 def program(name: str) -> str:
-    """The text of a program that runs on hosts: the module `name` of `remote`, after the modules that it imports."""
-    texts: dict[str, str] = {}
+    """The text of one of the `PROGRAMS`. It needs the variable `ARGUMENTS`, and prints its answer."""
+    sources = {}
+    for module in needed_modules(PROGRAMS[name]):
+        full_name = f"{REMOTE_PACKAGE}.{module}"
+        sources[full_name] = module_text(module)
+        package = full_name.rpartition(".")[0]
+        sources[package] = ""
+    sources[REMOTE_PACKAGE] = ""
 
-    def add(module: str) -> None:
-        text = module_text(module)
-        for imported in re.findall(r"^    from \.(\w+) import", text, re.MULTILINE):
-            if imported not in texts:
-                add(imported)
-        texts[module] = text
-
-    add(name)
-    whole = "\n".join(texts.values())
-    _program_names[whole] = name
-    return whole
+    main_module = f"{REMOTE_PACKAGE}.{PROGRAMS[name]}"
+    text = f"{module_text('importer')}\nrun_program({main_module!r}, {sources!r}, ARGUMENTS)\n"
+    _program_names[text] = name
+    return text
 
 
 def program_name(text: str) -> str:

@@ -4,7 +4,7 @@
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.backup import backup_problem, copy, seal
+from ansible.module_utils.zkprov.backup.actions import backup_problem, copy, seal
 from ansible.module_utils.zkprov.problem import Problem
 
 

@@ -2,9 +2,9 @@
 """Lays a new server's files, which zkprov rendered and judged: all or none, durable, and only where no server has been."""
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.host_state import disk_problem
-from ansible.module_utils.zkprov.new_server import write_new_files
 from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov.process.host_state import disk_problem
+from ansible.module_utils.zkprov.server.new_server import write_new_files
 
 
 def main() -> None:

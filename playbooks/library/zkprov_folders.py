@@ -6,9 +6,9 @@ import shutil
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.file_changes import make_folders, own_folder
-from ansible.module_utils.zkprov.host_state import disk_problem, run_program
+from ansible.module_utils.zkprov.files.file_changes import make_folders, own_folder
 from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov.process.host_state import disk_problem, run_program
 from ansible.module_utils.zkprov_owned import differs
 
 

@@ -9,7 +9,8 @@ import shutil
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.host_state import (
+from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov.process.host_state import (
     at_rest,
     disk_problem,
     expect_server,
@@ -18,10 +19,9 @@ from ansible.module_utils.zkprov.host_state import (
     systemctl,
     unit_state,
 )
-from ansible.module_utils.zkprov.java import heap_of, java_of, memory_kb
-from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.releases import current, has_release
-from ansible.module_utils.zkprov.systemd_version import systemd_version
+from ansible.module_utils.zkprov.process.java import heap_of, java_of, memory_kb
+from ansible.module_utils.zkprov.process.systemd_version import systemd_version
+from ansible.module_utils.zkprov.software.releases import current, has_release
 from ansible.module_utils.zkprov_owned import differs
 
 OURS = "Written by zkprov"

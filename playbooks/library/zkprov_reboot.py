@@ -2,9 +2,9 @@
 """Orders a reboot for a run that has the host, in the boot that it was asked for in; it does not wait."""
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.boot import boot, order
-from ansible.module_utils.zkprov.host_state import check_fence, disk_problem
 from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov.process.host_state import check_fence, disk_problem
+from ansible.module_utils.zkprov.server.boot import boot, order
 
 
 def main() -> None:

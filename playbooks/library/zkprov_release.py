@@ -20,12 +20,12 @@ import urllib.request
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.file_changes import PrivateFolder, remove_tree, sync_folder
-from ansible.module_utils.zkprov.host_state import at_rest, check_fence, disk_problem
+from ansible.module_utils.zkprov.files.file_changes import PrivateFolder, remove_tree, sync_folder
+from ansible.module_utils.zkprov.files.safe_files import Place, entries, is_there
 from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.releases import folder_of, has_release
-from ansible.module_utils.zkprov.releases import point as point_to
-from ansible.module_utils.zkprov.safe_files import Place, entries, is_there
+from ansible.module_utils.zkprov.process.host_state import at_rest, check_fence, disk_problem
+from ansible.module_utils.zkprov.software.releases import folder_of, has_release
+from ansible.module_utils.zkprov.software.releases import point as point_to
 
 MOST = 2_000_000_000
 """Bytes of an archive when unpacked; an official one has 30 MB."""

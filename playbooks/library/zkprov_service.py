@@ -6,9 +6,10 @@ import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.command_user import ServerFiles
-from ansible.module_utils.zkprov.host_actions import disable
-from ansible.module_utils.zkprov.host_state import (
+from ansible.module_utils.zkprov.files.zoo_cfg import zoo_cfg_in_use
+from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov.process.command_user import ServerFiles
+from ansible.module_utils.zkprov.process.host_state import (
     at_rest,
     check_fence,
     content_of_folder,
@@ -16,11 +17,10 @@ from ansible.module_utils.zkprov.host_state import (
     expect_server,
     set_aside,
 )
-from ansible.module_utils.zkprov.operator_commands import OperatorCommands
-from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.unit_start import check_enabled, start_unit
-from ansible.module_utils.zkprov.unit_stop import stop_unit
-from ansible.module_utils.zkprov.zoo_cfg import zoo_cfg_in_use
+from ansible.module_utils.zkprov.server.host_actions import disable
+from ansible.module_utils.zkprov.server.operator_commands import OperatorCommands
+from ansible.module_utils.zkprov.server.unit_start import check_enabled, start_unit
+from ansible.module_utils.zkprov.server.unit_stop import stop_unit
 
 
 def started(p: "dict[str, Any]", check: bool) -> bool:

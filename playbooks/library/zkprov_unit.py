@@ -2,10 +2,10 @@
 """Writes a systemd unit and lets systemd read it: one task instead of two, each of which costs time."""
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.disclosure_files import masked_lines
-from ansible.module_utils.zkprov.file_changes import write_file
-from ansible.module_utils.zkprov.host_state import disk_problem, systemctl, text_in
+from ansible.module_utils.zkprov.files.file_changes import write_file
 from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov.process.host_state import disk_problem, systemctl, text_in
+from ansible.module_utils.zkprov.secrets.disclosure_files import masked_lines
 
 OURS = "Written by zkprov"
 

@@ -5,8 +5,8 @@ import pwd
 import stat
 from typing import Any, Dict  # noqa: UP035
 
-from ansible.module_utils.zkprov.file_changes import SYSTEM_FOLDERS
-from ansible.module_utils.zkprov.safe_files import status_of
+from ansible.module_utils.zkprov.files.file_changes import SYSTEM_FOLDERS
+from ansible.module_utils.zkprov.files.safe_files import status_of
 
 
 def differs(wish: Dict[str, Any], user: str) -> Dict[str, str]:  # noqa: UP006

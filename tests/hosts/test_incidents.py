@@ -21,7 +21,7 @@ from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
-from zkprov.remote.backup_folder import GIVEN_UP
+from zkprov.remote.backup.folder import GIVEN_UP
 
 pytestmark = pytest.mark.real
 QUICK = (

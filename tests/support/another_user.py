@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from zkprov.observe.host import remote
-from zkprov.remote import safe_files, server_owner
+from zkprov.remote.files import safe_files
+from zkprov.remote.process import server_owner
 
 UID = 54321
 SECRET = "c4nary-that-only-root-may-read"

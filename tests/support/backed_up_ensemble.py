@@ -14,7 +14,7 @@ from tests.support.surveys import FakeSurvey, inventory
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.local.host import LocalHost
 from zkprov.operations.backup.steps import make_backup
-from zkprov.remote import backup as program
+from zkprov.remote.backup import actions as program
 
 NOW = 1_800_000_000.0
 

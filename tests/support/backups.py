@@ -17,8 +17,8 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import BackupInfo, ServerFigures
-from zkprov.remote import backup as program
-from zkprov.remote import backup_files as files
+from zkprov.remote.backup import actions as program
+from zkprov.remote.backup import files
 
 NAME = "20261128T235508Z-4f1c2a"
 LATER = "20261129T000000Z-by-hand"

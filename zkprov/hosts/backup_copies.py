@@ -18,9 +18,9 @@ from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.repair.backup import Backup, BackupContent, DataExtent, Manifest, readable
 from zkprov.model.survey.facts import Identity
-from zkprov.remote import backup as program
-from zkprov.remote.backup_files import COMPRESSED
-from zkprov.remote.backup_folder import NAME, RECEIVED
+from zkprov.remote.backup import actions as program
+from zkprov.remote.backup.files import COMPRESSED
+from zkprov.remote.backup.folder import NAME, RECEIVED
 
 DATA = "data/version-2/"
 

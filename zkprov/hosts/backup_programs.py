@@ -62,11 +62,11 @@ def backup_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
 def _run_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
     arguments = _arguments(host, act, given)
     if act in _OF_DISKS:
-        from zkprov.remote import disk_files
+        from zkprov.remote.backup import disk_files
 
         return result_or_raise(disk_files.answer(arguments), act, host.name)
     if act != "load":
-        from zkprov.remote import backup
+        from zkprov.remote.backup import actions as backup
 
         return result_or_raise(backup.answer(arguments), act, host.name)
     # in its own process, because the server that it starts must end with it in any case

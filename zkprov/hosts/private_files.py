@@ -15,7 +15,8 @@ ZOO_CFG = "zoo.cfg"
 
 
 class Privacy:
-    """Closes and reopens the files of one host. `control`: its control folder; `run_program`: runs `remote/private_files.py` there."""
+    """Closes and reopens the files of one host. `control`: its control folder; `run_program`: runs
+    `remote/server/private_files.py` there."""
 
     def __init__(self, host: InventoryHost, control: str, run_program: Callable[[dict[str, Any]], Any]) -> None:
         self._host = host

@@ -9,8 +9,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 def boot_here() -> Boot:
     """The boot of the machine on which zkprov runs. Raises `NotHealthyError` if it is unknown."""
-    from zkprov.remote import boot
     from zkprov.remote.problem import Problem
+    from zkprov.remote.server import boot
 
     try:
         return Boot(boot.boot())

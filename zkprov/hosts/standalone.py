@@ -1,4 +1,4 @@
-"""Runs `remote/standalone.py` on the host of a standalone server."""
+"""Runs `remote/server/standalone.py` on the host of a standalone server."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from zkprov.hosts.ansible.programs import ProgramRunner
 from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.hosts.host import Host
 from zkprov.model.host.standalone import QuorumPorts
-from zkprov.remote import standalone
+from zkprov.remote.server import standalone
 from zkprov.resources import program
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.java import heap_of
+from zkprov.remote.process.java import heap_of
 from zkprov.resources import resource_folder
 
 NAME = "zookeeper.service.j2"

@@ -18,7 +18,7 @@ from zkprov.lab.ready import await_modes, check_runs, mode
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host import disk_mark
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.server_processes import process_state
+from zkprov.remote.process.server_processes import process_state
 
 _ANSWER_S = 10.0
 

@@ -1,6 +1,6 @@
 """Which values zkprov shows or stores, and how it keeps the others.
 
-The rule itself is in `remote/disclosure.py`, because programs on hosts need it too. It does no I/O.
+The rule itself is in `remote/secrets/disclosure.py`, because programs on hosts need it too. It does no I/O.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import hashlib
 from collections.abc import Mapping
 from functools import lru_cache
 
-from zkprov.remote.disclosure import (
+from zkprov.remote.secrets.disclosure import (
     HIDDEN,
     hidden_in_comment,
     hide,
@@ -23,7 +23,7 @@ from zkprov.remote.disclosure import (
     public_url,
     public_value,
 )
-from zkprov.remote.disclosure_files import masked_lines, masked_markup
+from zkprov.remote.secrets.disclosure_files import masked_lines, masked_markup
 
 __all__ = [
     "HIDDEN",

@@ -1,12 +1,11 @@
 """A problem on a host, and how programs report it to zkprov."""
 
+from .files.safe_files import Refused
+from .secrets.disclosure import public_text
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Callable, Dict
-
-if "." in __name__:
-    from .disclosure import public_text
-    from .safe_files import Refused
 
 
 class Problem(Exception):

@@ -1,4 +1,4 @@
-"""The backups on a simulated machine, as `remote/backup.py` treats them. Each function takes the arguments of its act.
+"""The backups on a simulated machine, as `remote/backup/actions.py` treats them. Each function takes the arguments of its act.
 
 Snapshots and logs have no bytes here, so acts that fetch, send or load them do not exist.
 """
@@ -14,7 +14,7 @@ from tests.simulation.edges.host_data import last_logged
 from tests.simulation.edges.znodes import identity_of
 from tests.simulation.world.machine import Data, Machine, StoredBackup
 from zkprov.model.survey.facts import Identity
-from zkprov.remote.disk_files import REMEDY
+from zkprov.remote.backup.disk_files import REMEDY
 from zkprov.remote.problem import Problem
 
 SNAPSHOT_BYTES = 1000

@@ -1,4 +1,4 @@
-"""Changes the configuration files of a simulated machine, as `remote/server_files.py` and `remote/new_server.py` do."""
+"""Changes the configuration files of a simulated machine, as `remote/server/server_files.py` and `remote/server/new_server.py` do."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from tests.simulation.world.unit import control_dir
 from tests.simulation.world.world import World
 from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
 from zkprov.model.cluster.members import Members
-from zkprov.remote.host_state import disk_problem
 from zkprov.remote.problem import Problem
-from zkprov.remote.repair_files import DYNAMIC_FILE
-from zkprov.remote.server_files import POINTER
+from zkprov.remote.process.host_state import disk_problem
+from zkprov.remote.server.repair_files import DYNAMIC_FILE
+from zkprov.remote.server.server_files import POINTER
 
 
 def configure(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:

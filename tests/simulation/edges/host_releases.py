@@ -1,4 +1,5 @@
-"""The releases of a simulated machine, and the unit that starts one, as `remote/releases.py` and `remote/layout.py` treat them.
+"""The releases of a simulated machine, and the unit that starts one, as `remote/software/releases.py` and
+`remote/server/layout.py` treat them.
 
 A unit that does not name the link `current` starts `machine.release` from another place, until it gets zkprov's drop-in.
 """
@@ -12,8 +13,8 @@ from zkprov.hosts.systemd_unit import OURS
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.remote.files.start_paths import drop_in_path
 from zkprov.remote.problem import Problem
-from zkprov.remote.start_paths import drop_in_path
 
 
 def has_drop_in(machine: Machine) -> bool:

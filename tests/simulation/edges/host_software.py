@@ -14,8 +14,8 @@ from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
 from zkprov.observe.host.installed import NAMES
-from zkprov.remote.java import heap_of
-from zkprov.remote.start_paths import drop_in_path
+from zkprov.remote.files.start_paths import drop_in_path
+from zkprov.remote.process.java import heap_of
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
 

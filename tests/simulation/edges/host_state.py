@@ -1,4 +1,4 @@
-"""The fence, the server and the boot of a simulated machine, as `remote/host_state.py` and its neighbours treat them."""
+"""The fence, the server and the boot of a simulated machine, as `remote/process/host_state.py` and its neighbours treat them."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from tests.simulation.world.machine import Machine, Phase
 from tests.simulation.world.unit import control_dir, unit_path
 from tests.simulation.world.world import World
 from zkprov.model.host.boot import Boot
-from zkprov.remote.boot import DELAY_S
-from zkprov.remote.host_state import fence_lost
 from zkprov.remote.problem import Problem
+from zkprov.remote.process.host_state import fence_lost
+from zkprov.remote.server.boot import DELAY_S
 
 
 class Holder(NamedTuple):

@@ -1,4 +1,4 @@
-"""The protocol `Standalone` on a simulated machine, as `remote/standalone.py` does it."""
+"""The protocol `Standalone` on a simulated machine, as `remote/server/standalone.py` does it."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from tests.simulation.world.server_files import next_path
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.repair_files import DYNAMIC_FILE
-from zkprov.remote.server_files import POINTER
+from zkprov.remote.server.repair_files import DYNAMIC_FILE
+from zkprov.remote.server.server_files import POINTER
 
 
 class SimulatedStandalone:

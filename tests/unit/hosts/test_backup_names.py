@@ -15,7 +15,8 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import backup_files, backup_load
+from zkprov.remote.backup import files as backup_files
+from zkprov.remote.backup import load as backup_load
 
 __all__ = ["either", "host", "server"]
 

@@ -24,9 +24,10 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import backup as program
-from zkprov.remote import backup_files as files
-from zkprov.remote import backup_folder, backup_load
+from zkprov.remote.backup import actions as program
+from zkprov.remote.backup import files
+from zkprov.remote.backup import folder as backup_folder
+from zkprov.remote.backup import load as backup_load
 
 __all__ = ["either", "host", "server"]
 

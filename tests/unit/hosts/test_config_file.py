@@ -11,8 +11,8 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.remote import read_remote
-from zkprov.remote.backup_files import config_files
-from zkprov.remote.host_state import set_aside
+from zkprov.remote.backup.files import config_files
+from zkprov.remote.process.host_state import set_aside
 
 __all__ = ["either", "remote"]
 NAME = "zookeeper.properties"

@@ -15,7 +15,7 @@ from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import private_files
+from zkprov.remote.server import private_files
 
 __all__ = ["either", "host", "remote"]
 

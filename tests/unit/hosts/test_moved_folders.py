@@ -16,7 +16,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.disk_mark import COPY
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import file_changes
+from zkprov.remote.files import file_changes
 
 __all__ = ["either", "host", "remote"]
 

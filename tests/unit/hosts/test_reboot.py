@@ -28,7 +28,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Options
-from zkprov.remote import boot as program
+from zkprov.remote.server import boot as program
 
 RUN = "4f1c"
 

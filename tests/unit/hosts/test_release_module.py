@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import ansible.module_utils
 import pytest
 
-from zkprov.remote import new_server
+from zkprov.remote.server import new_server
 from zkprov.resources import resource_folder
 
 TOP = "apache-zookeeper-3.9.5-bin"

@@ -23,7 +23,7 @@ from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
 from zkprov.observe.unlisted_servers import MOST_CALLERS, callers
-from zkprov.remote.tcp_peers import connected, established
+from zkprov.remote.process.tcp_peers import connected, established
 
 __all__ = ["stubs"]
 

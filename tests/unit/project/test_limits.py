@@ -20,7 +20,11 @@ from zkprov.model.limits import Limit
 from zkprov.model.text import durations
 from zkprov.observe import admin_server, dependents, discovery, kafka, live_tree, znode_patterns, znode_stats, znodes
 from zkprov.observe.host import files
-from zkprov.remote import backup_files, backup_folder, safe_files, server_setup, shell_trace
+from zkprov.remote.backup import files as backup_files
+from zkprov.remote.backup import folder as backup_folder
+from zkprov.remote.files import safe_files
+from zkprov.remote.read import server_setup
+from zkprov.remote.shell import trace as shell_trace
 from zkprov.runbooks import document, yaml_reader
 from zkprov.storage import snapshot, txn_log
 from zkprov.system.notify import sender

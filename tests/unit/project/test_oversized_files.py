@@ -14,7 +14,10 @@ from zkprov.lab import writers
 from zkprov.lab.lab import Lab
 from zkprov.model import limits
 from zkprov.model.limits import TooLarge
-from zkprov.remote import backup_files, backup_folder, server_setup, shell_trace
+from zkprov.remote.backup import files as backup_files
+from zkprov.remote.backup import folder as backup_folder
+from zkprov.remote.read import server_setup
+from zkprov.remote.shell import trace as shell_trace
 from zkprov.storage import snapshot, txn_log
 from zkprov.storage.damage import DamagedData, Flaw
 

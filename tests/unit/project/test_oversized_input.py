@@ -39,9 +39,9 @@ from zkprov.model.limits import Limit, TooLarge
 from zkprov.model.security.tls_mode import ClientFiles
 from zkprov.operations.add_node.member_defaults import plain
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
-from zkprov.remote.failure_kinds import failure_kind
-from zkprov.remote.server_files import read_zoo_cfg
-from zkprov.remote.server_setup import WRITTEN_BY
+from zkprov.remote.read.failure_kinds import failure_kind
+from zkprov.remote.read.server_setup import WRITTEN_BY
+from zkprov.remote.server.server_files import read_zoo_cfg
 from zkprov.reports.words import COMMAND
 from zkprov.runbooks.yaml_reader import MARK
 

@@ -16,7 +16,7 @@ from zkprov.engine.journal.plan_file import load_plan
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.hosts.own_files import own_files_digest
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
-from zkprov.remote.backup_folder import manifest
+from zkprov.remote.backup.folder import manifest
 
 STORED = Path(__file__).parents[2] / "stored/77e3139"
 

@@ -75,7 +75,7 @@ MENTIONED = re.compile(rf'\b(?:{PROGRAMS}|ssh|sudo|shell_command|zkprov (?:{WITH
 NOT_SUGGESTED = {
     "connect/ssh/config.py": {"name", "error"},  # names the command that failed
     "connect/ssh/run_program.py": {"flags"},  # constants, for the command that zkprov sends
-    "remote/host_state.py": {"' '.join(arguments)"},  # names the command that failed
+    "remote/process/host_state.py": {"' '.join(arguments)"},  # names the command that failed
 }
 
 

@@ -1,22 +1,31 @@
-"""Programs for hosts: one text of several modules, for Python 3.6; and the same modules for Ansible."""
+"""Programs for hosts run on Python 3.6, get all modules that they import, and are the same for Ansible."""
 
 from __future__ import annotations
 
 import ast
-import re
-from collections import defaultdict
+import subprocess
+import sys
+from importlib.util import resolve_name
 from pathlib import Path
 
 import pytest
 
-from zkprov.resources import PACKAGE, module_text, program, resource_folder
+from zkprov.resources import PACKAGE, PROGRAMS, imported_modules, module_text, needed_modules, resource_folder
 
-MODULES = sorted(path.stem for path in (PACKAGE / "remote").glob("*.py") if path.stem != "__init__")
+REMOTE = PACKAGE / "remote"
+
+
+def modules_in(folder: Path) -> list[str]:
+    files = [path.relative_to(folder) for path in folder.rglob("*.py") if path.stem != "__init__"]
+    return sorted(".".join(path.with_suffix("").parts) for path in files)
+
+
+MODULES = modules_in(REMOTE)
 
 
 @pytest.mark.parametrize("name", MODULES)
-def test_a_program_runs_on_python_3_6(name: str) -> None:
-    ast.parse(program(name), feature_version=(3, 6))
+def test_a_module_has_the_syntax_of_python_3_6(name: str) -> None:
+    ast.parse(module_text(name), feature_version=(3, 6))
 
 
 @pytest.mark.parametrize("name", MODULES)
@@ -32,20 +41,37 @@ def test_python_3_6_can_evaluate_its_annotations(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", MODULES)
-def test_no_module_of_a_program_replaces_a_name_of_another(name: str) -> None:
-    definitions = defaultdict(set)
-    for node in ast.parse(program(name)).body:
-        if isinstance(node, (ast.FunctionDef, ast.ClassDef)) and node.name != "answer":
-            definitions[node.name].add(ast.dump(node))
-        elif isinstance(node, ast.Assign):
-            definitions[ast.unparse(node.targets[0])].add(ast.dump(node.value))
-    assert not [defined for defined, different in definitions.items() if len(different) > 1]
+def test_the_quick_search_for_imports_finds_what_the_parser_finds(name: str) -> None:
+    package = f"remote.{name}".rpartition(".")[0]
+    imports = [node for node in ast.walk(ast.parse(module_text(name))) if isinstance(node, ast.ImportFrom)]
+    parsed = {resolve_name("." * node.level + (node.module or ""), package) for node in imports if node.level}
+    assert {f"remote.{module}" for module in imported_modules(name)} == parsed
+    assert set(imported_modules(name)) <= set(MODULES)
+
+
+def test_each_module_that_reads_arguments_is_a_program() -> None:
+    reading = {name for name in MODULES if "ARGUMENTS" in module_text(name)}
+    assert reading - {"importer"} == set(PROGRAMS.values())
+
+
+def test_modules_of_a_program_keep_their_own_names_and_only_the_program_gets_arguments() -> None:
+    sources = {
+        "sent": "",
+        "sent.inner": "",
+        "sent.inner.program": "from ..other import other\nNAME = 'program'\nprint(NAME, other(), ARGUMENTS)",
+        "sent.other": "NAME = 'other'\ndef other(): return NAME, 'ARGUMENTS' in globals()",
+        "sent.unused": "this is never compiled",
+    }
+    text = f"{module_text('importer')}\nrun_program('sent.inner.program', {sources!r}, {{'a': 1}})"
+    done = subprocess.run([sys.executable, "-I", "-S", "-"], input=text, text=True, capture_output=True, check=True)
+    assert done.stdout == "program ('other', False) {'a': 1}\n"
 
 
 def test_ansible_gets_the_same_modules() -> None:
     links = resource_folder("playbooks") / "module_utils" / "zkprov"
-    for link in links.iterdir():
-        assert link.resolve() == PACKAGE / "remote" / link.name
-    for name in {path.stem for path in links.glob("*.py")} - {"__init__"}:
-        for imported in re.findall(r"^    from \.(\w+) import", module_text(name), re.MULTILINE):
-            assert Path(links, f"{imported}.py").is_symlink(), f"{name} imports {imported}"
+    for link in links.rglob("*.py"):
+        assert link.resolve() == REMOTE / link.relative_to(links)
+        assert link.with_name("__init__.py").is_symlink()
+    linked = modules_in(links)
+    for name in linked:
+        assert set(needed_modules(name)) <= set(linked), name

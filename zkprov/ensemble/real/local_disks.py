@@ -50,7 +50,7 @@ class LocalDisks:
 
     def peers(self, host: InventoryHost) -> tuple[Peer, ...]:
         """The servers that are connected to this one, or were `AGAIN_S` ago."""
-        from zkprov.remote.tcp_peers import connected, established
+        from zkprov.remote.process.tcp_peers import connected, established
 
         own = [host.quorum_port, host.election_port]
         if time.monotonic() - self._read_at > AGAIN_S or not self._ports.issuperset(own):
@@ -69,7 +69,7 @@ class LocalLook:
         from zkprov.hosts.local.processes import MAIN_CLASS, command_line, since
         from zkprov.observe.host.disk import read_host
         from zkprov.observe.host.files import LocalFiles
-        from zkprov.remote.disk_space import unwritten
+        from zkprov.remote.files.disk_space import unwritten
 
         here = LocalHost(host)
         written = None
@@ -120,14 +120,14 @@ def _fence_holder(host: Host) -> str:
 
 
 def _facts_of(server: ServerProcess) -> ProcessFacts:
-    from zkprov.remote.server_processes import bytes_read
+    from zkprov.remote.process.server_processes import bytes_read
 
     return ProcessFacts(f"{server.pid}@{server.started}", bytes_read(server.pid))
 
 
 def _rooms(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
     """The disk space for dataDir and dataLogDir, as its zoo.cfg names them."""
-    from zkprov.remote.disk_space import room_at
+    from zkprov.remote.files.disk_space import room_at
 
     data = disk.settings.get("dataDir") or host.data_dir
     logs = disk.settings.get("dataLogDir") or (data if disk.settings.get("dataDir") else host.data_log_dir) or data

@@ -34,9 +34,10 @@ from zkprov.model.host.boot import Boot
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.text.shell import shell_command
-from zkprov.remote import host_state, private_files, repair_files, server_files
-from zkprov.remote.file_changes import make_folders, remove_file, write_file
-from zkprov.remote.safe_files import Refused, is_private, status_of
+from zkprov.remote.files.file_changes import make_folders, remove_file, write_file
+from zkprov.remote.files.safe_files import Refused, is_private, status_of
+from zkprov.remote.process import host_state
+from zkprov.remote.server import private_files, repair_files, server_files
 
 
 class LocalHost:

@@ -17,9 +17,9 @@ import msgspec
 
 from zkprov.limited_read import read_bytes, read_text
 from zkprov.model.limits import SYSTEM_FILE
-from zkprov.remote.server_owner import belongs_to, server_users
-from zkprov.remote.server_processes import MAIN_CLASS as MAIN_CLASS_BYTES
-from zkprov.remote.server_processes import process_state
+from zkprov.remote.process.server_owner import belongs_to, server_users
+from zkprov.remote.process.server_processes import MAIN_CLASS as MAIN_CLASS_BYTES
+from zkprov.remote.process.server_processes import process_state
 
 MAIN_CLASS = MAIN_CLASS_BYTES.decode()
 _PROC = Path("/proc")

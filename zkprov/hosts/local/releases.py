@@ -12,15 +12,15 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import STATE_FILE
 from zkprov.model.release.release import Release
-from zkprov.remote.file_changes import write_file
-from zkprov.remote.java import java_of
+from zkprov.remote.files.file_changes import write_file
+from zkprov.remote.process.java import java_of
 
 OLDEST_JAVA = 8
 CURRENT = "release"
 """File in the control folder with the current release. Without it, that is `zkprov_release` in the inventory."""
 
 
-# Other hosts have a link to the current release (`zkprov.remote.releases`). Here, the hosts of a lab share their jars.
+# Other hosts have a link to the current release (`zkprov.remote.software.releases`). Here, the hosts of a lab share their jars.
 def current_release(control: Path) -> str:
     """The release that was started or switched to last; empty if there is none, or if its name is unknown."""
     try:

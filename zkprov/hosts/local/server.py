@@ -23,12 +23,12 @@ from zkprov.model.disclosure import public_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import LOG_TAIL
-from zkprov.remote.command_user import ServerFiles
-from zkprov.remote.file_changes import create_file, make_folders, remove_tree, write_file
-from zkprov.remote.host_state import disk_problem
-from zkprov.remote.operator_commands import OperatorCommands
+from zkprov.remote.files.file_changes import create_file, make_folders, remove_tree, write_file
+from zkprov.remote.files.safe_files import is_trusted, open_file, read_whole, status_of
 from zkprov.remote.problem import Problem
-from zkprov.remote.safe_files import is_trusted, open_file, read_whole, status_of
+from zkprov.remote.process.command_user import ServerFiles
+from zkprov.remote.process.host_state import disk_problem
+from zkprov.remote.server.operator_commands import OperatorCommands
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, for_servers
 

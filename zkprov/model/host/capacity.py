@@ -19,7 +19,7 @@ _FIRST = re.compile(r"(?:-Xms|-XX:InitialHeapSize=)(.*)")
 
 
 class HostCapacity(msgspec.Struct, frozen=True):
-    """`remote/capacity.py` reads it. Of Java's flags, it has only those that decide the heap.
+    """`remote/read/capacity.py` reads it. Of Java's flags, it has only those that decide the heap.
 
     `running`: the flags of the running server, with its files of flags as they are now; None if no
         server was seen

@@ -10,7 +10,7 @@ DEFAULT_MAX_BUFFER = "1048575"
 
 
 class Jvm(msgspec.Struct, frozen=True):
-    """`remote/jvm.py` reads it.
+    """`remote/read/jvm.py` reads it.
 
     `flags`: those that suit other hosts too, without passwords (print them through `public_flag`); None if no server was seen. A heap of
         the default size is left out

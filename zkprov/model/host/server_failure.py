@@ -8,7 +8,7 @@ import msgspec
 
 
 class FailureKind(StrEnum):
-    """The causes that `remote/failure_kinds.py` recognises."""
+    """The causes that `remote/read/failure_kinds.py` recognises."""
 
     OTHER = ""
     THREADS = "threads"

@@ -1,6 +1,6 @@
 """Backups as values: what a manifest says, and what ZooKeeper made of a backup that it loaded.
 
-`remote/backup.py` writes and reads the files.
+`remote/backup/actions.py` writes and reads the files.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.jvm import server_arguments
-from zkprov.remote.capacity import capacity
+from zkprov.remote.read.capacity import capacity
 from zkprov.resources import program
 
 

@@ -17,7 +17,7 @@ import msgspec
 
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.errors import BadInput
-from zkprov.remote.safe_files import open_file
+from zkprov.remote.files.safe_files import open_file
 from zkprov.storage.damage import DamagedData, Flaw
 from zkprov.storage.data_tree import Tree
 from zkprov.storage.snapshot import Node, Snapshot, plain_chunks

@@ -26,7 +26,7 @@ from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.cache import cached
 from zkprov.observe.host.files import Files, LocalFiles, NotRead
 from zkprov.observe.host.key_stores import stores_of
-from zkprov.remote.safe_files import list_folder
+from zkprov.remote.files.safe_files import list_folder
 
 ZOO_CFG = "zoo.cfg"
 SAMPLE = "zoo_sample.cfg"

@@ -10,9 +10,9 @@ from typing import Annotated, Protocol
 
 import msgspec
 
-from zkprov.remote.history import history_at
-from zkprov.remote.key_stores import store_at
-from zkprov.remote.safe_files import Refused, list_folder, may_read, open_file, status_of
+from zkprov.remote.files.history import history_at
+from zkprov.remote.files.safe_files import Refused, list_folder, may_read, open_file, status_of
+from zkprov.remote.read.key_stores import store_at
 
 MAX_BYTES = 1_000_000  # bytes; ZooKeeper's own files are far smaller, and larger ones are not read
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.EBADF, errno.ELOOP)
@@ -22,7 +22,7 @@ Errno = Annotated[int, msgspec.Meta(ge=1, le=4095)]
 
 
 class StoreFile(msgspec.Struct, frozen=True):
-    """What `remote/key_stores.py` reports about a key or trust store; never its private key."""
+    """What `remote/read/key_stores.py` reports about a key or trust store; never its private key."""
 
     errno: Errno | None = None
     refused: str = ""
@@ -36,7 +36,7 @@ class StoreFile(msgspec.Struct, frozen=True):
 
 
 class DataDirFacts(msgspec.Struct, frozen=True):
-    """What `remote/history.py` reports about the files in `version-2`."""
+    """What `remote/files/history.py` reports about the files in `version-2`."""
 
     accepted: int | None = None
     current: int | None = None

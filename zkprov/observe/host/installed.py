@@ -76,7 +76,7 @@ def read_remote_installed(connections: Connections, host: InventoryHost, seal: S
 
 def read_local_installed(host: InventoryHost, seal: Seal, command_line: Sequence[str] | None = None) -> Fact[Installed]:
     """As `read_remote_installed`, of this machine. `command_line`: of the server that runs here, which zkprov itself started."""
-    from zkprov.remote.installed import content
+    from zkprov.remote.read.installed import content
 
     files = {name: _File(**content(path, MAX_BYTES)) for name, path in _places(host).items()}
     flags = _flags_of(command_line)

@@ -11,7 +11,7 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import jvm
+from zkprov.remote.read import jvm
 from zkprov.resources import program
 
 

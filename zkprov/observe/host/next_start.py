@@ -11,8 +11,8 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, Outcome
-from zkprov.remote.next_start import next_start_facts
-from zkprov.remote.shell_trace import SERVER_CLASS
+from zkprov.remote.shell.trace import SERVER_CLASS
+from zkprov.remote.start.next_start import next_start_facts
 from zkprov.resources import program
 
 if TYPE_CHECKING:

@@ -36,8 +36,8 @@ from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.host.disk import NEXT, read_host
 from zkprov.observe.host.files import MAX_BYTES, NOT_THERE, DataDirFacts, Errno, NotRead, StoreFile, too_large
 from zkprov.observe.host.key_stores import unread_stores, wished_stores
-from zkprov.remote.safe_files import Refused
-from zkprov.resources import module_text, program
+from zkprov.remote.files.safe_files import Refused
+from zkprov.resources import program
 
 _ROUNDS = 16
 
@@ -175,7 +175,6 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
         "user": host.user,
         "more": further.get("more", []),
         **stores,
-        "store_program": module_text("key_stores"),
         "log": host.log_dir,
         "fence": f"{CONTROL}/{host.name}/run",
         "ports": [host.quorum_port, host.election_port],

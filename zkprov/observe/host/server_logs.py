@@ -13,8 +13,8 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import server_error
-from zkprov.remote.safe_files import open_file
+from zkprov.remote.files.safe_files import open_file
+from zkprov.remote.read import server_error
 from zkprov.resources import program
 
 FOUND = re.compile(

@@ -110,13 +110,13 @@ def read_remote_setup(connections: Connections, host: InventoryHost, wanted: Wan
 
 def read_local_setup(wanted: Wanted) -> HostSetup:
     """The wanted servers of this machine, as far as our user may read their files."""
-    from zkprov.remote.server_setup import main
+    from zkprov.remote.read.server_setup import main
 
     return setup_of(main(msgspec.to_builtins(wanted)))
 
 
 def setup_of(answer: Any) -> HostSetup:
-    """Interpret the answer of `remote/server_setup.py`."""
+    """Interpret the answer of `remote/read/server_setup.py`."""
     try:
         found = msgspec.convert(answer, _Answer)
         servers = tuple(_server(one) for one in found.servers)

@@ -21,7 +21,7 @@ from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired, how_t
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
-from zkprov.remote.disk_files import REMEDY as NO_DATA
+from zkprov.remote.backup.disk_files import REMEDY as NO_DATA
 
 
 def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -> str:

@@ -5,7 +5,7 @@ import pytest
 from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, remedy_for
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.failure_kinds import FAILURE_KINDS
+from zkprov.remote.read.failure_kinds import FAILURE_KINDS
 
 HOST = InventoryHost("zk2", "10.0.0.2", data_dir="/data/zk", data_log_dir="/log/zk")
 

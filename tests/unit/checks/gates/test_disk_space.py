@@ -15,7 +15,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.real.local_disks import LocalDisks
 from zkprov.model.host.disk_facts import DiskSpace, FailedWrite
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.disk_space import BEGINS, OVER_S, TAIL, failure, room_at, unwritten
+from zkprov.remote.files.disk_space import BEGINS, OVER_S, TAIL, failure, room_at, unwritten
 
 NOW = time.mktime((2026, 11, 29, 19, 5, 0, 0, 0, -1))
 SEVERE = "2026-11-29 19:04:56,102 [myid:3] - ERROR [SyncThread:3:o.a.z.s.ZooKeeperCriticalThread@49] - Severe unrecoverable error"

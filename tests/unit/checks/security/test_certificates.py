@@ -365,6 +365,6 @@ def test_a_day_beyond_all_calendars(at: float) -> None:
 
 
 def test_forms_are_those_that_the_program_for_hosts_says() -> None:
-    from zkprov.remote.key_stores import FORMS
+    from zkprov.remote.read.key_stores import FORMS
 
     assert {*FORMS.values(), "other", "none", "not PEM", "unread"} == set(KeyForm)

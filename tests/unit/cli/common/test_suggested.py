@@ -21,8 +21,8 @@ from zkprov.model.errors import BadInput
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
-from zkprov.remote.host_state import check_free
 from zkprov.remote.problem import Problem
+from zkprov.remote.process.host_state import check_free
 from zkprov.reports.documents import status_document
 
 TARGET = {"inventory": "my hosts.yml", "ensemble": "kafka"}

@@ -14,7 +14,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess
 from zkprov.model.host.disk_facts import Peer
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import tcp_peers
+from zkprov.remote.process import tcp_peers
 
 
 def host(folder: Path, number: int, quorum_port: int) -> InventoryHost:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.remote.history import history_at, last_zxid
+from zkprov.remote.files.history import history_at, last_zxid
 
 RECORD = struct.Struct(">qiqiqqi")
 

@@ -18,15 +18,15 @@ from hypothesis import strategies as st
 
 from tests.support.authorities import NOW, PKCS1, YEAR, Authority, key, key_pem, lay, rsa_key
 from tests.unit.observe.host.test_disk import BOUND
-from tests.unit.remote.test_host_facts import Here, host, same
-from tests.unit.remote.test_host_state import run_there
+from tests.unit.remote.process.test_host_state import run_there
+from tests.unit.remote.read.test_host_facts import Here, host, same
 from zkprov.model.errors import UnreachableError
 from zkprov.model.host.certificates import KeyForm, KeyStore, TrustStore
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import Outcome
 from zkprov.observe.host.key_stores import wished_stores
 from zkprov.observe.host.remote import look_remote
-from zkprov.remote.key_stores import blocks, is_certificate
+from zkprov.remote.read.key_stores import blocks, is_certificate
 from zkprov.resources import program
 
 CA = Authority()
@@ -179,7 +179,7 @@ def test_what_is_too_large_missing_or_no_file(tmp_path: Path) -> None:
 CLOSED = """
 import sys
 from pathlib import Path
-from tests.unit.remote.test_host_facts import host
+from tests.unit.remote.read.test_host_facts import host
 from zkprov.model.survey.facts import Outcome
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.errors import UnreachableError

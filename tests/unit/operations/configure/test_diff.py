@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.unit.remote.test_host_facts import Here
+from tests.unit.remote.read.test_host_facts import Here
 from zkprov.engine.journal.plan_file import load_plan
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.hosts.templates import render_host

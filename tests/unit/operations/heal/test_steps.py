@@ -28,8 +28,8 @@ from zkprov.operations.heal.steps import with_members
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import State
 from zkprov.plan.step import StepKind
-from zkprov.remote.backup import answer
-from zkprov.remote.backup_files import LOG_HEADER
+from zkprov.remote.backup.actions import answer
+from zkprov.remote.backup.files import LOG_HEADER
 
 
 def planned(made=None, **more: object) -> Plan | Refusal:  # type: ignore[no-untyped-def]

@@ -17,7 +17,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import backup as program
+from zkprov.remote.backup import actions as program
 
 __all__ = ["either", "host", "server"]
 

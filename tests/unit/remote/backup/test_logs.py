@@ -12,8 +12,8 @@ from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote import backup as program
-from zkprov.remote import backup_files as files
+from zkprov.remote.backup import actions as program
+from zkprov.remote.backup import files
 
 __all__ = ["host", "server"]
 

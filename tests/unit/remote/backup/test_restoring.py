@@ -99,7 +99,7 @@ def test_a_backup_without_data_lays_nothing(either: Host, server: Server) -> Non
 
 def test_a_time_is_where_zookeeper_has_it() -> None:
     """TxnHeader: clientId, cxid, zxid, time, type (`zookeeper.jute`)."""
-    from zkprov.remote import backup_files as files
+    from zkprov.remote.backup import files
 
     body = struct.pack(">qiqqi", 1, 2, 3, 1_772_323_200_000, 5)
     record = struct.pack(">qi", zlib.adler32(body), len(body)) + body + b"B"

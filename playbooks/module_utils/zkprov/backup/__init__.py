@@ -1,0 +1,1 @@
+../../../../zkprov/remote/backup/__init__.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/backup/folder.py

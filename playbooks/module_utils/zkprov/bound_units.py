@@ -1,1 +1,0 @@
-../../../zkprov/remote/bound_units.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/command_user.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/disclosure_files.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/file_changes.py

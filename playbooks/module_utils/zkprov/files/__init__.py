@@ -1,0 +1,1 @@
+../../../../zkprov/remote/files/__init__.py

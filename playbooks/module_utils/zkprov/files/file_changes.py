@@ -1,0 +1,1 @@
+../../../../zkprov/remote/files/file_changes.py

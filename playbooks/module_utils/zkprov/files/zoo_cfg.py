@@ -1,0 +1,1 @@
+../../../../zkprov/remote/files/zoo_cfg.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/harmless_names.py

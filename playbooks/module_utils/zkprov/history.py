@@ -1,1 +1,0 @@
-../../../zkprov/remote/history.py

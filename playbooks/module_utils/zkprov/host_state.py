@@ -1,1 +1,0 @@
-../../../zkprov/remote/host_state.py

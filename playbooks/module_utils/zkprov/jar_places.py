@@ -1,1 +1,0 @@
-../../../zkprov/remote/jar_places.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/new_server.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/operator_commands.py

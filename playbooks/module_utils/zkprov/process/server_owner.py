@@ -1,0 +1,1 @@
+../../../../zkprov/remote/process/server_owner.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/repair_files.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/safe_files.py

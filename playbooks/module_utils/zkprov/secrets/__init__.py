@@ -1,0 +1,1 @@
+../../../../zkprov/remote/secrets/__init__.py

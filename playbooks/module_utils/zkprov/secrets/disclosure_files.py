@@ -1,0 +1,1 @@
+../../../../zkprov/remote/secrets/disclosure_files.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/secrets/harmless_names.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/__init__.py

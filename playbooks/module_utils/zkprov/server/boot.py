@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/boot.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/bound_units.py

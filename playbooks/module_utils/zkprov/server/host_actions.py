@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/host_actions.py

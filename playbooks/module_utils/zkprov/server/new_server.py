@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/new_server.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/operator_commands.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/repair_files.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/server_files.py

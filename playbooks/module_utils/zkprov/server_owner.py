@@ -1,1 +1,0 @@
-../../../zkprov/remote/server_owner.py

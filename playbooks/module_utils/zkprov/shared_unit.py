@@ -1,1 +1,0 @@
-../../../zkprov/remote/shared_unit.py

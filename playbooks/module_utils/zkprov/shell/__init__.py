@@ -1,0 +1,1 @@
+../../../../zkprov/remote/shell/__init__.py

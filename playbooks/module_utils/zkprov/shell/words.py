@@ -1,0 +1,1 @@
+../../../../zkprov/remote/shell/words.py

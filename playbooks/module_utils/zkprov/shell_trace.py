@@ -1,1 +1,0 @@
-../../../zkprov/remote/shell_trace.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/shell_words.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/start_paths.py

@@ -1,1 +1,0 @@
-../../../zkprov/remote/systemd_version.py

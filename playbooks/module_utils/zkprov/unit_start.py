@@ -1,1 +1,0 @@
-../../../zkprov/remote/unit_start.py

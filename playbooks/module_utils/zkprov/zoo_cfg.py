@@ -1,1 +1,0 @@
-../../../zkprov/remote/zoo_cfg.py

@@ -1,0 +1,48 @@
+"""Which flags of a running server suit another host."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from zkprov.remote.process.java import heap_of, memory_kb
+from zkprov.remote.process.java_command import expanded
+from zkprov.remote.read.jvm import flags_of_server, has_own_unit, suitable
+
+SUITABLE = ["-Xmx2g", "-Xms512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djute.maxbuffer=4194304",
+            "-Dzookeeper.extendedTypesEnabled=true", "-Djava.net.preferIPv4Stack=true"]  # fmt: skip
+OTHERS = [
+    "-Dzookeeper.DigestAuthenticationProvider.superDigest=super:c4nary", "-Dzookeeper.ssl.keyStore.password=c4nary",
+    "-Dzookeeper.log.dir=/var/log", "-Dzookeeper.root.logger=INFO", "-XX:HeapDumpPath=/tmp", "-XX:OnError=reboot",
+    "-XX:OnOutOfMemoryError=kill -9 %p", "-XX:+ExitOnOutOfMemoryError", "-javaagent:/opt/agent.jar", "-Dapp.name=x",
+    "-Dcom.sun.management.jmxremote.port=9999", "-cp", "/opt/lib/*", "-Xlog:gc:file=/var/log/gc",
+]  # fmt: skip
+
+
+def test_suitable_flags() -> None:
+    default = "-Xmx" + heap_of(memory_kb())
+    assert suitable([*OTHERS, *SUITABLE, default]) == SUITABLE
+
+
+def test_flags_in_a_file(tmp_path: Path) -> None:
+    (tmp_path / "jvm_flags").write_text("# mine\n-Xss1m\n'-Da=b c'\n")
+    assert expanded(f"@{tmp_path}/jvm_flags") == ["-Xss1m", "-Da=b c"]
+    assert expanded("@/no/such") == [] and expanded("-Xss1m") == ["-Xss1m"]
+
+
+def test_no_server(tmp_path: Path) -> None:
+    assert flags_of_server(str(tmp_path / "zoo.cfg"), "", []) is None
+
+
+@pytest.mark.parametrize(("drop_in", "stays"), [("limits.conf", True), ("zkprov-release.conf", False)])
+def test_an_adopted_unit_does_not_decide_the_flags_of_a_new_server(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, drop_in: str, stays: bool
+) -> None:
+    unit = tmp_path / "zk.service"
+    unit.write_text("[Service]\nExecStart=/opt/zk/start\n")
+    (tmp_path / "zk.service.d").mkdir()
+    (tmp_path / "zk.service.d" / drop_in).write_text("" if stays else "# Written by zkprov\n")
+    monkeypatch.setattr("zkprov.remote.files.start_paths.UNIT_FOLDER", str(tmp_path))
+    monkeypatch.setattr("zkprov.remote.read.jvm.unit_state", lambda _: {"FragmentPath": str(unit)})
+    assert has_own_unit("zk") is stays

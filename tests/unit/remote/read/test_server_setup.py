@@ -1,0 +1,139 @@
+"""The program that finds out how servers are set up: it reads only what was asked for, and only what a server's own user may read."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.real.driver import wait_for
+from tests.support.another_user import UID
+from zkprov.hosts.local.processes import MAIN_CLASS
+from zkprov.model.host.server_setup import ServerSetup
+from zkprov.observe.host.server_setup import Wanted, read_local_setup
+from zkprov.remote.read import server_setup
+from zkprov.remote.software.server_software import former_place, is_foreign_release
+
+NO_PORT = frozenset[int]()
+
+
+@pytest.fixture
+def zoo_cfg(tmp_path: Path) -> Path:
+    (tmp_path / "conf").mkdir()
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/myid").write_text("3\n")
+    file = tmp_path / "conf/zoo.cfg"
+    file.write_text(
+        "# This file is managed by Puppet. DO NOT EDIT.\n"
+        f"dataDir={tmp_path}/data\nclientPort=2181\ntickTime=1000\n"
+        "DigestAuthenticationProvider.superDigest=super:c4nary\nserver.3=zk3:2888:3888\n"
+    )
+    return file
+
+
+@pytest.fixture
+def process(zoo_cfg: Path) -> Iterator[int]:
+    """A process with the command line of a server, by a relative path; it listens nowhere."""
+    words = ["/bin/sh", "-c", "read line", "-Xmx64m", "-cp", "/a.jar", MAIN_CLASS, "conf/../conf/zoo.cfg"]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, cwd=zoo_cfg.parent.parent) as started:
+        # the kernel shows the command line a moment after the start
+        while not Path(f"/proc/{started.pid}/cmdline").read_bytes():
+            time.sleep(0.001)
+        yield started.pid
+        started.kill()
+
+
+def asked(zoo_cfg: Path) -> ServerSetup | None:
+    found = read_local_setup(Wanted(NO_PORT, (str(zoo_cfg),)))
+    return next((one for one in found.servers if one.zoo_cfg == str(zoo_cfg)), None)
+
+
+def test_a_server_as_its_files_and_its_process_show_it(zoo_cfg: Path, process: int) -> None:
+    found = asked(zoo_cfg)
+    assert found is not None
+    assert (found.pid, found.my_id, found.heap, found.same) == (process, 3, "64m", (str(zoo_cfg),))
+    assert found.data_dir == found.data_log_dir == str(zoo_cfg.parent.parent / "data")
+    assert found.acting is not None and found.acting.members.ids == {3}
+    assert found.managed == "This file is managed by Puppet. DO NOT EDIT."
+    assert found.super_digest and "c4nary" not in str(found)
+
+
+def test_the_files_of_other_servers_are_not_read(zoo_cfg: Path, process: int) -> None:
+    answer = server_setup.main({"ports": [], "zoo_cfgs": [], "alone": False, "names": []})
+    assert str(zoo_cfg) not in {one["zoo_cfg"] for one in answer["servers"]}
+    assert {"zoo_cfg": str(zoo_cfg), "ports": []} in answer["others"]
+
+
+def test_root_reads_no_more_than_the_user_of_the_process(tmp_path: Path) -> None:
+    """Any user can name any file on the command line of a server."""
+    secret = tmp_path / "secret"
+    secret.write_text("key=c4nary\n")
+    secret.chmod(0o600)
+    owner = os.stat_result((0, 0, 0, 0, UID, UID, 0, 0, 0, 0))
+    text, problem = server_setup.content(str(secret), owner)
+    assert text is None and "may not read it" in problem
+    assert server_setup.content(str(secret), secret.stat()) == ("key=c4nary\n", "")
+
+
+def started(zoo_cfg: Path, options: list[str], variables: dict[str, str]) -> ServerSetup:
+    """The setup of a server that `zkServer.sh` next to its configuration folder has started."""
+    home = zoo_cfg.parent.parent
+    for file in ("bin/zkServer.sh", "lib/zookeeper-3.10.0.jar"):
+        (home / file).parent.mkdir(exist_ok=True)
+        (home / file).touch()
+    words = ["/bin/sh", "-c", "read line", *options, MAIN_CLASS, str(zoo_cfg)]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, env=variables) as process:
+        (home / "data/zookeeper_server.pid").write_text(str(process.pid))
+        found: ServerSetup = wait_for(lambda: asked(zoo_cfg), what="its command line")
+    return found
+
+
+@pytest.mark.parametrize("given_as", ["CLASSPATH", "-cp", "--class-path="])
+def test_the_script_is_found_by_the_classpath(zoo_cfg: Path, given_as: str) -> None:
+    """The script of 3.10 passes it in the environment. Templates of provisioning tools leave line breaks in it."""
+    home = zoo_cfg.parent.parent
+    classpath = f"{home}/bin/../build/classes:\n{home}/x.jar:{home}/bin/../lib/zookeeper-3.10.0.jar:{home}/conf:\n"
+    options = {"CLASSPATH": [], "-cp": ["-cp", classpath], "--class-path=": [f"--class-path={classpath}"]}[given_as]
+    found = started(zoo_cfg, options, {"CLASSPATH": "/" if options else classpath})
+    assert found.classpath == f"{home}/lib/zookeeper-3.10.0.jar:{home}/conf"
+    assert (found.script, found.release) == (f"{home}/bin/zkServer.sh", "3.10.0")
+    assert found.pid_file == f"{home}/data/zookeeper_server.pid" and not found.variables
+
+
+def test_only_the_variables_of_the_script_s_caller_are_repeated(zoo_cfg: Path) -> None:
+    (zoo_cfg.parent / "java.env").write_text("export JAVA_HOME=/opt/jdk\n# JMXPORT=1\n")
+    variables = {
+        "CLASSPATH": f"{zoo_cfg.parent.parent}/lib/*",
+        "JAVA_HOME": "/opt/jdk",
+        "JMXPORT": "9999",
+        "LD_PRELOAD": "/tmp/mine.so",
+        "SERVER_JVMFLAGS": "-Xmx1000m -Xmx2g",
+        "JVMFLAGS": "-Xmx1000m -Xmx2g -Dzookeeper.ssl.keyStore.password=c4nary",
+    }
+    found = started(zoo_cfg, [], variables)
+    assert found.variables == {"JMXPORT": "9999", "SERVER_JVMFLAGS": "-Xmx2g"}
+    assert found.secret_variables == ("JVMFLAGS",) and "c4nary" not in str(found)
+
+
+def test_a_release_of_another_tool_is_no_folder_for_releases(tmp_path: Path) -> None:
+    for release in ("unpacked", "ours/apache-zookeeper-3.9.5-bin"):
+        (tmp_path / release / "lib").mkdir(parents=True)
+        (tmp_path / release / "lib/zookeeper-3.9.5.jar").touch()
+    (tmp_path / "link").symlink_to("unpacked")
+    (tmp_path / "ours/current").symlink_to("apache-zookeeper-3.9.5-bin")
+    taken = [name for name in ("unpacked", "link", "ours", "missing") if is_foreign_release(str(tmp_path / name))]
+    assert taken == ["unpacked", "link"]
+
+
+def test_a_moved_zoo_cfg_is_known_by_the_link_that_an_adoption_has_left(tmp_path: Path) -> None:
+    moved = f"{tmp_path}/data.config/zoo.cfg"
+    for name in ("zoo.cfg", "zookeeper.properties"):
+        (tmp_path / name).symlink_to(moved)
+    assert former_place(moved, [str(tmp_path)], "") == f"{tmp_path}/zoo.cfg"
+    unit = f"ExecStart=/usr/bin/zookeeper-server-start {tmp_path}/zookeeper.properties"
+    assert former_place(moved, [], unit) == f"{tmp_path}/zookeeper.properties"
+    assert former_place(moved, [], "ExecStart=/bin/true") == moved

@@ -1,0 +1,177 @@
+"""What the program for the next start reports about files and processes that are set up here."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.unit.remote.read.test_host_facts import Here
+from tests.unit.remote.software.test_unit_command import MAIN, Host, host
+from zkprov.model.host.start_facts import StartChange, StartFacts
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.observe.host import next_start as reader
+from zkprov.remote.software.start_software import java_major_of, release_of_jar
+from zkprov.remote.start import next_start
+from zkprov.remote.start.access import MAY_READ, why_closed
+
+__all__ = ["host"]
+
+BY_SCRIPT = "ExecStart=ROOT/zk/bin/zkServer.sh start-foreground"
+BY_CURRENT = f"ExecStart=ROOT/path/java -cp ROOT/opt/current/lib/* {MAIN} ROOT/zk/conf/zoo.cfg"
+HOLDS_JAR_AND_PORT = """
+import socket, sys
+jar, server = open(sys.argv[1]), socket.create_server(("127.0.0.1", 0))
+print(server.getsockname()[1], flush=True)
+sys.stdin.read()
+"""
+
+
+class InProcess(Here):
+    """Calls the module, in which the tests have replaced the folders of units."""
+
+    def run(self, host: Any, program: str, arguments: Any, **_: Any) -> Any:
+        return next_start.next_start_facts(arguments)
+
+
+@pytest.fixture(autouse=True)
+def files(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(next_start, "manager_environment", dict)
+    host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\n")
+    for name in ("snapshot.9", "snapshot.10", "log.11"):
+        host.write(f"data/version-2/{name}", "data")
+    for release in ("3.8.6", "3.9.5"):
+        host.write(f"opt/apache-zookeeper-{release}-bin/lib/zookeeper-{release}.jar")
+    (host.root / "opt/current").symlink_to("apache-zookeeper-3.8.6-bin")
+
+
+@pytest.fixture
+def server_port(host: Host) -> Iterator[int]:
+    """A process with the command line of the server, which has its jar open and listens at this port."""
+    jar = host.root / "zk/lib/zookeeper-3.8.6.jar"
+    zoo_cfg = host.root / "zk/conf/zoo.cfg"
+    command = [sys.executable, "-c", HOLDS_JAR_AND_PORT, jar, MAIN, zoo_cfg]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        yield int(process.stdout.readline())
+
+
+def read(host: Host, *unit: str, connections: type[Here] = InProcess, command: str = "", **change: Any) -> StartFacts:
+    if unit:
+        host.start(*unit)
+    root = str(host.root)
+    folders = {"config_dir": f"{root}/zk/conf", "data_dir": f"{root}/data", "install_dir": f"{root}/opt"}
+    listed = InventoryHost("zk1", "zk1", unit="zk", java=f"{root}/path/java", start_command=command, **folders)
+    fact = reader.read_next_start(listed, connections, StartChange(**change))
+    assert fact.value is not None, fact
+    return fact.value
+
+
+def obstacles(host: Host, facts: StartFacts) -> list[str]:
+    return host.short(*(f"{x.part}: {x.text}" for x in facts.obstacles))
+
+
+def test_a_sound_host_has_nothing_unknown(host: Host, server_port: int) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        facts = read(host, BY_SCRIPT)
+        owners = {listener.port: listener.own for listener in facts.listeners}
+        assert (owners[server_port], owners[other.getsockname()[1]]) == (True, False)
+    assert (facts.obstacles, facts.unknown) == ((), ())
+    assert [jar.release for jar in facts.jars] == ["3.8.6"] and facts.same_jar
+
+
+def test_the_joined_program_follows_a_start_command(host: Host) -> None:
+    host.write("zk/conf/java.env", "JAVA_HOME=ROOT/gone")
+    facts = read(host, connections=Here, command=f"runuser -u zk -- {host.root}/zk/bin/zkServer.sh start")
+    assert obstacles(host, facts) == ["java: ROOT/gone/bin/java does not exist"]
+
+
+@pytest.mark.parametrize(
+    ("unit", "removed", "expected"),
+    [
+        (BY_SCRIPT, "path/java", "java: no folder of its PATH has java"),
+        (BY_CURRENT, "path/java", "java: ROOT/path/java does not exist"),
+        (BY_SCRIPT, "zk/bin/zkServer.sh", "files: ROOT/zk/bin/zkServer.sh does not exist"),
+        (BY_SCRIPT, "zk/lib/zookeeper-3.8.6.jar", "jars: ZooKeeper's jar is not in ROOT/zk/lib/*"),
+        (BY_CURRENT, "opt/current", "jars: ROOT/opt/current does not lead to ZooKeeper's jars"),
+        (BY_CURRENT.replace("-cp", "-javaagent:ROOT/a.jar=1 -cp"), "a.jar", "files: ROOT/a.jar does not exist"),
+        (BY_SCRIPT + "\nEnvironmentFile=ROOT/env", "env", "files: ROOT/env does not exist"),
+    ],
+)
+def test_finds_what_was_removed(host: Host, unit: str, removed: str, expected: str) -> None:
+    host.write("a.jar")
+    host.write("env")
+    assert read(host, unit).obstacles == ()
+    (host.root / removed).unlink()
+    assert obstacles(host, read(host)) == [expected]
+
+
+def test_a_missing_or_masked_unit(host: Host) -> None:
+    assert obstacles(host, read(host)) == ["starter: there is no unit zk.service, and no zkprov_start_command"]
+    (host.root / "etc").mkdir()
+    (host.root / "etc/zk.service").symlink_to("/dev/null")
+    assert obstacles(host, read(host, BY_SCRIPT)) == ["masked: zk.service is masked"]
+
+
+def test_a_command_that_cannot_be_followed_is_unknown(host: Host) -> None:
+    facts = read(host, command="supervisorctl start zookeeper")
+    assert facts.obstacles == () and len(facts.unknown) == 1
+
+
+def test_a_switch_is_judged_by_the_new_release(host: Host) -> None:
+    (host.root / "opt/current").unlink()
+    facts = read(host, BY_CURRENT, release="3.9.5")
+    assert facts.obstacles == () and [jar.release for jar in facts.jars] == ["3.9.5"]
+    expected = "release: zk.service does not start the release in ROOT/opt/current"
+    assert obstacles(host, read(host, BY_SCRIPT, release="3.9.5")) == [expected]
+
+
+def test_a_step_that_replaces_the_command_is_judged_without_it(host: Host) -> None:
+    pinned = BY_CURRENT.replace("path/java", "old-jdk/bin/java")
+    host.write("etc/zk.service.d/zkprov-release.conf", f"[Service]\nExecStart=\n{pinned}")
+    facts = read(host, BY_SCRIPT)
+    assert facts.outdated_drop_in and obstacles(host, facts) == ["java: ROOT/old-jdk/bin/java does not exist"]
+    assert read(host, as_before_adoption=True).obstacles == ()
+    assert read(host, new_unit=True).obstacles == ()
+
+
+@pytest.mark.usefixtures("server_port")
+@pytest.mark.parametrize(("name", "matters"), [("snapshot.9", False), ("snapshot.10", True), ("log.11", True)])
+def test_only_the_newest_data_files_must_open(host: Host, name: str, matters: bool) -> None:
+    path = host.root / "data/version-2" / name
+    path.unlink()
+    path.symlink_to("gone")
+    expected = f"data: ROOT/data/version-2/{name} cannot be opened: No such file or directory"
+    assert obstacles(host, read(host, BY_SCRIPT)) == [expected] * matters
+
+
+def test_a_file_is_opened_as_the_servers_user(host: Host) -> None:
+    account = (os.geteuid() or 65534, [65534])
+    path = host.root / "data/version-2/log.11"
+    path.chmod(0)
+    assert why_closed(str(path), MAY_READ, account) == f"the server's user cannot read {path}"
+    assert why_closed(shutil.which("sh"), MAY_READ, account) == ""
+
+
+@pytest.mark.parametrize(
+    ("java", "version", "major"),
+    [("bin/java", '"17.0.9"', 17), ("jre/bin/java", '"1.8.0_392"', 8), ("bin/java", "", 0)],
+)
+def test_the_version_of_java_is_read_from_its_release_file(host: Host, java: str, version: str, major: int) -> None:
+    host.write(f"jdk/{java}")
+    host.write("jdk/release", f'JAVA_VERSION_DATE="2023-10-17"\nJAVA_VERSION={version}\n')
+    (host.root / "java").symlink_to(f"jdk/{java}")
+    assert java_major_of(str(host.root / "java")) == major
+
+
+def test_the_release_of_debians_jar_is_in_the_name_of_a_link(tmp_path: Path) -> None:
+    (tmp_path / "zookeeper.jar").touch()
+    assert release_of_jar(str(tmp_path / "zookeeper.jar")) == ""
+    (tmp_path / "zookeeper-3.8.0.jar").symlink_to("zookeeper.jar")
+    assert release_of_jar(str(tmp_path / "zookeeper.jar")) == "3.8.0"

@@ -1,0 +1,1 @@
+"""Creates, tests and restores backups on their host."""

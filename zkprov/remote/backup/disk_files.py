@@ -1,0 +1,60 @@
+"""Lists and reads the snapshots and logs in any data folder of a host, such as one that was moved aside. It changes nothing."""
+
+import base64
+import json
+import os
+import stat
+from typing import Any, Dict, List
+
+from ..files.safe_files import entries, is_there, status_of
+from ..problem import Problem, access_problem, result_of
+from .files import LOG, SNAPSHOT, opened, saved_size, size_in_bytes
+
+VERSION = "version-2"
+REMEDY = "name the folder on the host that has version-2; if the logs are elsewhere, HOST:DATADIR:LOGDIR"
+
+
+def version_of(folder: str) -> str:
+    """The path of `version-2` in a data folder or a backup. Raises `Problem` if there is none."""
+    for found in (os.path.join(folder, VERSION), os.path.join(folder, "data", VERSION)):
+        if is_there(found) and stat.S_ISDIR(status_of(found, follow=False).st_mode):
+            return found
+    raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {folder}", REMEDY)
+
+
+def files(p: Dict[str, Any]) -> List[Dict[str, Any]]:
+    """`path` and `size` of each snapshot and log, and of `myid`. The size of a log is that of its copy (`saved_size`)."""
+    data = version_of(p["data"])
+    logs = version_of(p["log"]) if p["log"] else data
+    found = []
+    for folder in dict.fromkeys((data, logs)):
+        for name in sorted(entries(folder)):
+            if SNAPSHOT.fullmatch(name) or LOG.fullmatch(name):
+                path = os.path.join(folder, name)
+                found.append({"path": path, "size": saved_size(path) if LOG.fullmatch(name) else size_in_bytes(path)})
+    if not found:
+        raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
+    myid = os.path.join(os.path.dirname(data), "myid")
+    return found + ([{"path": myid, "size": size_in_bytes(myid)}] if is_there(myid) else [])
+
+
+def read(p: Dict[str, Any]) -> str:
+    """Up to `most` bytes of such a file from `offset`, in base64."""
+    folder, name = os.path.split(p["path"])
+    of_data = os.path.basename(folder) == VERSION and (SNAPSHOT.fullmatch(name) or LOG.fullmatch(name))
+    if not of_data and name != "myid":
+        raise Problem("unhealthy", "not a data file of a server: {}".format(p["path"]))
+    with opened(p["path"]) as file:
+        file.seek(p["offset"])
+        return base64.b64encode(file.read(p["most"])).decode()
+
+
+ACTS = {"disk_files": files, "disk_read": read}
+
+
+def answer(p: Dict[str, Any]) -> Dict[str, Any]:
+    return result_of(lambda: ACTS[p["act"]](p), lambda error: access_problem(error, p["data"]))
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(answer(globals()["ARGUMENTS"])))

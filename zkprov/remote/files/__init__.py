@@ -1,0 +1,1 @@
+"""Reads and writes files safely, and finds those of a server."""

@@ -1,0 +1,1 @@
+"""The processes of a host, the server among them, and the fence."""

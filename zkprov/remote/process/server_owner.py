@@ -1,0 +1,114 @@
+"""Whether a process with the command line of a host's ZooKeeper server can be that server.
+
+It must belong to root, to the user that runs this, to the owner of the server's data, or to the user that the inventory names. Like
+`safe_files.py`, it imports little.
+"""
+
+import os
+import pwd
+import stat
+
+from ..files.safe_files import MOST_LINKS, groups_of, is_trusted, status_of
+from ..files.zoo_cfg import settings_in
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import List, Sequence, Set, Tuple
+
+
+def server_users(zoo_cfg: str, user: str = "", folders: "Sequence[str]" = ()) -> "Set[int] | None":
+    """The uids of users whose processes can be the server on this zoo.cfg. None if the owner is unknown, so that any process can be it.
+
+    `user`, `folders`: the server's user and data folders in the inventory, if known.
+    """
+    found = set()  # type: Set[int]
+    try:
+        found.add(pwd.getpwnam(user).pw_uid)
+    except KeyError:
+        pass
+    for folder in [*folders, *data_folders(zoo_cfg)]:
+        # the folder may belong to another user, but the server itself makes version-2
+        for path in (folder, os.path.join(folder, "version-2")):
+            try:
+                found.add(status_of(path).st_uid)
+            except (OSError, ValueError):
+                pass
+    return found | {0, os.geteuid()} if found else None
+
+
+def data_folders(zoo_cfg: str) -> "List[str]":
+    try:
+        settings = settings_in(zoo_cfg)
+    except (OSError, ValueError):
+        return []
+    named = [settings[key] for key in ("dataDir", "dataLogDir") if settings.get(key)]
+    return [os.path.join(os.path.dirname(zoo_cfg), path) for path in named]
+
+
+def belongs_to(pid: "int | str", users: "Set[int] | None") -> bool:
+    """Whether a process belongs to one of these users. Raises OSError if it has ended."""
+    if users is None:
+        return True
+    # the owner of this folder is always the user that the process runs as
+    if os.stat("/proc/%s" % pid).st_uid not in users:
+        return False
+    try:
+        # any user can start a setuid program such as `su`, which then runs as root
+        return not os.stat("/proc/%s/exe" % pid).st_mode & (stat.S_ISUID | stat.S_ISGID)
+    except PermissionError:
+        # it belongs to another user, and we are not root
+        return True
+
+
+def may_write(pid: int, folder: "str | bytes") -> "bool | None":
+    """Whether a process may make files in a folder. None if unknown: only root can find out for another user.
+
+    A new process with the rights of that user tries it, so that access lists and read-only mounts count.
+    """
+    try:
+        owner = os.stat("/proc/%d" % pid)
+    except OSError:
+        return None
+    if os.geteuid() not in (0, owner.st_uid):
+        return None
+    child = os.fork()
+    if child == 0:
+        code = 2
+        try:
+            if os.geteuid() != owner.st_uid:
+                os.setgroups(groups_of(owner))
+                os.setgid(owner.st_gid)
+                os.setuid(owner.st_uid)
+            code = 0 if os.access(folder, os.W_OK | os.X_OK) else 1
+        finally:
+            os._exit(code)
+    return {0: True, 256: False}.get(os.waitpid(child, 0)[1])
+
+
+def writer_of(program: str) -> "Tuple[int, int] | None":
+    """uid and gid of another user that could replace a program, or a folder or link in its path. None if only root or we can."""
+    path = os.path.abspath(program)
+    for _ in range(MOST_LINKS):
+        at = "/"
+        parts = path.split("/")[1:]
+        for number, part in enumerate(parts, 1):
+            above = at
+            at = os.path.join(at, part)
+            found = os.lstat(at)
+            if not is_trusted(found):
+                return found.st_uid, found.st_gid
+            if stat.S_ISLNK(found.st_mode):
+                path = os.path.normpath(os.path.join(above, os.readlink(at), *parts[number:]))
+                break
+        else:
+            return None
+    return None
+
+
+def become_writer(program: str) -> None:
+    """Called by a new process before it runs `program`. If another user could have written that program, root takes that user's rights."""
+    user = writer_of(program) if os.geteuid() == 0 else None
+    if user is not None:
+        os.setgroups([])
+        os.setgid(user[1])
+        os.setuid(user[0])

@@ -1,0 +1,1 @@
+"""Programs that read a host and change nothing."""

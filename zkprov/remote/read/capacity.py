@@ -1,0 +1,59 @@
+"""Prints what this host offers for the data: the flags that decide its server's heap, its memory and its disk space."""
+
+import json
+import os
+import re
+import time
+from typing import Any, Dict, List, Optional
+
+from ..files.disk_space import room_at
+from ..files.zoo_cfg import zoo_cfg_in_use
+from ..process.host_state import text_in, unit_state
+from ..process.java import heap_of, memory_kb
+from ..process.java_command import OURS, command_of_server, expanded
+
+OF_HEAP = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
+CLOCK_BOOTTIME = 7
+START_IS_EXACT_S = 1.0
+
+
+def heap_flags(words: List[str]) -> List[str]:
+    """The flags that decide the heap, also those in files that the words name. No other flag leaves the host."""
+    return [flag for word in words for flag in expanded(word) if OF_HEAP.fullmatch(flag)]
+
+
+def edited_since(words: List[str], started_ticks: int) -> bool:
+    """Whether a file of flags was written after the start of the process that names it."""
+    age_s = time.clock_gettime(CLOCK_BOOTTIME) - started_ticks / os.sysconf("SC_CLK_TCK")
+    started = time.time() - age_s
+    files = [word[1:] for word in words if word.startswith("@/") and os.path.isfile(word[1:])]
+    return any(os.path.getmtime(path) > started + START_IS_EXACT_S for path in files)
+
+
+def flags_in_unit(text: str) -> Optional[List[str]]:
+    """The heap flags of the start command; None if zkprov did not write the unit."""
+    start = re.search(r"^ExecStart=(.+)$", text, re.MULTILINE)
+    return heap_flags(start.group(1).split()) if start and OURS in text else None
+
+
+def capacity(a: Dict[str, Any]) -> Dict[str, Any]:
+    server = command_of_server(zoo_cfg_in_use(a), a["user"], a["folders"])
+    flags_file = a["config_dir"] + "/jvm_flags"
+    unit_file = unit_state(a["unit"]).get("FragmentPath", "") if a["unit"] else ""
+    unit = text_in(unit_file) if unit_file else ""
+    room = room_at(a["folders"][0])
+    return {
+        "running": heap_flags(server[1]) if server else None,
+        "edited": server is not None and edited_since(server[1], server[0]),
+        "reads_file": server is not None and "@" + flags_file in server[1],
+        "in_file": heap_flags(["@" + flags_file]) if os.path.isfile(flags_file) else None,
+        "in_unit": flags_in_unit(unit),
+        "own_unit": bool(unit_file) and OURS not in unit,
+        "default_heap": heap_of(memory_kb()),
+        "memory_kb": memory_kb(),
+        "free": room[0] if room else None,
+    }
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(capacity(globals()["ARGUMENTS"])))

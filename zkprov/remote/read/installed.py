@@ -1,0 +1,89 @@
+"""Prints what is installed on a host: a server's files, its unit, releases and Java. It changes nothing.
+
+`zkprov.observe.host.installed` has the arguments.
+"""
+
+import base64
+import errno
+import json
+import os
+import shutil
+import subprocess
+
+from ..files.safe_files import Refused, open_file
+from ..files.zoo_cfg import zoo_cfg_in_use
+from ..process.java import memory_kb
+from ..process.systemd_version import systemd_version
+from ..software.releases import current, releases
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+
+SHOWN = ("LoadState", "FragmentPath", "DropInPaths", "NeedDaemonReload")
+
+
+def content(path: "str", most: "int") -> "dict[str, Any]":
+    """`data` in base64; `absent`; or the `problem` why it was not read."""
+    try:
+        with open_file(path) as file:
+            size = os.fstat(file.fileno()).st_size
+            if size > most:
+                return {"problem": "too large (%d bytes); not read" % size}
+            return {"data": base64.b64encode(file.read(most)).decode("ascii")}
+    except Refused as error:
+        return {"problem": error.advice}
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.ENOTDIR):
+            return {"absent": True}
+        return {"problem": error.strerror}
+
+
+def unit(name: "str", most: "int") -> "dict[str, Any] | None":
+    if not name or not os.path.isdir("/run/systemd/system"):
+        return None
+    words = ["systemctl", "show", "--no-pager"] + ["--property=" + one for one in SHOWN] + ["--", name + ".service"]
+    try:
+        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=8, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return {"problem": str(getattr(error, "strerror", None) or "systemctl does not end")}
+    output = done.stdout.decode("utf-8", "replace")
+    if done.returncode:
+        return {"problem": (output.strip().splitlines() or ["systemctl failed"])[-1]}
+    shown = dict(line.split("=", 1) for line in output.splitlines() if "=" in line)
+    path = shown.get("FragmentPath", "")
+    found = content(path, most) if path else {"absent": True}
+    # without a path, the file was removed after systemd had read it
+    return {
+        "path": "" if found.get("absent") else path,
+        "file": found,
+        "drop_ins": shown.get("DropInPaths", "").split(),
+        "stale": shown.get("NeedDaemonReload") == "yes",
+    }
+
+
+def releases_in(install_dir: "str") -> "list[str]":
+    """The installed releases; none if they are behind a link of another user, which a change would refuse."""
+    try:
+        return list(releases(install_dir))
+    except Refused:
+        return []
+
+
+def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
+    most = wanted["max_bytes"]
+    files = {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
+    return {
+        "files": {name: content(path, most) for name, path in files.items()},
+        "unit": unit(wanted["unit"], most),
+        "current": current(wanted["install_dir"]),
+        "releases": releases_in(wanted["install_dir"]),
+        "java": shutil.which(wanted["java"], path=os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin") or "",
+        "memory_kb": memory_kb(),
+        "systemd_version": systemd_version(),
+    }
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(main(globals()["ARGUMENTS"])))

@@ -1,0 +1,57 @@
+"""Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
+
+import glob
+import json
+import os
+import re
+from typing import Any, Dict, List, Optional
+
+from ..files.start_paths import drop_in_path
+from ..files.zoo_cfg import zoo_cfg_in_use
+from ..process.host_state import text_in, unit_state
+from ..process.java import heap_of, memory_kb
+from ..process.java_command import OURS, command_of_server, expanded
+from ..secrets.disclosure import names_password
+
+# No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
+SUITABLE = re.compile(
+    r"-X(?:mx|ms|mn|ss)\d+[kmgtKMGT]?|-XX:[+-]?\w+(?:=[\w.,%+-]+)?"
+    r"|-D(?:jute\.maxbuffer|java\.net\.prefer\w+|sun\.net\.[\w.]+|zookeeper\.[\w.]+)=[\w.,%+-]*"
+)
+UNSUITABLE = re.compile(
+    r"(?i)^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)"
+    r"|^-Dzookeeper\.(?:log|jmx|root|console|tracelog|ssl|client|admin|authProvider)"
+)
+
+
+def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
+    """The suitable flags; None if no server is seen on this zoo.cfg."""
+    server = command_of_server(zoo_cfg, user, folders)
+    return suitable([flag for word in server[1] for flag in expanded(word)]) if server else None
+
+
+def suitable(flags: List[str]) -> List[str]:
+    default = "-Xmx" + heap_of(memory_kb())
+    fitting = [f for f in flags if SUITABLE.fullmatch(f) and not UNSUITABLE.search(f) and f != default]
+    return [flag for flag in fitting if not names_password(flag)]
+
+
+def has_own_unit(unit: str) -> bool:
+    """Whether a new server on this host would be started by a unit that zkprov did not write.
+
+    A unit with one of zkprov's drop-ins belongs to an adopted or removed server. The playbook `install` replaces it.
+    """
+    path = unit_state(unit).get("FragmentPath", "") if unit else ""
+    if not path:
+        return False
+    drop_ins = glob.glob(os.path.join(glob.escape(os.path.dirname(drop_in_path(unit))), "zkprov-*.conf"))
+    return not any(OURS in text_in(file) for file in (path, *drop_ins))
+
+
+def answer(a: Dict[str, Any]) -> Dict[str, Any]:
+    flags = flags_of_server(zoo_cfg_in_use(a), a["user"], a["folders"])
+    return {"flags": flags, "memory_kb": memory_kb(), "own_unit": has_own_unit(a["unit"])}
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -1,0 +1,338 @@
+"""Prints how the running ZooKeeper servers of this host are set up: files, ports, user, Java, and what starts them. It changes nothing.
+
+Any user can start a process with the command line of a server, and name any file on it. So a file is read only if the user of that process
+may read it. `zkprov.observe.host.server_setup` interprets the answer.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import pwd
+import re
+import shutil
+import socket
+
+from ..files.safe_files import may_read, open_file
+from ..files.zoo_cfg import properties
+from ..process.server_processes import flags, full_path, is_zoo_cfg, server_commands
+from ..process.started_by import (
+    SOURCED_FILES,
+    callers_variables,
+    lineage_of,
+    script_beside,
+    script_config_dir,
+    sets_variable,
+    unit_of_server,
+)
+from ..process.supervisor import supervised_by
+from ..process.tcp_peers import LISTENS, readable
+from ..secrets.disclosure import hidden_in_comment, masked_from
+from ..secrets.disclosure_files import is_public_variable
+from ..software.server_software import (
+    DEFAULT_INSTALL_DIR,
+    classpath_entries,
+    former_place,
+    install_dir_of_unit,
+    is_foreign_release,
+    release_of_jars,
+    release_started_by,
+    text_of_unit,
+    variables_of_process,
+    written_classpath,
+)
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+
+MOST = 1000000
+"""Bytes of one file."""
+PLACES = os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin"
+LOGS = re.compile(r".*\.(log|out)(\.\d+)?")
+WRITTEN_BY = re.compile(
+    r"(?im)^[ \t]*[#!][# \t]*(?![# \t])"
+    r"(.*\b(?:ansible[ _]managed|(?:managed|generated|controlled|maintained) by\b|puppet|chef|salt(?:stack)?\b).*)$"
+)
+"""A comment in zoo.cfg that another program manages the file."""
+
+
+def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
+    """The servers that were asked for, and where the other ones listen. The files of those are not read.
+
+    `zoo_cfgs`: paths of a server's file, perhaps by another name. `ports`: on which a server listens. `alone`: whether the only server of
+    this host was meant, if none of these files exists. `names`: host names to resolve.
+    """
+    running = [(pid, words, argument, ports(pid)) for pid, _, words, argument in server_commands()]
+    absent = not any(os.path.exists(path) for path in wanted["zoo_cfgs"])
+    alone = wanted["alone"] and absent and len(running) == 1
+    found = []
+    others = []
+    for pid, words, argument, listening in running:
+        same = [path for path in wanted["zoo_cfgs"] if is_zoo_cfg(pid, argument, path)]
+        try:
+            # if its ports cannot be seen, we are not root, and read only what anybody may
+            if same or alone or listening is None or any(port in wanted["ports"] for _, port in listening):
+                found.append(dict(server(pid, words, argument), same=same, ports=listening))
+            else:
+                others.append({"zoo_cfg": place_of(pid, argument)[0], "ports": sorted({port for _, port in listening})})
+        except OSError:
+            # it has ended
+            continue
+    # everybody may read every command line, unless /proc hides them (hidepid)
+    hidden = not os.access("/proc/1/cmdline", os.R_OK)
+    return {
+        "hostname": socket.gethostname(),
+        "servers": found,
+        "others": others,
+        "hidden": hidden,
+        "install_dir_taken": is_foreign_release(DEFAULT_INSTALL_DIR),
+        "addresses": {name: own_addresses(name) for name in wanted["names"]},
+    }
+
+
+def own_addresses(name: "str") -> "list[str]":
+    """The addresses of this host that a name means here."""
+    try:
+        meant = socket.getaddrinfo(name, 0, type=socket.SOCK_DGRAM)
+    except (OSError, UnicodeError):
+        return []
+    found = []
+    for family, kind, _, _, address in meant:
+        # only an address of this host can be bound
+        with contextlib.suppress(OSError), socket.socket(family, kind) as probe:
+            probe.bind(address)
+            found.append(str(address[0]).partition("%")[0])
+    return found
+
+
+def server(pid: "int", words: "list[bytes]", argument: "bytes") -> "dict[str, Any]":
+    owner = os.stat("/proc/%d" % pid)
+    zoo_cfg, contained = place_of(pid, argument)
+    text, problem = (None, "") if contained else content(zoo_cfg, owner)
+    settings = properties(text or "")
+    members, unread = dynamic_file(pid, settings.get("dynamicConfigFile", ""), owner)
+    data = within(pid, settings.get("dataDir", ""))
+    variables = variables_of_process(pid)
+    unit = unit_of_server(pid)
+    classpath = classpath_entries(written_classpath(words, variables), within(pid, "."))
+    own_unit = unit["name"][: -len(".service")] if unit["own"] else ""
+    install_dir = install_dir_of_unit(own_unit) if own_unit else ""
+    if own_unit and zoo_cfg == data + ".config/zoo.cfg":
+        zoo_cfg = former_place(zoo_cfg, classpath, text_of_unit(own_unit))
+    answer = {
+        "pid": pid,
+        "user": name_of(owner.st_uid),
+        "zoo_cfg": zoo_cfg,
+        "contained": contained,
+        "text": encoded_text(text),
+        "members": encoded_text(members),
+        "problem": problem or unread,
+        "data_dir": data,
+        "data_log_dir": within(pid, settings.get("dataLogDir", "")),
+        "myid": (content(data + "/myid", owner)[0] or "").strip()[:20] if data else "",
+        "flags": flags(words[1:]),
+        "super_digest": any(b"superDigest" in word for word in words),
+        "heap": next((w[4:].decode("utf-8", "replace") for w in reversed(words) if w.startswith(b"-Xmx")), ""),
+        "classpath": ":".join(classpath),
+        # the command line of an adopted server names the former jars
+        "release": release_started_by(own_unit, install_dir) or release_of_jars(classpath),
+        "install_dir": install_dir,
+        "java": java_of_process(pid, words),
+        "log_dir": log_dir(pid, words),
+        "unit": unit,
+        "supervised": None if unit["own"] or contained else supervised_by(lineage_of(pid)),
+        "managed": manager_comment(text or ""),
+    }  # type: dict[str, Any]
+    answer.update(start_script(pid, words, classpath, data, owner))
+    answer.update(sasl_users(pid, words, owner))
+    return answer
+
+
+def manager_comment(zoo_cfg: "str") -> "str":
+    """The comment which says that another program manages the file; empty if there is none."""
+    comment = next((found.strip() for found in WRITTEN_BY.findall(zoo_cfg)), "")
+    return masked_from(comment, hidden_in_comment(comment))[:100]
+
+
+def name_of(uid: "int") -> "str":
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return str(uid)
+
+
+def place_of(pid: "int", argument: "bytes") -> "tuple[str, bool]":
+    """The full path of a server's configuration file, and whether the server has another root folder, as in a container."""
+    path = os.path.normpath(full_path(pid, argument)).decode("utf-8", "surrogateescape")
+    if "/current/" in path:
+        # this link leads elsewhere after an upgrade
+        path = followed(pid, argument) or path
+    try:
+        there = os.stat("/proc/%d/root%s" % (pid, path))
+    except OSError:
+        # another user's process, or `..` after a link
+        return path if os.path.exists(path) else followed(pid, argument) or path, False
+    try:
+        return path, not os.path.samestat(there, os.stat(path))
+    except OSError:
+        return path, True
+
+
+def followed(pid: "int", argument: "bytes") -> "str":
+    """The same path with its links followed; empty if there is no such file."""
+    try:
+        path = os.path.realpath(os.path.join(os.readlink(b"/proc/%d/cwd" % pid), argument))
+    except OSError:
+        path = os.path.realpath(argument)
+    return path.decode("utf-8", "surrogateescape") if os.path.exists(path) else ""
+
+
+def within(pid: "int", path: "str") -> "str":
+    """A path in a configuration file as a full path; empty if there is none."""
+    if not path:
+        return ""
+    return os.path.normpath(full_path(pid, path.encode("utf-8", "surrogateescape"))).decode("utf-8", "surrogateescape")
+
+
+def content(path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":
+    """The text of a file as Java reads it (Latin-1), or None and the reason."""
+    try:
+        if not may_read(path, owner):
+            return None, "%s: the server's own user may not read it" % path
+        with open_file(path) as file:
+            data = file.read(MOST + 1)
+    except (OSError, ValueError) as error:
+        return None, "%s: %s" % (path, getattr(error, "strerror", None) or error)
+    if len(data) > MOST:
+        return None, "%s: too large: more than %d MB" % (path, MOST // 1000000)
+    return data.decode("latin-1"), ""
+
+
+def dynamic_file(pid: "int", path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":
+    return content(within(pid, path), owner) if path else (None, "")
+
+
+def encoded_text(text: "str | None") -> "str | None":
+    return None if text is None else base64.b64encode(text.encode("latin-1")).decode("ascii")
+
+
+def java_of_process(pid: "int", words: "list[bytes]") -> "dict[str, Any]":
+    """`path`: the Java that runs the server; `usual`: whether `java` starts the same one here."""
+    typed = words[0].decode("utf-8", "surrogateescape") if words else ""
+    try:
+        real = os.readlink("/proc/%d/exe" % pid).replace(" (deleted)", "")
+    except OSError:
+        real = os.path.realpath(typed) if typed.startswith("/") else ""
+    usual = shutil.which("java", path=PLACES)
+    # the path on the command line often is a link that outlives an update of Java
+    path = typed if typed.startswith("/") and os.path.realpath(typed) == real else real
+    return {"path": path, "usual": bool(usual) and (not real or os.path.realpath(usual or "") == real)}
+
+
+def ports(pid: "int") -> "list[tuple[str, int]] | None":
+    """(address, port) of each TCP socket on which the process listens. None if another user's sockets cannot be seen.
+
+    The ports of a container's own network are not this host's.
+    """
+    links = open_files(pid)
+    if links is None:
+        return None
+    try:
+        if os.stat("/proc/%d/ns/net" % pid).st_ino != os.stat("/proc/self/ns/net").st_ino:
+            return []
+    except OSError:
+        # it has ended
+        return []
+    own = {link[8:-1] for link in links if link.startswith("socket:[")}
+    found = set()
+    for name in ("tcp", "tcp6"):
+        try:
+            with open("/proc/%d/net/%s" % (pid, name)) as file:
+                lines = file.read().splitlines()[1:]
+        except OSError:
+            continue
+        for fields in (line.split() for line in lines):
+            if fields[3] == LISTENS and fields[9] in own:
+                address, _, port = fields[1].partition(":")
+                found.add((readable(address), int(port, 16)))
+    return sorted(found)
+
+
+def open_files(pid: "int") -> "list[str] | None":
+    """What the descriptors of a process lead to. None for a process of another user, unless we are root."""
+    folder = "/proc/%d/fd/" % pid
+    found = []
+    try:
+        names = os.listdir(folder)
+    except PermissionError:
+        return None
+    except OSError:
+        return []
+    for name in names:
+        try:
+            found.append(os.readlink(folder + name))
+        except OSError:
+            # it was closed meanwhile
+            continue
+    return found
+
+
+def log_dir(pid: "int", words: "list[bytes]") -> "str":
+    """The folder to which the server writes its log: by its open files, otherwise by its flags. Empty if unknown."""
+    logs = sorted(link for link in open_files(pid) or () if link.startswith("/") and LOGS.fullmatch(link))
+    if logs:
+        return os.path.dirname(logs[0])
+    return log_dir_by_flags(pid, words)
+
+
+def log_dir_by_flags(pid: "int", words: "list[bytes]") -> "str":
+    for word in words:
+        name, _, value = word.partition(b"=")
+        if name in (b"-Dzookeeper.log.dir", b"-Dzkprov.log.dir") and value:
+            folder = within(pid, value.decode("utf-8", "surrogateescape"))
+            return folder if os.path.isdir(folder) else ""
+    return ""
+
+
+def start_script(
+    pid: "int", words: "list[bytes]", classpath: "list[str]", data: "str", owner: "os.stat_result"
+) -> "dict[str, Any]":
+    """How `zkServer.sh` starts the server again. No secret leaves the host. See `zkprov.model.host.server_setup.ServerSetup`."""
+    script = script_beside(classpath)
+    if not script:
+        return {"script": "", "pid_file": "", "variables": {}, "secret_variables": []}
+    home = os.path.dirname(os.path.dirname(script))
+    config_dir = script_config_dir(classpath) or home + "/conf"
+    sourced = "\n".join(content(config_dir + "/" + name, owner)[0] or "" for name in SOURCED_FILES)
+    environment = variables_of_process(pid)
+    variables = callers_variables(environment, sourced)
+    if config_dir != home + "/conf":
+        variables["ZOOCFGDIR"] = config_dir
+    logs = log_dir_by_flags(pid, words)
+    if logs not in ("", home + "/logs") and not sets_variable(sourced, "ZOO_LOG_DIR"):
+        variables["ZOO_LOG_DIR"] = logs
+    pid_file = within(pid, environment.get("ZOOPIDFILE", "")) or data + "/zookeeper_server.pid"
+    has_pid = (content(pid_file, owner)[0] or "").strip() == str(pid)
+    secret = sorted(name for name, value in variables.items() if not is_public_variable(name, value))
+    return {
+        "script": script,
+        "pid_file": pid_file if has_pid else "",
+        "variables": {name: value for name, value in variables.items() if name not in secret},
+        "secret_variables": secret,
+    }
+
+
+def sasl_users(pid: "int", words: "list[bytes]", owner: "os.stat_result") -> "dict[str, Any]":
+    """`quorum_user`: the name that the server has for the others. `kerberos`: whether it uses Kerberos. No password leaves the host."""
+    option = b"-Djava.security.auth.login.config="
+    named = next((word[len(option) :].lstrip(b"=") for word in reversed(words) if word.startswith(option)), b"")
+    text = content(within(pid, named.decode("utf-8", "surrogateescape")), owner)[0] if named else ""
+    learner = re.search(r"QuorumLearner\s*\{([^}]*)", text or "")
+    user = re.search(r'\busername\s*=\s*"?([^"\s;]+)', learner.group(1) if learner else "")
+    return {"quorum_user": user.group(1) if user else "", "kerberos": "Krb5LoginModule" in (text or "")}
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(main(globals()["ARGUMENTS"])))

@@ -1,0 +1,1 @@
+"""The one rule for which values zkprov shows or stores."""

@@ -1,0 +1,1 @@
+"""Programs that change a server: its files, its unit and its release."""

@@ -1,0 +1,38 @@
+"""Starts the units again that systemd has stopped with a server, because they have `BindsTo=`."""
+
+import contextlib
+import os
+
+from ..files.file_changes import remove_file
+from ..process.host_state import run_program, text_in, write
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import List
+
+
+RUNS = (b"active", b"activating", b"reloading")
+BOUND_RECORDS = "/run/zkprov"
+"""Empty after a boot, at which systemd starts the units itself."""
+
+
+def record_bound_units(unit: str, bound: "List[str]") -> None:
+    """Records which of the units `bound` run, before the server's unit is stopped."""
+    if not bound:
+        return
+    running = [
+        name for name in bound if run_program(["systemctl", "is-active", "--", name], 20.0).stdout.strip() in RUNS
+    ]
+    os.makedirs(BOUND_RECORDS, mode=0o700, exist_ok=True)
+    write(os.path.join(BOUND_RECORDS, unit), " ".join(running).encode())
+
+
+def start_bound_units(unit: str) -> None:
+    """Starts the recorded units. It does not wait for them, because they may wait until the server serves."""
+    record = os.path.join(BOUND_RECORDS, unit)
+    # only root has records
+    with contextlib.suppress(PermissionError):
+        stopped = text_in(record).split()
+        if stopped:
+            run_program(["systemctl", "start", "--no-block", "--", *stopped], 20.0)
+            remove_file(record)

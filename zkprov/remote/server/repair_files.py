@@ -1,0 +1,94 @@
+"""Reads and writes what the repair of an overwritten zoo.cfg needs: dynamic configurations, and single logged transactions."""
+
+import os
+import re
+
+from ..files.history import HEAD, RECORD, named
+from ..files.safe_files import list_folder, may_read, open_file, status_of
+from ..process.host_state import write
+from .server_files import check_files, check_plain_file
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Dict, Iterable, Iterator, List, Optional, Tuple
+
+
+DYNAMIC_FILE = re.compile(r"(.+)\.dynamic\.([0-9a-f]{1,16})")
+LONGEST_DYNAMIC_FILE = 1000000
+
+
+def newest_dynamic_file(zoo_cfg: str, folders: "Iterable[str]") -> "Dict[str, str]":
+    """`path` and `text` of the configuration with the highest version that ZooKeeper left in `folders`; empty if there is none.
+
+    Files with another name than that of zoo.cfg belong to another server. A moved zoo.cfg is always named `zoo.cfg`.
+    """
+    prefixes = (os.path.basename(zoo_cfg), "zoo.cfg")
+    found = []  # type: List[Tuple[int, str]]
+    for folder in folders:
+        try:
+            names = list_folder(folder)
+        except OSError:
+            continue
+        for name in names:
+            match = DYNAMIC_FILE.fullmatch(name)
+            if match and match.group(1) in prefixes:
+                found.append((int(match.group(2), 16), os.path.join(folder, name)))
+    for _, path in sorted(found, reverse=True):
+        try:
+            # the server's user can create files here, and must not make root read others
+            if may_read(path, status_of(zoo_cfg)):
+                with open_file(path) as file:
+                    return {"path": path, "text": file.read(LONGEST_DYNAMIC_FILE).decode("latin-1")}
+        except OSError:
+            continue
+    return {}
+
+
+def write_dynamic_file(zoo_cfg: str, version: int, text: str) -> str:
+    """Writes a configuration next to zoo.cfg, with ZooKeeper's name for it and the owner of zoo.cfg. Returns its path."""
+    path = f"{zoo_cfg}.dynamic.{version:x}"
+    check_files([path])
+    write(path, text.encode("latin-1"), 0o644, check_plain_file(zoo_cfg))
+    return path
+
+
+def logged_transaction(folder: str, zxid: "Optional[int]") -> "List[int]":
+    """Zxid and checksum of a transaction in the logs of a folder `version-2`; empty if it is not there.
+
+    `zxid`: None for the last one
+    """
+    logs = sorted(((first, path) for path, first, _ in named(folder, b"log.")), reverse=True)
+    for first, path in logs:
+        if zxid is not None and first > zxid:
+            continue
+        found = []  # type: List[int]
+        for logged, checksum in transactions_in(path):
+            if zxid is not None and logged > zxid:
+                break
+            if zxid in (None, logged):
+                found = [logged, checksum]
+        # the newest log may have no transaction yet
+        if found or zxid is not None:
+            return found
+    return []
+
+
+def transactions_in(path: bytes) -> "Iterator[Tuple[int, int]]":
+    """Zxid and checksum of each complete transaction in a log."""
+    with open_file(path) as file:
+        at = HEAD
+        while True:
+            file.seek(at)
+            piece = file.read(RECORD.size)
+            if len(piece) < RECORD.size:
+                return
+            checksum, length, _, _, zxid, _, _ = RECORD.unpack(piece)
+            # a length of 0 is preallocated space
+            if length <= 0:
+                return
+            at += 12 + length
+            file.seek(at)
+            if file.read(1) != b"B":
+                return
+            at += 1
+            yield zxid, checksum

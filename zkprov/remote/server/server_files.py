@@ -1,0 +1,214 @@
+"""Writes the files of a server on its host, keeps what they replace, and marks its disk.
+
+`kept`: the folder `before-<run>` in the control folder, with the files that a run has replaced.
+"""
+
+import contextlib
+import hashlib
+import json
+import os
+import re
+import stat
+
+from ..files.file_changes import discard, remove_file, remove_tree, sync_folder
+from ..files.safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
+from ..files.start_paths import drop_in_path, links_folder, links_unit_path, start_folder
+from ..problem import Problem
+from ..process.host_state import COPY, holds_data, record_in, systemctl, text_in, write
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable, Dict, Iterable, List, Tuple, Type
+
+
+DISK = ".zkprov-disk"
+NOTE = ".zkprov-data"
+MARK = re.compile("[0-9a-f]{16}")
+POINTER = re.compile(rb"^[ \t]*dynamicConfigFile[ \t]*[=:].*$", re.MULTILINE)
+
+
+def lay_list(path: str, content: bytes, folders: "Iterable[str]") -> None:
+    """Replaces the dynamic file at `path`, with the same owner and permissions. It must be in one of `folders`, perhaps by a link."""
+    if not any(is_same_place(os.path.dirname(path), folder) for folder in folders):
+        raise Problem("unhealthy", f"{path} is not in the folder of zoo.cfg", "correct dynamicConfigFile in zoo.cfg")
+    before = status_of(path, follow=False)
+    if not stat.S_ISREG(before.st_mode):
+        raise Problem("unhealthy", f"{path} is not a file", "check it on the host")
+    write(path, content, before.st_mode & 0o777, before)
+
+
+def index_of(kept: str) -> "Dict[str, str]":
+    """Path → the name of its former content in the folder `kept`; empty if the file did not exist."""
+    return record_in(os.path.join(kept, "index"))
+
+
+def remove_start_files(unit: str) -> bool:
+    """Removes what lets the unit start another release, the drop-in first. Returns whether there was a drop-in."""
+    drop_in = drop_in_path(unit)
+    found = is_there(drop_in)
+    if found:
+        remove_file(drop_in)
+        sync_folder(os.path.dirname(drop_in))
+    for path in (links_unit_path(unit), start_folder(unit), links_folder(unit)):
+        remove_tree(path)
+    for path in (drop_in, start_folder(unit), links_folder(unit)):
+        # it stays if it has other content
+        with contextlib.suppress(OSError):
+            os.rmdir(os.path.dirname(path))
+    return found
+
+
+def forget_layout(control: str, unit: str) -> bool:
+    """Removes the drop-in and the record of an earlier server on this host. Returns whether there was any."""
+    record = os.path.join(control, "layout")
+    if not is_there(record) and not is_there(drop_in_path(unit)):
+        return False
+    remove_start_files(unit)
+    remove_tree(record)
+    sync_folder(control)
+    return True
+
+
+def read_zoo_cfg(zoo_cfg: str) -> str:
+    """The file as latin-1, so that each byte is written back unchanged."""
+    check_plain_file(zoo_cfg)
+    with open_file(zoo_cfg) as file:
+        return read_whole(file).decode("latin-1")
+
+
+def edit_zoo_cfg(kept: str, zoo_cfg: str, text: str, was: str) -> None:
+    """Replaces the file by `text`. Raises `Problem` if its SHA-256 is no longer `was`."""
+    if hashlib.sha256(read_zoo_cfg(zoo_cfg).encode("latin-1")).hexdigest() != was:
+        raise Problem(
+            "unhealthy", f"{zoo_cfg} was changed by another program at the same time", "find out what writes it"
+        )
+    lay_files(kept, {zoo_cfg: text}, "", "latin-1")
+
+
+def lay_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = "utf-8") -> None:
+    """Writes files (path → text), zoo.cfg last, and keeps what they replace in `kept`."""
+    known = index_of(kept)
+    check_files(list(files))
+    os.makedirs(kept, mode=0o700, exist_ok=True)
+    for place in files:
+        if place in known:
+            continue
+        name = ""
+        if is_there(place):
+            name = str(len(known))
+            with open_file(place) as file:
+                write(os.path.join(kept, name), read_whole(file))
+        known[place] = name
+        write(os.path.join(kept, "index"), json.dumps(known).encode())
+    sync_folder(os.path.dirname(kept))
+    for place in sorted(files, key=lambda p: p.endswith("/zoo.cfg")):
+        replace(place, files[place].encode(charset))
+    reload_units(files, unit)
+
+
+def put_back(kept: str, unit: str) -> bool:
+    """Restores what `lay_files` replaced, but keeps the member list that zoo.cfg names now (R10). Returns whether there was anything."""
+    known = index_of(kept)
+    for place, name in known.items():
+        if name:
+            with open_file(os.path.join(kept, name)) as file:
+                former = read_whole(file)
+            now = None
+            if is_there(place):
+                check_plain_file(place)
+                with open_file(place) as file:
+                    now = read_whole(file)
+            pointer = POINTER.findall(now or b"")
+            if pointer and not POINTER.search(former):
+                # the list became a dynamic one meanwhile
+                continue
+            if pointer:
+                former = POINTER.sub(lambda _: pointer[-1], former)  # noqa: B023
+            # an unchanged file is not written, so that the server can start even if the disk is full or read-only now
+            if former != now:
+                replace(place, former)
+        elif is_there(place):
+            remove_file(place)
+            sync_folder(os.path.dirname(place))
+    reload_units(known, unit)
+    with contextlib.suppress(OSError):
+        drop_former(kept)
+    return bool(known)
+
+
+def drop_former(kept: str) -> None:
+    """Removes the kept files. The index goes first, because nothing is put back without it."""
+    if is_folder(kept):
+        with contextlib.suppress(FileNotFoundError):
+            remove_file(os.path.join(kept, "index"))
+        sync_folder(kept)
+        discard(kept)
+
+
+def check_files(places: "List[str]") -> None:
+    """Raises `Problem` if a file cannot be replaced or created at one of these paths."""
+    for place in places:
+        if is_there(place):
+            check_plain_file(place)
+        elif not is_folder(os.path.dirname(place)):
+            raise Problem("unhealthy", f"{os.path.dirname(place)} is not a folder", "check it on the host")
+        if not os.access(os.path.dirname(place), os.W_OK):
+            remedy = "check whether its disk is mounted read-only"
+            raise Problem("unhealthy", f"{os.path.dirname(place)} cannot be written", remedy)
+
+
+def check_plain_file(place: str) -> os.stat_result:
+    """The status of a plain file. Raises `Problem` for anything else, such as a link."""
+    found = status_of(place, follow=False)
+    if stat.S_ISLNK(found.st_mode):
+        raise Problem(
+            "unhealthy", f"{place} is a link", "name the folder of the file itself, or replace the link by the file"
+        )
+    if not stat.S_ISREG(found.st_mode):
+        raise Problem("unhealthy", f"{place} is not a file", "check it on the host")
+    return found
+
+
+def replace(place: str, content: bytes) -> None:
+    if is_there(place):
+        before = check_plain_file(place)
+        write(place, content, before.st_mode & 0o777, before)
+    else:
+        write(place, content, 0o644 if place.endswith(".service") else 0o600)
+
+
+def reload_units(places: "Iterable[str]", unit: str) -> None:
+    if any(place.endswith(f"/{unit}.service") for place in places):
+        systemctl("daemon-reload")
+
+
+def mark_disk(
+    folders: "List[str]", write: "Callable[[str, bytes], None]" = write, spared: "Tuple[Type[OSError], ...]" = ()
+) -> str:
+    """The mark of the disk (see `zkprov.model.host.disk_mark`). Writes a new one if there is none, or if the data that
+    belonged to it is gone.
+
+    It can be repeated after a crash. `folders`: dataDir and dataLogDir. `write`: writes a whole file. `spared`: errors to ignore when
+    `version-2` gets its copy of the mark.
+    """
+    data_dir = folders[0]
+    versions = [os.path.join(f, "version-2") for f in dict.fromkeys(folders)]
+    mark = mark_in(os.path.join(data_dir, DISK))
+    noted = bool(mark) and mark_in(os.path.join(data_dir, NOTE)) == mark
+    data = any(holds_data(f) for f in folders)
+    if not mark or (noted and not (data and all(mark_in(os.path.join(v, COPY)) == mark for v in versions))):
+        mark = os.urandom(8).hex()
+        noted = False
+        write(os.path.join(data_dir, DISK), f"{mark}\n".encode())
+    if not noted and data and all(is_folder(v) for v in versions):
+        with contextlib.suppress(*spared):
+            for version in versions:
+                write(os.path.join(version, COPY), f"{mark}\n".encode())
+            write(os.path.join(data_dir, NOTE), f"{mark}\n".encode())
+    return mark
+
+
+def mark_in(path: str) -> str:
+    """The mark in a file. Empty for any other text, which may be a secret, because marks are copied and sent to zkprov."""
+    text = text_in(path)
+    return text if MARK.fullmatch(text) else ""

@@ -1,0 +1,1 @@
+"""The jars and releases that a server runs, or would run."""

@@ -1,0 +1,99 @@
+"""The ZooKeeper releases that are installed on a host, and the link `current` to the one that its unit starts.
+
+A release is unpacked under another name first, so a folder with the right name is complete.
+"""
+
+import os
+import re
+import stat
+
+from ..files.file_changes import replace_link
+from ..files.safe_files import entries, is_there, status_of
+from ..files.start_paths import links_folder, start_folder
+from ..problem import Problem
+from ..process.host_state import at_rest, servers, systemctl
+from ..process.java import java_of
+from .jar_places import places_of_unit
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import List
+
+
+FOLDER = re.compile(r"apache-zookeeper-([0-9][A-Za-z0-9.-]*)-bin")
+
+
+def folder_of(install_dir: str, release: str) -> str:
+    return f"{install_dir}/apache-zookeeper-{release}-bin"
+
+
+def has_release(install_dir: str, release: str) -> bool:
+    return any(name.endswith(".jar") for name in entries(folder_of(install_dir, release) + "/lib"))
+
+
+def releases(install_dir: str) -> "List[str]":
+    found = [FOLDER.fullmatch(name) for name in entries(install_dir)]
+    return sorted(one.group(1) for one in found if one and has_release(install_dir, one.group(1)))
+
+
+def current(install_dir: str) -> str:
+    """The release that `current` leads to; empty if it leads to none."""
+    path = os.path.join(install_dir, "current")
+    found = FOLDER.fullmatch(os.path.basename(os.path.realpath(path)))
+    return found.group(1) if found and os.path.exists(path) else ""
+
+
+def needs_java(zoo_cfg: str, release: str, least: int) -> None:
+    """Raises `Problem` if the server runs with an older Java than `release` needs. Java is unknown while the server is down."""
+    for pid, _ in servers(zoo_cfg):
+        java = java_of(os.readlink(f"/proc/{pid}/exe"))
+        if 0 < java["major"] < least:
+            text = "{} is Java {}, and ZooKeeper {} needs Java {}".format(java["path"], java["major"], release, least)
+            raise Problem("unhealthy", text, f"install Java {least} or later, and make the server's unit use it")
+
+
+def starts_current(install_dir: str, unit: str) -> bool:
+    """Whether the unit names `current` in its command, or has zkprov's drop-in for the jars that it names now."""
+    try:
+        shown = systemctl("show", "--property=ExecStart,BindPaths,BindReadOnlyPaths", unit + ".service")
+    except OSError:
+        # no systemd
+        return False
+    settings = dict(line.partition("=")[::2] for line in shown.splitlines())
+    mounts = (settings.get("BindPaths", "") + " " + settings.get("BindReadOnlyPaths", "")).split()
+    ours = (links_folder(unit) + "/jars:", start_folder(unit) + "/current.jar:")
+    covered = {os.path.realpath(mount.split(":")[1]) for mount in mounts if mount.startswith(ours)}
+    if not covered:
+        return re.search(re.escape(install_dir) + r"/current(?=[/\s:;]|\Z)", shown) is not None
+    link = start_folder(unit) + "/current"
+    if not os.path.islink(link) or os.readlink(link) != install_dir + "/current":
+        return False
+    places = places_of_unit(unit)
+    return not places or all(os.path.realpath(p) in covered for p in (places["folder"], *places["files"]) if p)
+
+
+def goes_by_current(install_dir: str, unit: str) -> None:
+    """Raises `Problem` if the unit does not start the release in `current`. Then zkprov cannot switch it."""
+    if not starts_current(install_dir, unit):
+        text = f"{unit}.service does not start the release in {install_dir}/current, so zkprov cannot switch it"
+        remedy = "correct zkprov_unit or zkprov_install_dir; otherwise zkprov adopt changes the unit"
+        raise Problem("fixed", text, remedy)
+
+
+def point(install_dir: str, release: str) -> None:
+    """Makes `current` lead to `release`, atomically and synced to disk."""
+    link = f"{install_dir}/current"
+    if is_there(link) and not stat.S_ISLNK(status_of(link, follow=False).st_mode):
+        raise Problem("unhealthy", f"{link} is not a link", "move it elsewhere")
+    replace_link(link, os.path.basename(folder_of(install_dir, release)))
+
+
+def switch(install_dir: str, release: str, zoo_cfg: str, unit: str) -> None:
+    """Makes the next start run `release`. Raises `Problem` while a server runs."""
+    goes_by_current(install_dir, unit)
+    if not at_rest(zoo_cfg, unit):
+        raise Problem("unhealthy", "a server is running here", "stop it first")
+    if not has_release(install_dir, release):
+        raise Problem("unhealthy", f"ZooKeeper {release} is not in {install_dir}", "install it first: release.yml")
+    if current(install_dir) != release:
+        point(install_dir, release)

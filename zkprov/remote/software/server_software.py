@@ -1,0 +1,110 @@
+"""The jars of a running server: its classpath, their release, and the folder for zkprov's releases on its host."""
+
+import glob
+import os
+import re
+import subprocess
+
+from ..files.start_paths import START_FOLDERS, start_folder
+from ..problem import Problem
+from ..process.host_state import systemctl
+from .releases import current, starts_current
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Dict, List
+
+
+DEFAULT_INSTALL_DIR = "/opt/zookeeper"
+CLASSPATH_OPTIONS = (b"-cp", b"-classpath", b"--class-path")
+CLASSPATH_PREFIXES = (b"--class-path=", b"-Djava.class.path=")
+JAR_OF_RELEASE = re.compile(r"zookeeper-(\d+\.\d+\.\d+)\.jar")
+FILES_OF_RELEASE = ("bin/zkServer.sh", "lib/zookeeper*.jar", "zookeeper*.jar")
+
+
+def variables_of_process(pid: int) -> "Dict[str, str]":
+    """The environment of a process; empty if we may not read it."""
+    try:
+        with open("/proc/%d/environ" % pid, "rb") as file:
+            pairs = [pair.partition("=") for pair in file.read(1000000).decode("utf-8", "replace").split("\0")]
+    except OSError:
+        return {}
+    return {name: value for name, _, value in pairs}
+
+
+def written_classpath(words: "List[bytes]", variables: "Dict[str, str]") -> str:
+    """The classpath as Java gets it: from the last option, otherwise from the environment, as since ZooKeeper 3.10."""
+    found = variables.get("CLASSPATH", "")
+    for at, word in enumerate(words[1:]):
+        if words[at] in CLASSPATH_OPTIONS:
+            found = word.decode("utf-8", "replace")
+        elif word.startswith(CLASSPATH_PREFIXES):
+            found = word.partition(b"=")[2].decode("utf-8", "replace")
+    return found
+
+
+def classpath_entries(classpath: str, folder: str) -> "List[str]":
+    """The entries that exist, as full paths. `folder`: the working folder of the server.
+
+    Java ignores the others too: folders of a source tree, or an entry with a line break that a template has left.
+    """
+    found = []  # type: List[str]
+    for entry in filter(None, classpath.split(":")):
+        path = os.path.join(folder, entry)
+        exists = os.path.exists(os.path.dirname(path) if path.endswith("/*") else path)
+        if exists and path.startswith("/") and os.path.normpath(path) not in found:
+            found.append(os.path.normpath(path))
+    return found
+
+
+def release_of_jars(entries: "List[str]") -> str:
+    """The release in the name of ZooKeeper's jar; empty if there is none."""
+    for entry in entries:
+        for jar in sorted(glob.glob(entry)) if entry.endswith("/*") else [entry]:
+            named = JAR_OF_RELEASE.fullmatch(os.path.basename(os.path.realpath(jar)))
+            if named:
+                return named.group(1)
+    return ""
+
+
+def text_of_unit(unit: str) -> str:
+    """The unit's file and its drop-ins; empty if they cannot be read."""
+    try:
+        return systemctl("cat", "--", unit + ".service")
+    except (OSError, Problem, subprocess.TimeoutExpired):
+        return ""
+
+
+def install_dir_of_unit(unit: str) -> str:
+    """The folder with the releases that zkprov has installed for the unit; empty if there is none."""
+    adopted = start_folder(unit) + "/current"
+    if os.path.islink(adopted):
+        return os.path.dirname(os.readlink(adopted))
+    paths = re.findall(r"/[\w./+@~-]*", text_of_unit(unit))
+    matches = [re.match(r"(/.*?)/current\b", path) for path in paths]
+    named = [found.group(1) for found in matches if found]
+    return next((folder for folder in named if release_started_by(unit, folder)), "")
+
+
+def release_started_by(unit: str, install_dir: str) -> str:
+    """The release `current` in that folder, if the unit starts it; otherwise empty."""
+    try:
+        return current(install_dir) if install_dir and starts_current(install_dir, unit) else ""
+    except (OSError, Problem, subprocess.TimeoutExpired):
+        return ""
+
+
+def former_place(zoo_cfg: str, classpath: "List[str]", unit_text: str) -> str:
+    """Where zoo.cfg was before an adoption moved it. A link leads from there; without one, `zoo_cfg` itself.
+
+    The inventory must name that place, or `adopt --revert` could not return the file.
+    """
+    named = re.findall(r"/[\w./+@~-]+", unit_text)
+    places = [*named, *(folder + "/zoo.cfg" for folder in (*classpath, *named))]
+    links = (path for path in places if os.path.islink(path) and not path.startswith(START_FOLDERS))
+    return next((os.path.normpath(link) for link in links if os.readlink(link) == zoo_cfg), zoo_cfg)
+
+
+def is_foreign_release(folder: str) -> bool:
+    """Whether the folder is a release that another tool has unpacked, or a link to one, without zkprov's releases."""
+    return not current(folder) and any(glob.glob(os.path.join(folder, name)) for name in FILES_OF_RELEASE)

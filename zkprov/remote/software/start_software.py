@@ -1,0 +1,52 @@
+"""The version of a Java and the release of a classpath, from their files. Neither is run."""
+
+import os
+import re
+
+from ..shell.trace import script_text
+from ..shell.words import matching_files
+from .jar_places import SERVER_JAR
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import List
+
+
+OTHER_ARTIFACTS = ("-tests.jar", "-sources.jar", "-javadoc.jar")
+
+
+def java_major_of(java: str) -> int:
+    """The version in the file `release` of this Java; 0 if it has none."""
+    home = os.path.dirname(os.path.dirname(os.path.realpath(java)))
+    if os.path.basename(home) == "jre":
+        home = os.path.dirname(home)
+    found = re.search(r'(?m)^JAVA_VERSION="?(?:1\.)?([0-9]{1,3})\b', script_text(home + "/release") or "")
+    return int(found.group(1)) if found else 0
+
+
+def jars_of_entry(entry: str) -> "List[str]":
+    paths = matching_files(entry + ".jar") if entry.endswith("/*") else [entry]
+    return [path for path in paths if path.endswith(".jar") and os.path.exists(path)]
+
+
+def is_server_jar(path: str) -> bool:
+    return bool(SERVER_JAR.fullmatch(os.path.basename(path))) and not path.endswith(OTHER_ARTIFACTS)
+
+
+def server_jars_of(classpath: "List[str]") -> "List[str]":
+    """ZooKeeper's own jar, without links. A wildcard may give several, of which Java takes any."""
+    for entry in classpath:
+        found = {os.path.realpath(jar) for jar in jars_of_entry(entry) if is_server_jar(jar)}
+        if found:
+            return sorted(found)
+    return []
+
+
+def release_of_jar(jar: str) -> str:
+    """The release in the name of the jar or of a link beside it, as Debian has it; empty if there is none."""
+    beside = matching_files(os.path.join(os.path.dirname(jar), "zookeeper-*.jar"))
+    for path in [jar, *(other for other in beside if os.path.realpath(other) == jar)]:
+        found = SERVER_JAR.fullmatch(os.path.basename(path))
+        if found and found.group(1):
+            return found.group(1)
+    return ""

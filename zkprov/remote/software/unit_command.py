@@ -1,0 +1,206 @@
+"""The Java and the classpath with which a unit or a start command would start the server now. It reads text and runs nothing.
+
+ZooKeeper's user may control the scripts that name them, so the paths must not be trusted as root.
+"""
+
+import os
+import re
+
+from ..shell.trace import SERVER_CLASS, find_program, java_calls, script_text
+from ..shell.words import UNKNOWN, file_test, matching_files
+from .unit_files import logical_lines, service_name, unit_settings
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Dict, List, Optional, Sequence, Tuple
+
+
+__all__ = ["JavaStart", "classpath_of_unit", "start_of_command", "start_of_unit", "unit_settings"]
+
+SYSTEMD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+UNIT_WORD = re.compile(r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\\.|\S)+""")
+UNIT_QUOTE = re.compile(r""""((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|\\.""")
+UNIT_ESCAPES = {"n": "\n", "t": "\t", "s": " "}
+NAMES_FILE = re.compile(r"(?:@|-javaagent:|-agentpath:)(/[^=]*)")
+CLASSPATH_FLAGS = ("-cp", "-classpath", "--class-path")
+
+
+class JavaStart(object):
+    """How the server would be started.
+
+    `java`: the program as the command names it; empty if unknown
+    `java_path`: where that program is expected; empty if unknown, or if no folder of PATH has it
+    `classpath`: the known entries, absolute, links not resolved, all jars of a folder as `DIR/*`
+    `complete`: whether the classpath has no other entries
+    `needs`: files without which the start fails, such as the unit's program and Java's agents
+    """
+
+    def __init__(
+        self, java: str = "", java_path: str = "", classpath: "Sequence[str]" = (), complete: bool = False
+    ) -> None:
+        self.java = java
+        self.java_path = java_path
+        self.classpath = list(classpath)
+        self.complete = complete
+        self.needs = []  # type: List[str]
+
+
+def classpath_of_unit(unit: str, without: "Sequence[str]" = ()) -> "List[str]":
+    """`JavaStart.classpath` of a unit; empty if unknown. Entries need not exist. `without`: see `unit_settings`."""
+    try:
+        return start_of_unit(unit, unit_settings(unit, without)).classpath
+    except OSError:
+        return []
+
+
+def start_of_unit(
+    unit: str, settings: "Dict[str, List[str]]", defaults: "Optional[Dict[str, str]]" = None
+) -> JavaStart:
+    """`settings`: from `unit_settings`. `defaults`: the variables that systemd gives to all units."""
+    if settings.get("RootDirectory") or settings.get("RootImage"):
+        return JavaStart()
+    environment = environment_of_unit(unit, settings, defaults or {})
+    commands = [command_of_line(with_specifiers(line, unit), environment) for line in settings.get("ExecStart", [])]
+    start = common_start([call for command in commands for call in java_calls(command, environment)])
+    programs = [command[0] for command in commands if command[0] != start.java]
+    variables = [with_specifiers(path, unit) for path in settings.get("EnvironmentFile", []) if "*" not in path]
+    start.needs += [path for path in programs + variables if path.startswith("/")]
+    if settings.get("ExecStartPre"):
+        # such a command may write the files of variables and flags
+        start.needs = [path for path in start.needs if path in programs or path.endswith(".jar")]
+    return start
+
+
+def start_of_command(command: "List[str]", environment: "Dict[str, str]") -> JavaStart:
+    """`environment` has the working folder as PWD."""
+    start = common_start(java_calls(command, environment))
+    if command[0].startswith("/") and command[0] != start.java:
+        start.needs.append(command[0])
+    return start
+
+
+def common_start(calls: "List[Tuple[List[str], Dict[str, str]]]") -> JavaStart:
+    """What all Java commands that may be reached have in common."""
+    starts = [start_of_call(words, environment) for words, environment in calls]
+    if not starts:
+        return JavaStart()
+    first = starts[0]
+    if any((other.java, other.java_path) != (first.java, first.java_path) for other in starts):
+        first.java = first.java_path = ""
+    if any(other.classpath != first.classpath for other in starts):
+        first.classpath = []
+        first.complete = False
+    first.needs = [path for path in first.needs if all(path in other.needs for other in starts)]
+    return first
+
+
+def start_of_call(words: "List[str]", environment: "Dict[str, str]") -> JavaStart:
+    path = find_program(words[0], environment)
+    java, path = ("", "") if path == UNKNOWN else (words[0], path)
+    classpath = environment.get("CLASSPATH", UNKNOWN)
+    options = words[1 : words.index(SERVER_CLASS)]
+    for before, word in zip(["", *options], options):
+        if before in CLASSPATH_FLAGS:
+            classpath = word
+        elif word.startswith(("--class-path=", "-Djava.class.path=")):
+            classpath = word.partition("=")[2]
+    named = [os.path.join(environment["PWD"], entry) for entry in classpath.split(":") if entry]
+    entries = [found for entry in named if UNKNOWN not in entry for found in entries_named_by(entry)]
+    # Kafka's scripts add folders of a source tree, whose names have versions
+    known_parts = [os.path.dirname(entry.partition(UNKNOWN)[0]) for entry in named if UNKNOWN in entry]
+    complete = all(folder and file_test("-e", folder) is False for folder in known_parts)
+    start = JavaStart(java, path, sorted(set(entries), key=entries.index), complete)
+    start.needs = [found.group(1) for found in map(NAMES_FILE.match, options) if found]
+    return start
+
+
+def entries_named_by(entry: str) -> "List[str]":
+    """An entry without `..`. A shell's pattern for some jars of a folder gives these jars."""
+    folder, name = os.path.split(without_dots(entry))
+    if name in ("*", "*.jar"):
+        return [os.path.join(folder, "*")]
+    path = os.path.join(folder, name)
+    return matching_files(path) if "*" in name else [path]
+
+
+def without_dots(path: str) -> str:
+    """The same place without `.` and `..`. A link is resolved only if `..` follows it."""
+    found = "/"
+    for part in path.split("/"):
+        if part == "..":
+            found = os.path.dirname(os.path.realpath(found) if os.path.islink(found) else found)
+        elif part not in ("", "."):
+            found = os.path.join(found, part)
+    return found
+
+
+def unit_words(value: str) -> "List[str]":
+    """The words of a setting, by the rules of systemd.syntax(7)."""
+
+    def unescaped(text: str) -> str:
+        return re.sub(r"\\(.)", lambda found: UNIT_ESCAPES.get(found.group(1), found.group(1)), text)
+
+    return [
+        UNIT_QUOTE.sub(lambda found: unescaped(found.group(found.lastindex or 0)), word)
+        for word in UNIT_WORD.findall(value)
+    ]
+
+
+def with_specifiers(value: str, unit: str) -> str:
+    name = service_name(unit)
+    stem = name[: -len(".service")]
+    prefix, _, instance = stem.partition("@")
+    known = {"%": "%", "n": name, "N": stem, "p": prefix, "i": instance, "t": "/run", "S": "/var/lib", "E": "/etc"}
+    return re.sub(r"%([A-Za-z%])", lambda found: known.get(found.group(1), UNKNOWN), value)
+
+
+def command_of_line(line: str, environment: "Dict[str, str]") -> "List[str]":
+    """The program and the arguments of a line of `ExecStart=`."""
+    words = unit_words(line) or [""]
+    program = words[0].lstrip("@-:+!")
+    prefixes = words[0][: len(words[0]) - len(program)]
+    arguments = words[2:] if "@" in prefixes else words[1:]
+    if ":" in prefixes:
+        return [program, *arguments]
+    command = [program]
+    for word in arguments:
+        if re.fullmatch(r"\$\w+", word):
+            command += unit_words(environment.get(word[1:], ""))
+        else:
+            command.append(re.sub(r"\$\$|\$\{(\w+)\}", lambda found: variable_of(found.group(1), environment), word))
+    return command
+
+
+def variable_of(name: "Optional[str]", environment: "Dict[str, str]") -> str:
+    return "$" if name is None else environment.get(name, "")
+
+
+def environment_of_unit(unit: str, settings: "Dict[str, List[str]]", defaults: "Dict[str, str]") -> "Dict[str, str]":
+    """The variables of the unit's commands, with the working folder as PWD."""
+
+    def values(key: str) -> "List[str]":
+        return [with_specifiers(value, unit) for value in settings.get(key, [])]
+
+    environment = {"PATH": SYSTEMD_PATH, "HOME": UNKNOWN, "USER": UNKNOWN, **defaults}
+    for value in values("Environment"):
+        environment.update(word.partition("=")[::2] for word in unit_words(value))
+    for value in values("EnvironmentFile"):
+        pattern = value.lstrip("-")
+        for path in matching_files(pattern) or [pattern]:
+            environment.update(variables_in_file(path))
+    folder = (values("WorkingDirectory") or ["/"])[-1].lstrip("-")
+    environment["PWD"] = folder if folder.startswith("/") else UNKNOWN
+    return environment
+
+
+def variables_in_file(path: str) -> "Dict[str, str]":
+    """The variables of an `EnvironmentFile=`. One that cannot be read may choose Java and the jars."""
+    text = script_text(path)
+    if text is None:
+        return {} if file_test("-e", path) is False else dict.fromkeys(("JAVA_HOME", "PATH", "CLASSPATH"), UNKNOWN)
+    found = {}
+    lines = "\n".join(logical_lines(text.replace("\\\n", "")))
+    for name, value in re.findall(r"""(?m)^(\w+)[ \t]*=[ \t]*("(?:\\.|[^"\\])*"|'[^']*'|.*)""", lines):
+        is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "'\""
+        found[name] = value[1:-1] if is_quoted else value
+    return found

@@ -1,0 +1,1 @@
+"""How a server would start, and what would make that fail."""

@@ -1,0 +1,107 @@
+"""Whether the server's user can open the files that a start reads, and write into its data folders."""
+
+import grp
+import os
+import pwd
+import stat
+
+from ..files.history import named
+from ..files.safe_files import Refused, allows, open_file, user_groups
+from ..files.zoo_cfg import settings_in
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Dict, List, Optional, Tuple
+
+    Account = Tuple[int, List[int]]
+    """A uid and its groups, the primary one first."""
+
+
+MAY_READ = os.R_OK
+MAY_ENTER = os.X_OK
+MAY_CHANGE = os.W_OK
+
+
+def account_of_process(pid: int) -> "Account":
+    with open("/proc/%d/status" % pid, "rb") as file:
+        status = {key: value.split() for key, _, value in (line.partition(b":") for line in file)}
+    return int(status[b"Uid"][1]), [int(gid) for gid in (status[b"Gid"][1], *status[b"Groups"])]
+
+
+def account_of_unit(settings: "Dict[str, List[str]]") -> "Optional[Account]":
+    """The account that a unit names; None if it names none. Raises KeyError if the host does not know a name."""
+    user = (settings.get("User") or [""])[-1]
+    if user in ("", "root") or user.isdigit() or "%" in user or settings.get("DynamicUser"):
+        return None
+    entry = pwd.getpwnam(user)
+    names = (settings.get("Group") or [])[-1:] + " ".join(settings.get("SupplementaryGroups", [])).split()
+    groups = [int(name) if name.isdigit() else grp.getgrnam(name).gr_gid for name in names if "%" not in name]
+    return entry.pw_uid, groups + user_groups(entry.pw_uid)
+
+
+def needed_files(zoo_cfg: str) -> "List[Tuple[str, int]]":
+    """The paths that a start uses, each with the access that it needs."""
+    settings = settings_in(zoo_cfg)
+    if not settings.get("dataDir", "").startswith("/"):
+        return [(zoo_cfg, MAY_READ)]
+    snapshots = settings["dataDir"] + "/version-2"
+    logs = os.path.join(settings["dataDir"], settings.get("dataLogDir", ""), "version-2")
+    needed = [(zoo_cfg, MAY_READ), (snapshots, MAY_CHANGE), (logs, MAY_CHANGE)]
+    needed += [(os.path.join(snapshots, name), MAY_READ) for name in ("currentEpoch", "acceptedEpoch")]
+    for folder, kind in ((snapshots, b"snapshot."), (logs, b"log.")):
+        files = sorted((zxid, path) for path, zxid, _ in named(folder, kind))
+        needed += [(os.fsdecode(path), MAY_READ) for _, path in files[-1:]]
+    return [(path, access) for path, access in sorted(set(needed), key=needed.index) if os.path.lexists(path)]
+
+
+def why_closed(path: str, access: int, account: "Account") -> str:
+    """Why the account cannot use the path, as a sentence; empty if it can."""
+    try:
+        if access == MAY_READ:
+            with open_file(path) as file:
+                file.read(1)
+    except Refused:
+        # zkprov does not follow such a link, but the server does
+        if not os.path.isfile(path):
+            return "%s is not a file" % path
+    except PermissionError:
+        # we may have fewer rights than the server
+        pass
+    except OSError as error:
+        return "%s cannot be opened: %s" % (path, error.strerror) if os.path.lexists(path) else ""
+    if is_allowed(path, access, account):
+        return ""
+    return "the server's user cannot %s %s" % ("write into" if access == MAY_CHANGE else "read", path)
+
+
+def is_allowed(path: str, access: int, account: "Account") -> bool:
+    """False only if the kernel denies the access."""
+    uid, groups = account
+    if uid == os.geteuid():
+        return os.access(path, access) or not os.path.exists(path)
+    if os.geteuid() != 0 or modes_allow(os.path.realpath(path), access, account):
+        return True
+    # an access list may allow more than the modes
+    child = os.fork()
+    if child == 0:
+        denied = False
+        try:
+            os.setgroups(groups)
+            os.setgid(groups[0])
+            os.setuid(uid)
+            denied = not os.access(path, access)
+        finally:
+            os._exit(int(denied))
+    return os.waitpid(child, 0)[1] == 0 or not os.path.exists(path)
+
+
+def modes_allow(path: str, access: int, account: "Account") -> bool:
+    try:
+        status = os.stat(path)
+    except OSError:
+        return False
+    if not allows(status, account[0], account[1], access):
+        return False
+    if stat.S_ISDIR(status.st_mode) and not allows(status, account[0], account[1], MAY_ENTER):
+        return False
+    return path == "/" or modes_allow(os.path.dirname(path), MAY_ENTER, account)

@@ -1,0 +1,248 @@
+"""Prints what would start on this host now: Java, the release, and what would make that start fail. It changes nothing.
+
+`zkprov.observe.host.next_start` has the arguments, and `zkprov.model.host.start_facts` describes the answer.
+"""
+
+import json
+import os
+import shlex
+import subprocess
+
+from ..files.start_paths import links_unit_path, start_folder
+from ..files.zoo_cfg import zoo_cfg_in_use
+from ..problem import Problem
+from ..process.host_state import systemctl
+from ..process.server_owner import belongs_to, server_users
+from ..process.server_processes import is_zoo_cfg, server_commands
+from ..process.shared_unit import why_not_stopped
+from ..shell.words import file_test
+from ..software.jar_places import RELEASE_DROP_IN
+from ..software.releases import folder_of, starts_current
+from ..software.start_software import is_server_jar, jars_of_entry, java_major_of, release_of_jar, server_jars_of
+from ..software.unit_command import JavaStart, start_of_command, start_of_unit, unit_words
+from ..software.unit_files import fragment_of, service_name, unit_settings
+from .access import account_of_process, account_of_unit, needed_files, why_closed
+from .ports import listeners_beside, open_by
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Set
+
+
+MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
+
+
+class StartSurvey(object):
+    """`facts`: the fields of `StartFacts`, as far as they have been read."""
+
+    def __init__(self, wanted: "Dict[str, Any]") -> None:
+        self.wanted = wanted
+        self.zoo_cfg = zoo_cfg_in_use(wanted)
+        self.pid = pid_of_server(self.zoo_cfg, wanted["user"], wanted["data_folders"])
+        self.opened = open_by(self.pid) if self.pid else None
+        self.settings = {}  # type: Dict[str, List[str]]
+        self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
+
+    def obstacle(self, part: str, text: str) -> None:
+        self.facts["obstacles"].append({"part": part, "text": text})
+
+    def unknown(self, text: str) -> None:
+        self.facts["unknown"].append(text)
+
+    def read(self) -> "Dict[str, Any]":
+        for read_part in (self.read_software, self.read_ports, self.read_data):
+            try:
+                read_part()
+            except OSError as error:
+                self.unknown("{} cannot be read: {}".format(error.filename or "a file", error.strerror))
+            except (Problem, subprocess.TimeoutExpired):
+                self.unknown("systemctl does not answer")
+        return self.facts
+
+    def read_software(self) -> None:
+        start = self.start_of_host()
+        if start is None:
+            return
+        needed = [path for path in start.needs if path not in self.wanted["written"]]
+        missing = [path for path in needed if file_test("-e", path) is False]
+        for path in missing:
+            self.obstacle("files", path + " does not exist")
+        if not start.java and not start.classpath:
+            if not missing:
+                self.unknown("the start command does not show which Java and jars it uses")
+            return
+        self.read_java(start)
+        self.read_jars(start)
+
+    def start_of_host(self) -> "Optional[JavaStart]":
+        """None if an obstacle or the reason why the start is unknown has been noted."""
+        wanted = self.wanted
+        if wanted["unknown_start"]:
+            self.unknown(wanted["unknown_start"])
+            return None
+        if wanted["unit"] and not self.has_usable_unit(wanted["unit"]):
+            return None
+        environment = dict(os.environ, PWD=os.getcwd())
+        if wanted["java_command"]:
+            return start_of_command(wanted["java_command"], environment)
+        command = shlex.split(wanted["start_command"])
+        if len(command) == 3 and (os.path.basename(command[0]), command[1]) == ("systemctl", "start"):
+            return self.start_by_unit(command[2]) if fragment_of(command[2]) else JavaStart()
+        if not command:
+            return self.start_by_unit(wanted["unit"])
+        start = start_of_command(command, environment)
+        # the command may get another PATH than this program
+        start.java = start.java if start.java_path else ""
+        return start
+
+    def has_usable_unit(self, unit: str) -> bool:
+        name = service_name(unit)
+        fragment = fragment_of(unit)
+        shared = why_not_stopped(unit, self.pid)
+        if shared:
+            self.obstacle("starter", shared)
+        elif not fragment:
+            self.obstacle("starter", "there is no unit {}, and no zkprov_start_command".format(name))
+        elif not os.path.getsize(fragment):
+            self.obstacle("masked", name + " is masked")
+        else:
+            return True
+        return False
+
+    def start_by_unit(self, unit: str) -> "Optional[JavaStart]":
+        own_settings = unit_settings(unit, without=[RELEASE_DROP_IN])
+        self.settings = own_settings if self.wanted["as_before_adoption"] else unit_settings(unit)
+        if any(own_settings.get(key) for key in MOUNT_SETTINGS):
+            self.unknown(service_name(unit) + " sees other files than the host, because it has mounts of its own")
+            return None
+        start = start_of_unit(unit, self.settings, manager_environment())
+        if any(self.settings.get(key) for key in MOUNT_SETTINGS):
+            install_dir = self.wanted["install_dir"]
+            missing = missing_parts_of_drop_in(unit, self.settings)
+            if missing:
+                start.needs += missing
+                self.facts["outdated_drop_in"] = True
+            if starts_current(install_dir, unit):
+                start.classpath = [install_dir + "/current/lib/*"]
+                start.complete = True
+            else:
+                self.facts["outdated_drop_in"] = True
+        elif self.settings != own_settings:
+            # an earlier zkprov wrote it, with a command line
+            self.facts["outdated_drop_in"] = True
+        if self.wanted["release"] and start.classpath:
+            self.switch_release(start, unit)
+        return start
+
+    def switch_release(self, start: "JavaStart", unit: str) -> None:
+        """Changes the classpath to the one after `current` has been switched."""
+        link = self.wanted["install_dir"] + "/current/"
+        folder = folder_of(self.wanted["install_dir"], self.wanted["release"]) + "/"
+        if not any(entry.startswith(link) for entry in start.classpath) and start.complete:
+            self.obstacle("release", "{} does not start the release in {}".format(service_name(unit), link[:-1]))
+        start.classpath = [folder + e[len(link) :] if e.startswith(link) else e for e in start.classpath]
+
+    def read_java(self, start: "JavaStart") -> None:
+        runs = file_test("-x", start.java_path) if start.java_path else False
+        if not start.java or runs is None:
+            self.unknown("the start command does not show which Java it uses")
+        elif not start.java_path:
+            self.obstacle("java", "no folder of its PATH has " + start.java)
+        elif not runs:
+            state = "is not executable" if os.path.exists(start.java_path) else "does not exist"
+            self.obstacle("java", "{} {}".format(start.java_path, state))
+        else:
+            self.facts["java"] = start.java_path
+            self.facts["java_major"] = java_major_of(start.java_path)
+
+    def read_jars(self, start: "JavaStart") -> None:
+        jars = server_jars_of(start.classpath)
+        if not jars:
+            self.note_no_jar(start)
+            return
+        self.facts["jars"] = [{"path": jar, "release": release_of_jar(jar)} for jar in jars]
+        self.facts["same_jar"] = self.opened is not None and self.opened.issuperset(jars)
+        beside = jars_of_entry(os.path.dirname(jars[0]) + "/*")
+        # since 3.5.5, the classes of the protocol have a jar of their own
+        had_jute = any("/zookeeper-jute-" in path for path in self.opened or ())
+        named = [jar for entry in start.classpath for jar in jars_of_entry(entry)]
+        if had_jute and self.facts["same_jar"] and not any("/zookeeper-jute" in jar for jar in beside + named):
+            self.obstacle("jars", "zookeeper-jute is missing in " + os.path.dirname(jars[0]))
+
+    def note_no_jar(self, start: "JavaStart") -> None:
+        link = self.wanted["install_dir"] + "/current"
+        folders = [entry[:-2] for entry in start.classpath if entry.endswith("/*")]
+        hidden = any(os.path.exists(folder) and not os.access(folder, os.R_OK) for folder in folders)
+        hidden = hidden or any(file_test("-e", entry) is None for entry in start.classpath)
+        # a vendor may have ZooKeeper in a jar of another name
+        had_one = had_server_jar(self.opened) and not self.wanted["release"]
+        expected = had_one or not any(jars_of_entry(entry) for entry in start.classpath)
+        if hidden or not start.complete or not expected:
+            self.unknown("the start command does not show which jars it uses")
+        elif any(folder.startswith(link + "/") for folder in folders):
+            self.obstacle("jars", link + " does not lead to ZooKeeper's jars")
+        else:
+            places = [entry for entry in start.classpath if entry.endswith(("/*", ".jar"))]
+            likely = [place for place in places if os.path.exists(os.path.dirname(place))] or places
+            self.obstacle("jars", "ZooKeeper's jar is not in " + (":".join(likely[:3]) or "its classpath"))
+
+    def read_ports(self) -> None:
+        if self.pid:
+            self.facts["listeners"] = listeners_beside(self.pid, self.opened)
+
+    def read_data(self) -> None:
+        try:
+            account = account_of_unit(self.settings) or (account_of_process(self.pid) if self.pid else None)
+        except KeyError:
+            self.obstacle("files", "the user or a group of its unit does not exist")
+            return
+        if account is None:
+            return
+        if os.geteuid() not in (0, account[0]):
+            self.unknown("only root can determine whether the server's user can read its data")
+        closed = [why_closed(path, access, account) for path, access in needed_files(self.zoo_cfg)]
+        prepares = " ".join(self.settings.get("ExecStartPre", []))
+        for why in filter(None, closed):
+            if "chown" in prepares or "chmod" in prepares:
+                self.unknown(why + ", unless ExecStartPre corrects that")
+            else:
+                self.obstacle("data", why)
+
+
+def pid_of_server(zoo_cfg: str, user: str, folders: "List[str]") -> int:
+    """0 if no server is seen on this zoo.cfg."""
+    users = server_users(zoo_cfg, user, folders)
+    for pid, _, _, argument in server_commands():
+        try:
+            if is_zoo_cfg(pid, argument, zoo_cfg) and belongs_to(pid, users):
+                return pid
+        except OSError:
+            continue
+    return 0
+
+
+def missing_parts_of_drop_in(unit: str, settings: "Dict[str, List[str]]") -> "List[str]":
+    """The files of zkprov without which the unit with its drop-in does not start."""
+    own = start_folder(unit)
+    sources = [mount.partition(":")[0] for mount in settings.get("BindReadOnlyPaths", [])]
+    needed = [links_unit_path(unit), own + "/link-jars.sh", *(path for path in sources if path.startswith(own))]
+    return [path for path in needed if file_test("-e", path) is False]
+
+
+def had_server_jar(opened: "Optional[Set[str]]") -> bool:
+    return any(is_server_jar(path.replace(" (deleted)", "")) for path in opened or ())
+
+
+def manager_environment() -> "Dict[str, str]":
+    """The variables that systemd gives to all units."""
+    if not os.path.isdir("/run/systemd/system"):
+        return {}
+    return dict(word.partition("=")[::2] for word in unit_words(systemctl("show-environment")))
+
+
+def next_start_facts(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
+    return StartSurvey(wanted).read()
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(next_start_facts(globals()["ARGUMENTS"])))

@@ -1,0 +1,64 @@
+"""The sockets that listen on a server's host, and which of them are the server's own."""
+
+import os
+
+from ..process.tcp_peers import LISTENS, readable
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Set
+
+
+MOST_LISTENERS = 5000
+
+
+def open_by(pid: int) -> "Optional[Set[str]]":
+    """The paths and the sockets (`socket:[INODE]`) that a process has open; None if we may not see them."""
+    found = set()
+    try:
+        for number in os.listdir("/proc/%d/fd" % pid):
+            try:
+                found.add(os.readlink("/proc/%d/fd/%s" % (pid, number)))
+            except FileNotFoundError:
+                continue
+    except OSError:
+        return None
+    return found
+
+
+def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, Any]]":
+    """`address`, `port` and `own` of each listening socket in the network of the server `pid`. Raises OSError if it has ended.
+
+    `opened`: from `open_by`. Without it, the sockets of the server's user count as its own.
+    """
+    rows = listening_rows("/proc/%d/net/tcp" % pid) + listening_rows("/proc/%d/net/tcp6" % pid)
+    user = os.stat("/proc/%d" % pid).st_uid
+    of_user = {row[9] for row in rows if int(row[7]) == user}
+    if opened is None:
+        own = of_user
+    else:
+        if any("socket:[%s]" % inode not in opened for inode in of_user):
+            # a server that has just become the leader has opened its quorum port meanwhile
+            opened = opened | (open_by(pid) or set())
+        own = {row[9] for row in rows if "socket:[%s]" % row[9] in opened}
+    found = []
+    for row in rows[:MOST_LISTENERS]:
+        address, _, port = row[1].partition(":")
+        found.append({"address": readable(address), "port": int(port, 16), "own": row[9] in own})
+    return found
+
+
+def listening_rows(table: str) -> "List[List[str]]":
+    rows = []
+    try:
+        with open(table) as file:
+            next(file, None)
+            for fields in map(str.split, file):
+                # the kernel lists them first, and a busy server has thousands of other sockets
+                if fields[3] != LISTENS:
+                    break
+                rows.append(fields)
+    except FileNotFoundError:
+        # no IPv6
+        pass
+    return rows

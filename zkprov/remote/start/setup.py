@@ -1,0 +1,148 @@
+"""Decides how an operator's unit is made to start the release in `current`, from its files and its running server."""
+
+import os
+import re
+
+from ..problem import Problem
+from ..process.host_state import systemctl, text_in
+from ..process.server_processes import server_commands
+from ..software.jar_places import (
+    RELEASE_DROP_IN,
+    SERVER_JAR,
+    can_be_redirected,
+    fixed_part_of,
+    jar_places,
+    jars_in_folder,
+    logging_jars_of,
+    places_of_unit,
+)
+from ..software.server_software import classpath_entries, variables_of_process, written_classpath
+from ..software.unit_command import unit_settings
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List
+
+
+LEAST_SYSTEMD = 239
+"""Older ones may take the source of a bind mount from below another mount of the unit."""
+PLAIN_PATH = re.compile(r"/[A-Za-z0-9_./+@~,-]*")
+"""Needs no quotes in a unit or a script."""
+ZOOCFG_OF_SYSTEMD = re.compile(r"(?<!\S)\$ZOOCFG(?!\S)|(?<!\$)\$\{ZOOCFG\}")
+"""systemd expands these forms itself, from files that it reads outside the unit's mounts."""
+APACHE_START = re.compile(r".*/zkServer\.sh +(--config +\S+ +)?start(-foreground)?")
+
+
+def describe_start(a: "Dict[str, Any]", places: "Dict[str, Any]", own_folder: str) -> "Dict[str, Any]":
+    """The argument of `start_files`. Raises `Problem` if zkprov cannot change the unit's release.
+
+    `places`: of the former release; `own_folder`: where zoo.cfg moves, empty if it stays
+    """
+    check_systemd_can_mount()
+    check_install_dir(a["install_dir"])
+    if not places:
+        text = f"cannot determine which jars {a['unit']}.service starts"
+        raise Problem("unhealthy", text, f"let the unit start the jars in {a['install_dir']}/current/lib")
+    if any(jar.startswith(os.path.realpath(a["install_dir"]) + "/apache-zookeeper-") for jar in places["files"]):
+        text = f"{a['unit']}.service names single jars of a release in {a['install_dir']}"
+        raise Problem("unhealthy", text, f"set zkprov_install_dir: {a['install_dir']}-releases")
+    fixed, rest = fixed_part_of(places["folder"]) if places["folder"] else ("", "")
+    start = {
+        "unit": a["unit"],
+        "install_dir": a["install_dir"],
+        "folder": places["folder"],
+        "files": places["files"],
+        "fixed": fixed,
+        "rest": rest,
+        "logging": [jar for file in places["files"] for jar in logging_jars_of(file)],
+        "own_folder": own_folder,
+        "shell_files": [],
+        "command": "",
+        "sandboxed": systemctl("show", "--property=ProtectSystem", a["unit"] + ".service").strip()[-3:] != "=no",
+    }
+    if own_folder:
+        start.update(way_to_moved_file(a, places, own_folder + "/zoo.cfg"))
+    for path in (a["install_dir"], places["folder"], fixed + rest, own_folder, *places["files"], *start["shell_files"]):
+        # the server's user may have chosen these names
+        if path and not PLAIN_PATH.fullmatch(path):
+            raise Problem("unhealthy", f"unusual characters in the path {path!r}", "use a path without them")
+    return start
+
+
+def former_places(unit: str, server: int, recorded: "Dict[str, Any]") -> "Dict[str, Any]":
+    """`jar_places` of the release that the unit starts without zkprov; empty if unknown.
+
+    `server`: its pid if it was started without zkprov's drop-in, otherwise 0. `recorded`: the places at the adoption.
+    """
+    found = places_of_unit(unit)
+    for pid, _, words, _ in server_commands():
+        if not found and pid == server:
+            found = jar_places(classpath_of_process(pid, words))
+    return found or recorded
+
+
+def classpath_of_process(pid: int, words: "List[bytes]") -> "List[str]":
+    """The entries of a running server's classpath, as full paths. `words`: its command line before the main class."""
+    return classpath_entries(written_classpath(words, variables_of_process(pid)), os.readlink("/proc/%d/cwd" % pid))
+
+
+def check_systemd_can_mount() -> None:
+    found = re.match(r"systemd (\d+)", systemctl("--version"))
+    if found and int(found.group(1)) < LEAST_SYSTEMD:
+        text = f"systemd {found.group(1)} cannot show other jars to a unit; that needs {LEAST_SYSTEMD}"
+        raise Problem("unhealthy", text, "let the unit start the jars in zkprov_install_dir/current/lib")
+
+
+def check_install_dir(install_dir: str) -> None:
+    """Raises `Problem` if the folder is reached by a link to a release. What is installed there vanishes when the link moves."""
+    path = install_dir
+    while path != "/":
+        names = jars_in_folder(path) + jars_in_folder(path + "/lib")
+        if os.path.islink(path) and any(map(SERVER_JAR.fullmatch, names)):
+            text = f"{path} is a link to another release, so zkprov cannot install releases in it"
+            raise Problem("unhealthy", text, f"set zkprov_install_dir: {path}-releases")
+        path = os.path.dirname(path)
+
+
+def way_to_moved_file(a: "Dict[str, Any]", places: "Dict[str, Any]", moved: str) -> "Dict[str, Any]":
+    """`shell_files` or `command`, by which the server gets the moved zoo.cfg as its argument.
+
+    A link is not enough: ZooKeeper writes its dynamic configuration next to the path that it was given.
+    """
+    commands = unit_settings(a["unit"], without=(RELEASE_DROP_IN,)).get("ExecStart", [])
+    command = commands[0] if len(commands) == 1 else ""
+    with_moved = command_with_file(command, a["zoo_cfg"], moved)
+    if with_moved != command:
+        return {"command": with_moved}
+    shell_files = shell_files_naming(a["zoo_cfg"], places)
+    if shell_files:
+        return {"shell_files": shell_files}
+    if APACHE_START.fullmatch(command):
+        return {"command": command + " " + moved}
+    text = "ZooKeeper cannot write next to {}, and {}.service cannot be given another file"
+    remedy = "let the server use a zoo.cfg in a folder that its user owns"
+    raise Problem("unhealthy", text.format(a["zoo_cfg"], a["unit"]), remedy)
+
+
+def command_with_file(command: str, zoo_cfg: str, moved: str) -> str:
+    """The command, with `moved` in the place of each path that leads to `zoo_cfg`."""
+
+    def replaced(word: "Any") -> str:
+        return moved if os.path.realpath(word.group()) == os.path.realpath(zoo_cfg) else str(word.group())
+
+    command = ZOOCFG_OF_SYSTEMD.sub(moved, command)
+    return re.sub(r"(?<![^\s\"'=])" + PLAIN_PATH.pattern, replaced, command)
+
+
+def shell_files_naming(zoo_cfg: str, places: "Dict[str, Any]") -> "List[str]":
+    """The files from which start scripts take ZOOCFG: Debian's `environment`, and Apache's `zkEnv.sh`.
+
+    Root may read them as a script, so they count only if no other user can redirect their paths.
+    """
+    home = os.path.dirname(places["folder"] or places["files"][0])
+    known = (os.path.dirname(zoo_cfg) + "/environment", home + "/bin/zkEnv.sh", home + "/libexec/zkEnv.sh")
+    found = {}  # type: Dict[str, str]
+    for path in known:
+        if os.path.isfile(path) and not can_be_redirected(path) and "ZOOCFG=" in text_in(path):
+            found.setdefault(os.path.realpath(path), path)
+    return list(found.values())

@@ -8,10 +8,11 @@ from datetime import UTC, datetime
 
 import msgspec
 
+from zkprov.engine.journal.event_body import EventBody
+from zkprov.engine.journal.event_body import Value as Value  # noqa: PLC0414 - part of `Event`
+from zkprov.engine.journal.event_kinds import BODY_OF_KIND, ReaderLost, RecoveryBegun, WritesCounted
 from zkprov.engine.journal.logged_events import log_event
 from zkprov.model.errors import ZkprovError
-
-Value = str | int | float | bool | None | list[str] | dict[str, str]
 
 
 class Event(msgspec.Struct, frozen=True):
@@ -22,6 +23,12 @@ class Event(msgspec.Struct, frozen=True):
     step: int
     kind: str
     evidence: dict[str, Value] = {}
+
+    @property
+    def body(self) -> EventBody | None:
+        """The evidence as a struct of `event_kinds`; None for a kind that this release does not know."""
+        body = BODY_OF_KIND.get(self.kind)
+        return body.from_evidence(self.evidence) if body else None
 
 
 class Events:
@@ -37,6 +44,7 @@ class Events:
         self._readers = list(readers)
         self.step = 0
         self._waived: set[Callable[[Event], None]] | None = None
+        """The readers that have failed within `ignoring_lost_events`; None outside of it."""
 
     @contextlib.contextmanager
     def ignoring_lost_events(self) -> Iterator[None]:
@@ -48,12 +56,30 @@ class Events:
         finally:
             self._waived = before
 
-    def emit(self, kind: str, **evidence: Value) -> None:
+    def emit(self, body: EventBody | str, /, **evidence: Value) -> None:
         """Raises the `ZkprovError` of a reader, except in `ignoring_lost_events`."""
-        event = Event(rfc3339(self._now()), self.run, self.step, kind, evidence)
+        if isinstance(body, str):  # TRANSITION: use emit(EventBody)
+            kind = body
+            _check_fits_struct(kind, evidence)
+        else:
+            kind = body.kind()
+            evidence = body.to_evidence()
+        event = Event(time=rfc3339(self._now()), run=self.run, step=self.step, kind=kind, evidence=evidence)
         log_event(self.step, kind, evidence)
-        lost: list[str] = []
-        for reader in [r for r in self._readers if r not in (self._waived or ())]:
+        for why in self._send_to_readers(event):
+            self.emit(ReaderLost(why=why))
+
+    def try_emit(self, body: EventBody | str, /, **evidence: Value) -> None:
+        """Like `emit`, but never raises `ZkprovError`. If the journal has failed, the next `emit` ends the run."""
+        with contextlib.suppress(ZkprovError):
+            self.emit(body, **evidence)  # TRANSITION: use try_emit(EventBody)
+
+    def _send_to_readers(self, event: Event) -> list[str]:
+        """Returns the reason for each reader that failed and was removed."""
+        waived = self._waived or set()
+        readers = [reader for reader in self._readers if reader not in waived]
+        reasons = []
+        for reader in readers:
             try:
                 reader(event)
             except ZkprovError:
@@ -62,14 +88,25 @@ class Events:
                 self._waived.add(reader)  # each further attempt may take seconds
             except Exception as error:
                 self._readers.remove(reader)
-                lost.append(str(getattr(error, "strerror", None) or error or type(error).__name__))
-        for why in lost:
-            self.emit("reader.lost", why=why)
+                reasons.append(str(getattr(error, "strerror", None) or error or type(error).__name__))
+        return reasons
 
-    def try_emit(self, kind: str, **evidence: Value) -> None:
-        """Like `emit`, but never raises `ZkprovError`. If the journal has failed, the next `emit` ends the run."""
-        with contextlib.suppress(ZkprovError):
-            self.emit(kind, **evidence)
+
+# TRANSITION: use emit(EventBody), and delete this function
+def _check_fits_struct(kind: str, evidence: dict[str, Value]) -> None:
+    """Raises `TypeError` unless a struct would give the same keys, in the same order."""
+    body: EventBody
+    try:
+        if kind == WritesCounted.kind():
+            body = WritesCounted.from_evidence(evidence)
+        elif kind == RecoveryBegun.kind() and tuple(evidence) == RecoveryBegun.__struct_fields__:
+            body = msgspec.convert(msgspec.to_builtins(evidence), RecoveryBegun)
+        else:
+            body = msgspec.convert(msgspec.to_builtins(evidence), BODY_OF_KIND[kind])
+    except msgspec.ValidationError as error:
+        raise TypeError(f"event {kind} does not fit its struct: {error}") from None
+    if list(body.to_evidence()) != list(evidence):
+        raise TypeError(f"event {kind} does not fit its struct: {list(evidence)}")
 
 
 def rfc3339(seconds: float) -> str:

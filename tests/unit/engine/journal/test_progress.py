@@ -6,6 +6,7 @@ import contextlib
 import threading
 from pathlib import Path
 
+from zkprov.engine.journal.event_kinds import RunBegun
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.journal.store import Journal, NotRecorded
@@ -78,7 +79,7 @@ def test_reports_do_not_list_progress() -> None:
     clock = ManualClock()
     reader = Reader()
     events = Events("4f1c00", clock.now, [reader.take])
-    events.emit("run.begun", titles=["add zk4"])
+    events.emit(RunBegun.from_evidence({"titles": ["add zk4"]}))
     report_for(ProgressMeter(events, clock, "zk4"), clock, "starting", 3)
     assert len(reader.attempts) == 1
     assert reader.happenings == []

@@ -16,6 +16,7 @@ import pytest
 
 from tests.support.plans import plan
 from zkprov.engine.journal import store as journal_file
+from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.store import FORMAT, Journal, NotRecorded
 from zkprov.model.errors import BadInput
@@ -252,8 +253,8 @@ class TestEvents:
                 file.write(b"x")
 
         events = Events("a", lambda: 0.0, [lambda e: heard.append(e.kind), full])
-        events.emit("act")
-        events.emit("answer")
+        events.emit(Acting(what="stop"))
+        events.emit(Answered(answer="applied", why=""))
         assert heard == ["act", "reader.lost", "answer"]
 
     def test_what_the_journal_refuses_stops_the_run(self) -> None:
@@ -261,7 +262,7 @@ class TestEvents:
             raise NotRecorded("the journal cannot be used: full")
 
         with pytest.raises(NotRecorded, match="full"):
-            Events("a", lambda: 0.0, [refusing]).emit("act")
+            Events("a", lambda: 0.0, [refusing]).emit(Acting(what="stop"))
 
 
 class TestMeasured:

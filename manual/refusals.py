@@ -12,6 +12,9 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from zkprov.checks.gate_names import Gate
+from zkprov.model.rules import Rule
+
 CODE = Path(__file__).resolve().parent.parent / "zkprov"
 REMEDIES = Path(__file__).with_name("remedies.toml")
 PAGE = "refusals.md"
@@ -173,6 +176,10 @@ def _texts(node: ast.expr, scope: ast.AST, file: Path) -> list[str]:
             return found
         case ast.IfExp(body=body, orelse=orelse):
             return _texts(body, scope, file) + _texts(orelse, scope, file)
+        case ast.Attribute(value=ast.Name(id="Rule"), attr=member):
+            return [Rule[member].value]
+        case ast.Attribute(value=ast.Name(id="Gate"), attr=member):
+            return [Gate[member].value]
         case ast.Name(id=name):
             return _set_to(name, node.lineno, scope, file) or [ANY]
         case ast.BinOp(left=left, op=ast.Add(), right=right):

@@ -13,6 +13,7 @@ from zkprov.checks.cluster.releases import with_warnings
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.dependents.complete import dependents_complete
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates import configuration as configuration_gates
 from zkprov.checks.gates import data_consistency
 from zkprov.checks.gates import membership as gates
@@ -78,7 +79,7 @@ class Health(msgspec.Struct, frozen=True):
             return f"{lone.name} is a standalone server, not a member of an ensemble"
         worst = next((g for g in self.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
         worst = worst or next((g for g in self.gates if g.stops), None)
-        if worst is None or worst.gate in ("one leader", "no rogue", "members answer"):
+        if worst is None or worst.gate in (Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.MEMBERS_ANSWER):
             return worst.summary if worst else ""
         return f"{worst.gate}: {worst.summary}"
 
@@ -170,7 +171,7 @@ def _condition(results: Sequence[GateResult], left: int) -> Condition:
     """
     if any(r.unsafe and r.verdict is Verdict.FAIL for r in results):
         return Condition.UNSAFE
-    leader = next(r for r in results if r.gate == "one leader")
+    leader = next(r for r in results if r.gate == Gate.ONE_LEADER)
     if (
         left < 0
         or leader.verdict is not Verdict.PASS

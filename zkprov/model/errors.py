@@ -7,17 +7,41 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestions, remedy_text
+
+Remedy = str | Suggestion | Sequence[Suggestion]
+"""What to do about an error. A text is a sentence, or a command that needs no purpose."""
+
 
 class ZkprovError(Exception):
-    """Stops a command with `exit_code`. `remedy` is a sentence or a command to type next."""
+    """Stops a command with `exit_code`."""
 
-    exit_code = 1
+    exit_code = ExitCode.FAILED
 
-    def __init__(self, problem: str, *, place: str = "", remedy: str = "") -> None:
+    def __init__(self, problem: str, *, place: str = "", remedy: Remedy = "") -> None:
         super().__init__(f"{place}: {problem}" if place else problem)
         self.problem = problem
         self.place = place
         self.remedy = remedy
+
+    @property
+    def remedy(self) -> str:
+        """What to do, as text with a line for each suggestion."""
+        if isinstance(self._remedy, str):
+            return self._remedy
+        return remedy_text(self._remedy)
+
+    @remedy.setter
+    def remedy(self, remedy: Remedy) -> None:
+        self._remedy = (remedy,) if isinstance(remedy, Suggestion) else remedy
+
+    @property
+    def next(self) -> Suggestions:
+        """What to do, as values."""
+        if isinstance(self._remedy, str):
+            return parse_suggestions(self._remedy)
+        return tuple(self._remedy)
 
     def also(self, more: str) -> None:
         """Append `more` to the message."""
@@ -31,7 +55,7 @@ class BadInput(ZkprovError):
     `place` names the file and line, the option or the host.
     """
 
-    exit_code = 2
+    exit_code = ExitCode.WRONG_USAGE
 
 
 class BadInputs(BadInput):
@@ -45,13 +69,13 @@ class BadInputs(BadInput):
 class Unsafe(ZkprovError):
     """The ensemble is in danger. zkprov changes nothing and reports no success until the operator has looked."""
 
-    exit_code = 3
+    exit_code = ExitCode.UNSAFE
 
 
 class NotHealthyError(ZkprovError):
     """A gate failed, or the time ran out. The failed step was undone."""
 
-    exit_code = 4
+    exit_code = ExitCode.NOT_HEALTHY
 
 
 class UnreachableError(NotHealthyError):
@@ -60,7 +84,7 @@ class UnreachableError(NotHealthyError):
     `outcome`: the value of `facts.Outcome` for facts about this host.
     """
 
-    def __init__(self, problem: str, *, outcome: str, place: str = "", remedy: str = "") -> None:
+    def __init__(self, problem: str, *, outcome: str, place: str = "", remedy: Remedy = "") -> None:
         super().__init__(problem, place=place, remedy=remedy)
         self.outcome = outcome
 
@@ -80,16 +104,16 @@ class NotSwitchable(NotHealthyError):
 class BusyError(ZkprovError):
     """Another run holds the lock or the host, or the ensemble is paused."""
 
-    exit_code = 5
+    exit_code = ExitCode.BUSY
 
 
 class StaleError(ZkprovError):
     """The ensemble, or a source of the plan, has changed since the plan was made."""
 
-    exit_code = 6
+    exit_code = ExitCode.STALE_PLAN
 
 
 class InterruptedRun(ZkprovError):
     """The command stopped in the middle of a change. The journal has what `resume` needs."""
 
-    exit_code = 7
+    exit_code = ExitCode.INTERRUPTED

@@ -53,9 +53,38 @@ DOCUMENTS: dict[str, type[Any]] = {
 }
 
 
+PLAIN_TYPES: dict[str, dict[str, Any]] = {
+    "Rule": {"type": "string"},
+    "Gate": {"type": "string"},
+    "ExitCode": {"type": "integer"},
+    "Suggestion": {
+        "type": "array",
+        "prefixItems": [{"type": "string"}, {"type": "string"}],
+        "items": False,
+        "minItems": 2,
+        "maxItems": 2,
+    },
+}
+"""Types that the schemas do not name. A new rule or gate must not make a document invalid for an older schema."""
+
+
+def _with_plain_types(part: Any) -> Any:
+    """A part of a schema, with the `PLAIN_TYPES` in place of the references to them, and without their definitions."""
+    if isinstance(part, list):
+        return [_with_plain_types(item) for item in part]
+    if not isinstance(part, dict):
+        return part
+    plain = {key: _with_plain_types(value) for key, value in part.items() if key not in PLAIN_TYPES}
+    referenced = plain.get("$ref", "").removeprefix("#/$defs/")
+    if referenced in PLAIN_TYPES:
+        del plain["$ref"]
+        plain |= PLAIN_TYPES[referenced]
+    return plain
+
+
 def schema(name: str, kind: type[Any] | None = None) -> str:
     """The schema of one document, as indented JSON. `kind`: its type, if it is not in `DOCUMENTS`."""
-    found = msgspec.json.schema(kind or DOCUMENTS[name])
+    found = _with_plain_types(msgspec.json.schema(kind or DOCUMENTS[name]))
     return schema_text({"$schema": "https://json-schema.org/draft/2020-12/schema", "title": f"zkprov {name}", **found})
 
 

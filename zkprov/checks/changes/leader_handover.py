@@ -14,6 +14,7 @@ from collections.abc import Set
 from zkprov.checks.changes.data_size import DataSize, sync_s
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.releases import too_old
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
@@ -21,7 +22,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.text.durations import short_duration
 from zkprov.proof.prove import Proof
 
-NEEDED = ("dynamic", "release")
+NEEDED = (Gate.DYNAMIC, Gate.RELEASE)
 """The gates that must pass before a configuration may be changed."""
 LONGEST_SYNC_S = 3.0
 """The longest sync by snapshot that is worth a handover before a restart (`bench/handover.py`)."""

@@ -8,6 +8,7 @@ from enum import StrEnum
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.own_disk import is_blank, why_not_start
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts
 
 Way = tuple[str, str]
@@ -126,12 +127,14 @@ def ways_to_quorum(topology: Topology) -> tuple[Way, ...]:
         names = topology.names_of(empty)
         mount = f"no data on {names}: if a disk is only not mounted, mount it; start no server without its data"
         if empty == live.voters:
-            return ("", mount), ("zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored")
-        return ("", mount), ("zkprov recover", "otherwise: rebuilds the ensemble; recent writes can be lost")
+            return ("", mount), Suggestion(
+                "zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored"
+            )
+        return ("", mount), Suggestion("zkprov recover", "otherwise: rebuilds the ensemble; recent writes can be lost")
     if is_quorum(ready | unfit):
         return ()
 
     ways = [("", f"bring {topology.names_of(unread)} back, with the disks that they had")]
     if startable and not empty:
         ways.insert(0, (start_command(topology, startable), "starts what zkprov can reach; that is no quorum yet"))
-    return (*ways, ("zkprov recover", "only if their disks are destroyed; recent writes can be lost"))
+    return (*ways, Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost"))

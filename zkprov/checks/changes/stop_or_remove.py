@@ -15,6 +15,7 @@ from zkprov.checks.changes.unknown_server import unknown_server
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.server_reports import leads, member_at, own_list
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
 from zkprov.checks.gates.leaders import number_in
 from zkprov.checks.gates.membership import serving_voters
@@ -28,6 +29,7 @@ from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.host.start_facts import StartPart
+from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Outcome, ServerFacts
 
 NO_MEMBER = "no member"
@@ -152,7 +154,13 @@ def with_next_starts(found: Leave, topology: Topology) -> Leave:
         verdict = surveyed_start(topology, leaver.name)
         fatal = verdict.without(StartPart.RELEASE, StartPart.STARTER) if leaver.up else StartVerdict()
         if fatal.obstacles:
-            reasons.append(Reason("R8", f"{leaver.name} would not start again", tuple(x.text for x in fatal.obstacles)))
+            reasons.append(
+                Reason(
+                    Rule.ASK_EVERY_SERVER,
+                    f"{leaver.name} would not start again",
+                    tuple(x.text for x in fatal.obstacles),
+                )
+            )
         notes += [f"{leaver.name} {line}" for line in verdict.lines if line not in fatal.lines]
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in verdict.unknown]
     return msgspec.structs.replace(found, reasons=tuple(reasons), notes=tuple(notes))
@@ -182,7 +190,7 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
     reasons = list(current_blockers(health))
     static = dynamic(topology, Purpose.LOOK)
     if static.verdict is Verdict.FAIL:
-        reasons.append(Reason("R12", static.summary, tuple(map(str, static.evidence[:8]))))
+        reasons.append(Reason(Rule.DYNAMIC_CONFIG, static.summary, tuple(map(str, static.evidence[:8]))))
     before = live
     present = here
     for leaver in in_removal_order(x for x in leavers if x.part != NO_MEMBER):
@@ -204,7 +212,7 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
 
 def voters_in_sync(health: Health) -> frozenset[int]:
     """The voters that serve, without those that the gate `synced` has found behind."""
-    gate = health.gate("synced")
+    gate = health.gate(Gate.SYNCED)
     topology = health.topology
     behind = {e.server for e in gate.evidence} if gate.verdict is Verdict.FAIL else set()
     late = {topology.member_id(f) for f in topology.members if f.name in behind}
@@ -270,13 +278,13 @@ def removal_margin(
         evidence.append(f"{who} is the last voter of group {seat.group}: first add another voter to that group")
     if after.quorums.contains_quorum(rest):
         spare = "fewer failures" if then > 0 else "no failure"
-        return Reason("R4", f"without {who}, the ensemble would tolerate {spare}", tuple(evidence))
-    return Reason("R4", f"without {who}, too few voters would be in sync", tuple(evidence))
+        return Reason(Rule.SPARE_VOTER, f"without {who}, the ensemble would tolerate {spare}", tuple(evidence))
+    return Reason(Rule.SPARE_VOTER, f"without {who}, too few voters would be in sync", tuple(evidence))
 
 
 def last_voter(name: str) -> Reason:
     """Why a server cannot be removed if no voter would be left."""
-    return Reason("R4", f"{name} is the last voter")
+    return Reason(Rule.SPARE_VOTER, f"{name} is the last voter")
 
 
 def why_vote_must_stay(
@@ -299,11 +307,13 @@ def why_vote_must_stay(
         return [last_voter(who)]
     reasons: list[Reason] = []
     short = removal_margin(before, after, here, server_id, up=up, name=name)
-    if short and not ("R4" in overrides and after.quorums.contains_quorum(here - {server_id})):
+    if short and not (Rule.SPARE_VOTER in overrides and after.quorums.contains_quorum(here - {server_id})):
         reasons.append(short)
     if violated := newcomers_rule(after, newcomers):
         reasons.append(
-            Reason("R2", f"without {who}, the newest voters could elect a leader on their own", (str(violated),))
+            Reason(
+                Rule.NEWCOMERS, f"without {who}, the newest voters could elect a leader on their own", (str(violated),)
+            )
         )
     return reasons
 
@@ -319,7 +329,7 @@ def _removal(
         if not proved.safe:
             lines = tuple(proved.witness.lines()) if proved.witness else tuple(proved.fetch)
             what = f"cannot prove that only one quorum is possible when {name} is removed ({label} the step: {proved.verdict})"
-            reasons.append(Reason("R1", what, lines))
+            reasons.append(Reason(Rule.ONE_QUORUM, what, lines))
             break
     return reasons
 
@@ -328,19 +338,21 @@ def current_blockers(health: Health) -> list[Reason]:
     """Reasons to refuse any change: the ensemble is unsafe, or has no single known leader."""
     danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
     if danger is not None:
-        return [Reason("R1", f"{UNSAFE}{danger.summary}", tuple(map(str, danger.evidence[:8])))]
-    leader = health.gate("one leader")
+        return [Reason(Rule.ONE_QUORUM, f"{UNSAFE}{danger.summary}", tuple(map(str, danger.evidence[:8])))]
+    leader = health.gate(Gate.ONE_LEADER)
     if leader.verdict is not Verdict.PASS:
         evidence = tuple(map(str, leader.evidence[:8]))
         if not health.leaders:
-            return [Reason("R8", "no leader was found", evidence)]
-        return [Reason("R8", f"cannot determine whether there is one leader: {leader.summary}", evidence)]
+            return [Reason(Rule.ASK_EVERY_SERVER, "no leader was found", evidence)]
+        return [
+            Reason(Rule.ASK_EVERY_SERVER, f"cannot determine whether there is one leader: {leader.summary}", evidence)
+        ]
     return []
 
 
 def configuration_unknown(health: Health) -> Reason:
     evidence = tuple(f"{f.name}: {f.srvr}" for f in health.topology.survey.servers[:8])
-    return Reason("R8", "no configuration could be read from any server", evidence)
+    return Reason(Rule.ASK_EVERY_SERVER, "no configuration could be read from any server", evidence)
 
 
 def _lists_without_quorum(topology: Topology, live: Members, here: Set[int], gone: Set[int]) -> list[Reason]:
@@ -358,7 +370,7 @@ def _lists_without_quorum(topology: Topology, live: Members, here: Set[int], gon
         if not members.quorums.contains_quorum(rest):
             what = f"{source} would lose its quorum" if gone & members.voters else f"{source} has no quorum"
             evidence = f"{members.config_text}: in sync after that: {format_ids(rest)}; {members.quorums.describe()}"
-            reasons.append(Reason("R4", what, (evidence, "no leader could be elected")))
+            reasons.append(Reason(Rule.SPARE_VOTER, what, (evidence, "no leader could be elected")))
     return reasons
 
 

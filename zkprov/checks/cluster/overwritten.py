@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads, list_on_disk, names_us, own_list
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
@@ -16,7 +17,9 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.survey.facts import ServerFacts
 
 REPAIR = "zkprov adopt    repairs zoo.cfg; first stop the program that wrote it; do not restart a server"
-CONSEQUENCES = frozenset({"one leader", "members answer", "same config", "voting", "spare", "one quorum"})
+CONSEQUENCES = frozenset(
+    {Gate.ONE_LEADER, Gate.MEMBERS_ANSWER, Gate.SAME_CONFIG, Gate.VOTING, Gate.SPARE, Gate.ONE_QUORUM}
+)
 """The gates that an overwritten zoo.cfg can fail, and that pass again after the repair."""
 
 
@@ -105,7 +108,7 @@ def overwritten(topology: Topology) -> tuple[str, ...]:
 
 def other_danger(gates: Sequence[GateResult]) -> GateResult | None:
     """The first gate with a danger that is more than a possible second quorum, such as a second ensemble that serves."""
-    return next((g for g in gates if g.unsafe and g.verdict is Verdict.FAIL and g.gate != "one quorum"), None)
+    return next((g for g in gates if g.unsafe and g.verdict is Verdict.FAIL and g.gate != Gate.ONE_QUORUM), None)
 
 
 def second_side(topology: Topology) -> tuple[str, ...]:

@@ -29,6 +29,7 @@ from zkprov.checks.cluster.server_reports import (
     same_server,
     two_histories,
 )
+from zkprov.checks.gate_names import Gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import InventoryHost
@@ -53,7 +54,7 @@ class ServerStanding(StrEnum):
     """
 
     MEMBER = "member"
-    JOINER = "joiner"  # follows our leader, and is not yet in the configuration, or no longer
+    JOINER = Gate.JOINER  # follows our leader, and is not yet in the configuration, or no longer
     ROGUE = "rogue"
     STRANGER = "stranger"
     DOWN = "down"  # known, not a member, and serves no clients

@@ -14,12 +14,13 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import members_to_check
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_to_restart
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, gate_result, listed
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, DependentState, Watch
 
-GATE = "dependents"
+GATE = Gate.DEPENDENTS
 START = "start what is missing; its connect string must name present members: zkprov connect-string"
 LET_READ = f"let zkprov read these znodes, or set `watch: warn` in {VARIABLE}"
 

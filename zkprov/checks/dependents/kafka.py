@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
@@ -16,8 +17,8 @@ T = TypeVar("T")
 CLIENT_PORT = 2181
 """ZooKeeper's client takes this port if the connect string has none."""
 SHOWN = 8
-GATE = "brokers"
-CONTROLLERS_GATE = "controllers"
+GATE = Gate.BROKERS
+CONTROLLERS_GATE = Gate.CONTROLLERS
 ENOUGH = 2
 """A broker must know so many members, or all if there are fewer."""
 NAME_CONTROLLERS = "name all KRaft controllers in zkprov_dependents, as `controllers: [ID@HOST:PORT, …]`"

@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Set
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.survey.client_look import ClientLook
 from zkprov.model.survey.facts import ServerFacts
 
-GATE = "clients on members"
+GATE = Gate.CLIENTS_ON_MEMBERS
 OWN = 2
 """Connections of zkprov itself to a server: its session, and the one that asks for their number."""
 REMEDY = "let its connect string name only members: zkprov connect-string"

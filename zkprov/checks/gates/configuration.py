@@ -7,6 +7,7 @@ from collections.abc import Set
 from zkprov.checks.cluster.overwritten import REPAIR, has_static_file, overwritten, second_side
 from zkprov.checks.cluster.server_reports import is_standalone, list_in_force, predates_reconfig, reported_release
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import (
     NO_LIST,
     READ_DISKS,
@@ -68,7 +69,7 @@ def same_config(topology: Topology, purpose: Purpose, excused: Set[int] = frozen
     seen = "memory and on disk" if not unread else f"memory; {unread} of {len(asked)} disks were not read"
     agree = f"{len(asked)} members agree on" if len(asked) > 1 else "the only member has"
     return gate_result(
-        "same config",
+        Gate.SAME_CONFIG,
         failed,
         unknown,
         f"{agree} config {live.version_hex if live else '?'}, in {seen}",
@@ -159,7 +160,7 @@ def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(
         elif not facts.disk.value.reconfig_enabled:
             failed.append(Evidence(facts.name, "reconfigEnabled is not true in its zoo.cfg"))
     return gate_result(
-        "dynamic",
+        Gate.DYNAMIC,
         failed,
         unknown,
         f"config {topology.live.version_hex if topology.live else '?'} is dynamic",

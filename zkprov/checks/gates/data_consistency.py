@@ -9,6 +9,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.server_reports import had_reached, leads, two_histories
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import NO_LIST, members_to_check, why_unknown
 from zkprov.checks.verdict import COMPARE_SIDES, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
 from zkprov.model.survey.facts import LASTING, Identity, Outcome, ServerFacts, Survey
@@ -69,7 +70,7 @@ def synced(
             what = f"its zxid cannot be read ({facts.srvr})" if own is None else NO_HEAD
             unknown.append(Evidence(facts.name, what))
     return gate_result(
-        "synced",
+        Gate.SYNCED,
         failed,
         unknown,
         "all members are in sync with the leader",
@@ -188,7 +189,7 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
                     )
                 )
     return gate_result(
-        "same history",
+        Gate.SAME_HISTORY,
         failed,
         unknown,
         "all members have the same history" if holders else "no server has a permanent znode yet",

@@ -20,13 +20,14 @@ from zkprov.checks.cluster.digest_comparison import (
 )
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
 from zkprov.checks.gates.leaders import number_in
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
 from zkprov.model.survey.facts import MISMATCHES, Outcome, ServerFacts, Survey
 from zkprov.model.survey.server_settings import makes_no_digests
 
-GATE = "digests"
+GATE = Gate.DIGESTS
 LOST = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED})
 """Outcomes of a question that the next survey may answer."""
 UNREADABLE = frozenset({Outcome.REFUSED, Outcome.CLOSED, Outcome.DENIED, Outcome.JUNK, Outcome.ANOTHERS})

@@ -13,6 +13,7 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.gates.membership import NO_LIST, members_to_check, why_unknown
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, gate_result
@@ -21,7 +22,7 @@ from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import is_plain_path, shell_command
 from zkprov.model.text.sizes import short_size
 
-GATE = "room"
+GATE = Gate.DISK_SPACE
 SOURCES = ("free space of dataDir and dataLogDir", "the server's log")
 FULL = 1 << 20
 """A disk with fewer free bytes is full.

@@ -7,6 +7,7 @@ from collections.abc import Set
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
@@ -21,7 +22,7 @@ def joiner_follows(topology: Topology, name: str, server_id: int) -> GateResult:
     leader = leaders[0] if leaders else None
 
     def fail(what: str, verdict: Verdict = Verdict.FAIL) -> GateResult:
-        return GateResult("joiner", verdict, f"{name}: {what}", (Evidence(name, what),), sources)
+        return GateResult(Gate.JOINER, verdict, f"{name}: {what}", (Evidence(name, what),), sources)
 
     if facts is None:
         return fail("was not asked", Verdict.UNKNOWN)
@@ -64,7 +65,7 @@ def joiner_follows(topology: Topology, name: str, server_id: int) -> GateResult:
         return fail("its data is not of the leader's history")
     if topology.standing[name] not in (ServerStanding.JOINER, ServerStanding.MEMBER):
         return fail(topology.why[name] or "does not follow this ensemble")
-    return GateResult("joiner", Verdict.PASS, f"follows {leader.name}, no vote yet", (), sources)
+    return GateResult(Gate.JOINER, Verdict.PASS, f"follows {leader.name}, no vote yet", (), sources)
 
 
 def _tells_history(topology: Topology, leader: ServerFacts) -> ServerFacts:

@@ -18,6 +18,7 @@ from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import epoch_of, leads, own_list, reported_list, reports_mode, two_histories
 from zkprov.checks.cluster.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
 from zkprov.checks.cluster.topology import ASK_ALL, ServerStanding, Topology, how_to_ask_all, how_to_bring_back
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import COMPARE_SIDES, OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, Verdict, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import Mode, Outcome, ServerFacts, Survey
@@ -253,7 +254,7 @@ def one_leader(
     evidence = tuple(Evidence(x.name, _describe(x)) for x in ours)
 
     def result(verdict: Verdict, summary: str, remedy: str = "", *, unsafe: bool = False) -> GateResult:
-        return GateResult("one leader", verdict, summary, evidence, SOURCES, unsafe=unsafe, remedy=remedy)
+        return GateResult(Gate.ONE_LEADER, verdict, summary, evidence, SOURCES, unsafe=unsafe, remedy=remedy)
 
     if not ours:
         return _no_leader(topology, purpose)
@@ -296,7 +297,7 @@ def _no_leader(topology: Topology, purpose: Purpose) -> GateResult:
     """
 
     def result(verdict: Verdict, summary: str, remedy: str, evidence: tuple[Evidence, ...] = ()) -> GateResult:
-        return GateResult("one leader", verdict, summary, evidence, SOURCES, remedy=remedy)
+        return GateResult(Gate.ONE_LEADER, verdict, summary, evidence, SOURCES, remedy=remedy)
 
     if topology.live is None:
         return result(Verdict.UNKNOWN, "no configuration could be read from any server", ASK_ALL)

@@ -17,6 +17,7 @@ from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
 from zkprov.checks.cluster.server_reports import client_of, is_standalone, list_in_force, reported_release, reports_mode
 from zkprov.checks.cluster.standalone import how_to_convert, lone_standalone
 from zkprov.checks.cluster.topology import ServerStanding, Topology, how_to_ask_all, how_to_bring_back
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
 from zkprov.model.cluster.quorum import tolerated_failures, tolerated_text
 from zkprov.model.cluster.server import Server
@@ -57,7 +58,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         move = f"or, to move the server to that port: zkprov set-address {other}"
         remedy = f"correct zkprov_client_port in the inventory; {move}"
     return gate_result(
-        "members answer",
+        Gate.MEMBERS_ANSWER,
         failed,
         unknown if topology.live else [NO_LIST],
         f"{len(asked)} of {len(asked)} members serve",
@@ -101,7 +102,7 @@ def no_standalone(topology: Topology, purpose: Purpose) -> GateResult:
     ]
     lone = lone_standalone(topology.survey)
     return gate_result(
-        "no standalone",
+        Gate.NO_STANDALONE,
         alone,
         unknown if concerned else [Evidence("", "no server of this ensemble answers")],
         "no server runs standalone",
@@ -144,7 +145,7 @@ def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = 
         failed += unable
         remedy = f"remove {EXTENDED_TYPES} on {names_in(unable)} and restart it manually, before the next election"
     return gate_result(
-        "voting",
+        Gate.VOTING,
         failed,
         unknown,
         "all participants vote, observers do not",
@@ -201,7 +202,7 @@ def tolerates_failures(topology: Topology, purpose: Purpose, excused: Set[int] =
     elif live and not unknown and now < (full := tolerated_failures(live.quorums, live.voters - excused)):
         failed.append(Evidence("", f"{tolerated_text(now)}; with all voters up: {full}"))
     return gate_result(
-        "spare",
+        Gate.SPARE,
         failed,
         unknown,
         tolerated_text(now),
@@ -244,7 +245,7 @@ def release_allowed(
         failed.extend(Evidence(", ".join(who), f"runs {text}") for text, who in sorted(seen.items()))
     remedy = "zkprov status    compare the releases of all members"
     return gate_result(
-        "release",
+        Gate.RELEASE,
         failed,
         unknown,
         f"all run {'' if planned is None else 'the planned release: '}{', '.join(seen)}",
@@ -266,7 +267,7 @@ def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
     unclear = [Evidence(name, topology.why[name]) for name in sorted(topology.unclear)]
     strangers = ", ".join(f.name for f in topology.with_standing(ServerStanding.STRANGER))
     return gate_result(
-        "no rogue",
+        Gate.NO_ROGUE,
         rogues,
         unclear if topology.live else [NO_LIST],
         "no server outside the configuration claims to be ours"
@@ -316,7 +317,7 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
     elif not held and any(_lacks_first_entry(f.ledger) for f in topology.members):
         to_know = HOW_TO_CREATE_FIRST_ENTRY
     return gate_result(
-        "ledger",
+        Gate.LEDGER,
         [],
         unknown,
         "read" if held else "no ledger yet, so no voter is a newcomer",
@@ -346,7 +347,7 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
         passed = f"any client can write {', '.join(opened)}"
         if credentials is False:
             passed += ": zkprov has no credentials here, so no ACL can prevent it"
-    result = gate_result("ledger rights", [], unknown, passed, ("ACLs of /zkprov",), required=False)
+    result = gate_result(Gate.LEDGER_RIGHTS, [], unknown, passed, ("ACLs of /zkprov",), required=False)
     warnings = [
         Evidence("", f"{path} is invalid, and stops changes; {how_to_clear(path)}")
         for path in invalid_entries(topology)[:SHOWN_ENTRIES]

@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import NO_LIST, members_to_check, why_unknown
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
@@ -15,7 +16,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import Outcome
 
-GATE = "next start"
+GATE = Gate.NEXT_START
 
 
 def next_start(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:

@@ -10,6 +10,7 @@ from zkprov.checks.cluster.electorate import servers_of, with_unseen_voters
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rendered_config import joiner_list
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, in_short, listed
 from zkprov.model.cluster.members import Members
@@ -28,16 +29,16 @@ def one_quorum(topology: Topology, purpose: Purpose) -> GateResult:
     if result.safe and (seeking := _seeking(topology)):
         evidence = tuple(Evidence(f.name, "runs without a leader, and its configuration is unknown") for f in seeking)
         remedy = f"give zkprov read access to the disk of {listed(f.name for f in seeking)}, or stop the server"
-        return GateResult("one quorum", Verdict.UNKNOWN, in_short(evidence), evidence, SOURCES, remedy=remedy)
+        return GateResult(Gate.ONE_QUORUM, Verdict.UNKNOWN, in_short(evidence), evidence, SOURCES, remedy=remedy)
     if result.safe:
         said = f"proved for {result.servers} servers and {result.lists} configuration{'s' * (result.lists != 1)}"
-        return GateResult("one quorum", Verdict.PASS, said, (), SOURCES)
+        return GateResult(Gate.ONE_QUORUM, Verdict.PASS, said, (), SOURCES)
     evidence = tuple(Evidence("", line) for line in result.witness.lines()) if result.witness else ()
     if result.verdict is prove.Verdict.UNSAFE:
         said = "two sets of servers can each elect a leader"
-        return GateResult("one quorum", Verdict.FAIL, said, evidence, SOURCES, unsafe=True, remedy="zkprov prove")
+        return GateResult(Gate.ONE_QUORUM, Verdict.FAIL, said, evidence, SOURCES, unsafe=True, remedy="zkprov prove")
     return GateResult(
-        "one quorum",
+        Gate.ONE_QUORUM,
         Verdict.UNKNOWN,
         result.reason,
         evidence,

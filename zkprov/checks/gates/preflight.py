@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.cluster.server import loopback
 from zkprov.model.survey.facts import Reach
@@ -24,7 +25,7 @@ def preflight(seen: Sequence[Reach], joiner: str) -> GateResult:
     """
     asked = sum(not r.problem for r in seen)
     return gate_result(
-        "preflight",
+        Gate.PREFLIGHT,
         [*_names(seen), *_ports(seen), *_clocks(seen)],
         [Evidence(r.host, r.problem) for r in seen if r.problem],
         f"names, ports and clocks agree on {asked} hosts",

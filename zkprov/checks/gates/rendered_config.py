@@ -21,6 +21,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
 from zkprov.model.security.sasl import CLIENTS, FIPS, QUORUM, SUPER_USER
 from zkprov.model.security.tls_mode import TlsMode
 
@@ -91,12 +92,14 @@ def _violations(files: Mapping[str, str], expected: _Expected) -> Iterator[Viola
     own = expected.wish.get(server_id)
     if expected.joiner and (own is None or own.votes):
         yield Violation(
-            "R5",
+            Rule.EMPTY_JOINER,
             DYNAMIC,
             f"a joiner must be an observer in its own configuration; server {server_id} is {own.role if own else 'not in it'}",
         )
     for name in sorted(files.keys() - KNOWN):
-        yield Violation("R5" if "initialize" in name else "files", name, "no template may create this file")
+        yield Violation(
+            Rule.EMPTY_JOINER if "initialize" in name else "files", name, "no template may create this file"
+        )
     if files.get("myid", "").strip() != str(server_id) or not re.fullmatch(r"[0-9]+\n?", files.get("myid", "")):
         yield Violation("files", "myid", f"must contain only {server_id}")
     if ZOO_CFG not in files:
@@ -107,7 +110,7 @@ def _violations(files: Mapping[str, str], expected: _Expected) -> Iterator[Viola
     try:
         cfg = parse_zoo_cfg(files[ZOO_CFG], ZOO_CFG)
     except BadInput as bad:
-        yield Violation("R10", bad.place, bad.problem)
+        yield Violation(Rule.LIVE_CONFIG, bad.place, bad.problem)
         return
     yield from _starts(files, cfg, expected)
     yield from _settings(cfg, host, expected.release, live)
@@ -153,13 +156,19 @@ def _settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Disk | N
     kept = {} if live is None or dynamic else live.settings
     path = "this is the path in the inventory"
     rules = [  # setting, its value, ZooKeeper's default, rule, reason
-        ("dataDir", host.data_dir, "", "R5", path),
-        ("dataLogDir", host.data_log_dir or host.data_dir, host.data_dir, "R5", path),
-        ("standaloneEnabled", "false", "true", "R1", "a server that may run alone can be a second leader"),
-        ("reconfigEnabled", "true", "false", "R12", "this must not change between static and dynamic configuration"),
+        ("dataDir", host.data_dir, "", Rule.EMPTY_JOINER, path),
+        ("dataLogDir", host.data_log_dir or host.data_dir, host.data_dir, Rule.EMPTY_JOINER, path),
+        ("standaloneEnabled", "false", "true", Rule.ONE_QUORUM, "a server that may run alone can be a second leader"),
+        (
+            "reconfigEnabled",
+            "true",
+            "false",
+            Rule.DYNAMIC_CONFIG,
+            "this must not change between static and dynamic configuration",
+        ),
     ]
     if release.has_autocreate:
-        rules.append(("db.autocreate", "false", "true", "R5", "an empty server must not vote"))
+        rules.append(("db.autocreate", "false", "true", Rule.EMPTY_JOINER, "an empty server must not vote"))
     for key, value, default, rule, why in rules:
         wanted = value if dynamic or key not in ("standaloneEnabled", "reconfigEnabled") else kept.get(key, default)
         found = cfg.settings.get(key, default)
@@ -168,7 +177,7 @@ def _settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Disk | N
     for key, wanted in host.posture_settings.items():
         if (found := cfg.settings.get(key, "")) != wanted:
             yield _wrong_value(cfg, key, "files", wanted, found, _why(key, host))
-    for key, rule in (("version", "R10"), ("oraclePath", "R1")):
+    for key, rule in (("version", Rule.LIVE_CONFIG), ("oraclePath", Rule.ONE_QUORUM)):
         if key in cfg.settings:
             yield Violation(rule, f"{ZOO_CFG}:{cfg.line_of(key)}", f"{key} must not be set: it influences elections")
 
@@ -191,27 +200,33 @@ def _lists(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterat
     place = f"{ZOO_CFG}:{cfg.line_of('dynamicConfigFile') or cfg.list_line or 1}"
     wanted = live.settings.get("dynamicConfigFile") if live else f"{expected.host.config_dir}/{DYNAMIC}"
     if pointer != wanted:
-        yield Violation("R10", place, f"dynamicConfigFile must be {wanted or 'unset'}, not {pointer or 'unset'}")
+        yield Violation(
+            Rule.LIVE_CONFIG, place, f"dynamicConfigFile must be {wanted or 'unset'}, not {pointer or 'unset'}"
+        )
     if live is not None and live.acting is not None:
         if DYNAMIC in files:
             yield Violation(
-                "R10", DYNAMIC, "a server that has a configuration keeps it, so this file must not be written again"
+                Rule.LIVE_CONFIG,
+                DYNAMIC,
+                "a server that has a configuration keeps it, so this file must not be written again",
             )
         if wanted is None and (cfg.static is None or not cfg.static.same_list(live.acting.as_written)):
             yield Violation(
-                "R10", place, f"the server lines must stay as they are in {live.acting.source}: {live.acting.members}"
+                Rule.LIVE_CONFIG,
+                place,
+                f"the server lines must stay as they are in {live.acting.source}: {live.acting.members}",
             )
         return
     if cfg.static is not None:
-        yield Violation("R10", place, "server lines belong into the dynamic file, not into zoo.cfg")
+        yield Violation(Rule.LIVE_CONFIG, place, "server lines belong into the dynamic file, not into zoo.cfg")
     try:
         found = parse_members(files.get(DYNAMIC, ""), DYNAMIC, 0)
     except BadInput as bad:
-        yield Violation("R10", bad.place, bad.problem)
+        yield Violation(Rule.LIVE_CONFIG, bad.place, bad.problem)
         return
     if not found.same_list(expected.wish):
         difference = _difference(expected.wish, found)
-        yield Violation("R10", DYNAMIC, f"the members must be {expected.wish}, not {found}: {difference}")
+        yield Violation(Rule.LIVE_CONFIG, DYNAMIC, f"the members must be {expected.wish}, not {found}: {difference}")
 
 
 def _difference(wish: Members, found: Members) -> str:

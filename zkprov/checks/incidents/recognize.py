@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import leads, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.disk_space import concerns_leader, members_with_full_disk, repair_steps, stop_command
 from zkprov.checks.gates.leaders import Leader, followed_by
 from zkprov.checks.incidents.lost_history import (
@@ -37,11 +38,11 @@ from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared
 from zkprov.model.text.shell import shell_command
 
-LEADERS = "one leader"
-ROGUE = "no rogue"
-ALONE = "no standalone"
-HISTORY = "same history"
-DIGESTS = "digests"
+LEADERS = Gate.ONE_LEADER
+ROGUE = Gate.NO_ROGUE
+ALONE = Gate.NO_STANDALONE
+HISTORY = Gate.SAME_HISTORY
+DIGESTS = Gate.DIGESTS
 MOST = 12
 """Most lines of evidence for one incident."""
 
@@ -235,14 +236,14 @@ def incidents_gate(found: IncidentFindings, purpose: Purpose) -> GateResult:
         step = stopping[0].next[0] if stopping[0].next else ""
         danger = any(not i.weak for i in stopping)
         return GateResult(
-            "no incident", Verdict.FAIL, summary, said, sources, unsafe=danger, remedy=step, warnings=warned
+            Gate.NO_INCIDENT, Verdict.FAIL, summary, said, sources, unsafe=danger, remedy=step, warnings=warned
         )
     if found.suspected:
         summary = "; ".join(str(e) for e in found.suspected[:3])
         return GateResult(
-            "no incident", Verdict.UNKNOWN, summary, found.suspected, sources, remedy=REPEAT, warnings=warned
+            Gate.NO_INCIDENT, Verdict.UNKNOWN, summary, found.suspected, sources, remedy=REPEAT, warnings=warned
         )
-    return GateResult("no incident", Verdict.PASS, "no known incident", (), sources, warnings=warned)
+    return GateResult(Gate.NO_INCIDENT, Verdict.PASS, "no known incident", (), sources, warnings=warned)
 
 
 def _second_ensembles(topology: Topology, sides: Sequence[Side], unsafe: dict[str, GateResult]) -> Iterable[Incident]:

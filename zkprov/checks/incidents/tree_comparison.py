@@ -6,10 +6,11 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.model.survey.znode_stats import Compared, Difference, Reading, Znode
 
-GATE = "trees"
+GATE = Gate.TREES
 SOURCES = ("stats of the znodes, read on each member",)
 CERTAIN = 3
 """So many equal readings in a row prove a difference.

@@ -13,6 +13,7 @@ from itertools import permutations
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.security.certificate_chain import leads_to
 from zkprov.checks.security.findings import (
     Finding,
@@ -42,7 +43,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.text.shell import shell_command
 
-GATE = "certificates"
+GATE = Gate.CERTIFICATES
 NO_TLS = "no TLS"
 TO_KNOW = "give zkprov read access to zoo.cfg of every member, and to the key and trust stores named there"
 SOURCES = ("zoo.cfg on disk", "the running server's command line", "key and trust stores on each host")

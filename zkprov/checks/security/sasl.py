@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence, Set
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.security.findings import (
     Finding,
     ServerSecurity,
@@ -37,7 +38,7 @@ from zkprov.model.security.sasl import (
     quorum_sasl,
 )
 
-GATE = "sasl"
+GATE = Gate.SASL
 NO_SASL = "no SASL"
 SOURCES = ("zoo.cfg on disk", "the running server's command line")
 TO_KNOW = "give zkprov read access to zoo.cfg of every member"

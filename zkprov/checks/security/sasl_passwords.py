@@ -11,13 +11,14 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result, listed
 from zkprov.model.config.jaas import NAME, QUORUM_LEARNER, QUORUM_SERVER, SERVER, USER, sections_of
 from zkprov.model.errors import BadInput
 from zkprov.model.host.installed import Installed
 from zkprov.model.survey.facts import Fact
 
-GATE = "sasl passwords"
+GATE = Gate.SASL_PASSWORDS
 Options = Mapping[str, Mapping[str, str]]
 """Section → its options, with sealed values."""
 

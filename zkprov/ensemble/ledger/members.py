@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import disks_of, is_another_disk, ledger_of, newcomers_in
 from zkprov.checks.cluster.server_reports import has_list_on_disk
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
@@ -27,7 +28,7 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     A voter whose newcomer period is over is marked for good. `survey`: a survey of this moment, if there is one.
     """
     health = check_health(survey or ensemble.survey(), Purpose.CHANGE)
-    leader = health.gate("one leader")
+    leader = health.gate(Gate.ONE_LEADER)
     live = health.topology.live
     if live is None or leader.stops:
         raise NotHealthyError(leader.summary, place="one leader", remedy=f"{leader.remedy}\nzkprov status".strip())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Condition, Health, check_health
@@ -147,7 +148,7 @@ class Watcher:
         """
         health = self.once()
         for _ in range(LOOKS):
-            may_be_in_sync = health.gate("synced").verdict is Verdict.FAIL and self._before is None
+            may_be_in_sync = health.gate(Gate.SYNCED).verdict is Verdict.FAIL and self._before is None
             if not may_be_in_sync and not awaits_digest(health.gates):
                 break
             cause_digest(self._ensemble, health)
@@ -157,4 +158,4 @@ class Watcher:
 
     def doubts(self, health: Health) -> bool:
         """Whether one of several leaders may not have noticed yet that it was deposed, so that another survey helps."""
-        return self._doubted_since is not None and health.gate("one leader").verdict is Verdict.UNKNOWN
+        return self._doubted_since is not None and health.gate(Gate.ONE_LEADER).verdict is Verdict.UNKNOWN

@@ -3,24 +3,41 @@
 from __future__ import annotations
 
 import msgspec
+from msgspec import UNSET
 
+from zkprov.engine.journal.event_body import EventBody
+from zkprov.engine.journal.event_kinds import (
+    Acting,
+    Answered,
+    Draining,
+    Fixing,
+    GateBlocking,
+    GatesPassed,
+    HealthyCheck,
+    HookDone,
+    HostRebooting,
+    PlayTaskEnded,
+    ProgressMade,
+    RunEnded,
+    RunStopped,
+    Seasoning,
+    SessionsExpiring,
+    Settling,
+    StepBegun,
+    StepDone,
+    StepFailed,
+    Undoing,
+    WaitingForLock,
+)
 from zkprov.engine.journal.events import Event
 from zkprov.live.activity import Activity
-from zkprov.reports.run.events import duration, text, whole
 from zkprov.reports.words import step_label
 
-COUNTDOWNS = {
-    "settling": "until stable",
-    "seasoning": "newcomer period",
-    "expiring": "waiting to see whether {systems} lost a client",
-    "draining": "waiting for {clients} clients to leave",
-    "rebooting": "rebooting: {why}",
-    "waiting": "waiting for the lock, held by {holder}",
-}
-"""Kind of event with `left_s` → its phase."""
-TIMED = ("settling", "seasoning", "expiring")
-"""These last until their time is over. The others fail then, or give up."""
-WAITS_FOR_GATES = ("gate", "sample", "progress")
+TimedWait = Settling | Seasoning | SessionsExpiring
+"""These last until their time is over."""
+Countdown = TimedWait | Draining | HostRebooting | WaitingForLock
+"""The waits that report their remaining time. Those that are not timed fail at the end, or give up."""
+WaitForGates = GateBlocking | HealthyCheck | ProgressMade
 FRESH_S = 2.5
 """For so long, the phase of a `progress` event is preferred to the gate that waits for the same thing."""
 
@@ -33,92 +50,130 @@ class RunActivity:
         self.activity = Activity("", phase, now)
         self._step = self.activity
         self._host = ""
-        self._kind = ""
-        self._taken_at = now
+        self._last: EventBody | None = None
+        """The last event that set the phase. The tasks of a playbook only add to it."""
+        self._last_at = now
         self._phase = phase
 
     def take(self, event: Event, now: float) -> None:
-        activity = self._after(event, now)
-        if activity is None:
+        body = event.body
+        if isinstance(body, PlayTaskEnded):
+            self.activity = msgspec.structs.replace(self.activity, phase=f"{self._phase} ({body.task})")
             return
-        self.activity = activity
-        if event.kind != "play":
-            self._kind = event.kind
-            self._taken_at = now
+
+        self._follow_step(event.step, body, now)
+        activity = self._activity_after(body, now)
+        if activity is not None:
+            self.activity = activity
+            self._last = body
+            self._last_at = now
             self._phase = activity.phase
 
-    def _after(self, event: Event, now: float) -> Activity | None:
-        """The activity from this event on; None if it stays the same."""
-        said = event.evidence
-        match event.kind:
-            case "step.begun":
-                self._host = text(said, "host")
-                self._step = Activity(f"{event.step} {step_label(text(said, 'step'), self._host)}", "", now)
-                return self._in_step("checking")
-            case "step.done" | "run.ended" | "run.stopped":
+    def _follow_step(self, number: int, body: EventBody | None, now: float) -> None:
+        """Notes which step is in progress, or that none is."""
+        match body:
+            case StepBegun(step=name, host=host):
+                self._host = host
+                self._step = Activity(title=f"{number} {step_label(name, host)}", phase="checking", began=now)
+            case StepDone():
                 self._host = ""
-                self._step = Activity("", "checking the ensemble" if event.kind == "step.done" else "finishing", now)
-                return self._step
-            case "step.failed":
-                return self._in_step("failed; undoing what is safe to undo")
-            case "act" | "mend":
-                return self._in_step(text(said, "what").removeprefix(f"{self._host}: "))
-            case "undo":
-                return self._in_step(f"undoing: {text(said, 'what')}")
-            case "answer":
-                return self._in_step("checking the result")
-            case "hook":
-                return self._in_step(f"hook {text(said, 'hook')} is done")
-            case "play":
-                return msgspec.structs.replace(self.activity, phase=f"{self._phase} ({text(said, 'task')})")
-            case "progress":
-                return self._progress(event, now)
-            case "gate":
-                return self._gate(event, now)
-            case "sample":
-                return self._in_step(f"{text(said, 'good')} of {text(said, 'of')} healthy checks in a row")
-            case "gates" if self._kind in WAITS_FOR_GATES:
-                return self._in_step("all gates passed")
-            case kind if kind in COUNTDOWNS:
-                return self._countdown(event, now)
-        return None
+                self._step = Activity(title="", phase="checking the ensemble", began=now)
+            case RunEnded() | RunStopped():
+                self._host = ""
+                self._step = Activity(title="", phase="finishing", began=now)
 
-    def _in_step(self, phase: str) -> Activity:
-        """A phase without a time of its own, so it shows that of the step."""
-        return msgspec.structs.replace(self._step, phase=phase)
+    def _activity_after(self, body: EventBody | None, now: float) -> Activity | None:
+        """The activity from this event on; None if it stays the same."""
+        if isinstance(body, StepBegun | StepDone | RunEnded | RunStopped):
+            return self._step
+        if isinstance(body, ProgressMade):
+            return self._progress(body, now)
+        if isinstance(body, GateBlocking):
+            return self._gate(body, now)
+        if isinstance(body, Countdown):
+            return self._countdown(body, now)
+        phase = self._phase_in_step(body)
+        return None if phase is None else msgspec.structs.replace(self._step, phase=phase)
 
-    def _progress(self, event: Event, now: float) -> Activity:
-        said = event.evidence
-        host = text(said, "host")
-        phase = text(said, "phase")
+    def _phase_in_step(self, body: EventBody | None) -> str | None:
+        """A phase without a time of its own, so it shows that of the step. None if the event begins no such phase."""
+        phase = None
+        match body:
+            case StepFailed():
+                phase = "failed; undoing what is safe to undo"
+            case Acting(what=what) | Fixing(what=what):
+                phase = what.removeprefix(f"{self._host}: ")
+            case Undoing(what=what):
+                phase = f"undoing: {what}"
+            case Answered():
+                phase = "checking the result"
+            case HookDone(hook=hook):
+                phase = f"hook {hook} is done"
+            case HealthyCheck(good=good, of=needed):
+                phase = f"{good} of {needed} healthy checks in a row"
+            case GatesPassed() if isinstance(self._last, WaitForGates):
+                phase = "all gates passed"
+        return phase
+
+    def _progress(self, progress: ProgressMade, now: float) -> Activity:
+        is_about_step = progress.host in ("", self._host)
         return Activity(
-            self._step.title,
-            phase if host in ("", self._host) else f"{host}: {phase}",
-            now - (duration(said, "elapsed_s") or 0.0),
-            duration(said, "limit_s"),
-            done=whole(said, "done"),
-            total=whole(said, "total"),
-            unit=text(said, "unit"),
+            title=self._step.title,
+            phase=progress.phase if is_about_step else f"{progress.host}: {progress.phase}",
+            began=now - progress.elapsed_s,
+            limit_s=progress.limit_s,
+            done=progress.done,
+            total=progress.total,
+            unit=progress.unit,
         )
 
-    def _gate(self, event: Event, now: float) -> Activity | None:
-        said = event.evidence
-        is_measured = self._kind == "progress" and self.activity.limit_s is not None
-        if is_measured and now - self._taken_at < FRESH_S:
+    def _gate(self, gate: GateBlocking, now: float) -> Activity | None:
+        is_measured = isinstance(self._last, ProgressMade) and self.activity.limit_s is not None
+        if is_measured and now - self._last_at < FRESH_S:
             return None
-        began = self.activity.began if self._kind == "gate" else now
-        if (elapsed_s := duration(said, "elapsed_s")) is not None:
-            began = now - elapsed_s
-        phase = f"waiting for gate `{text(said, 'gate')}`: {text(said, 'summary')}"
-        return Activity(self._step.title, phase, began, duration(said, "limit_s"))
 
-    def _countdown(self, event: Event, now: float) -> Activity:
-        said = event.evidence
-        left_s = duration(said, "left_s") or 0.0
-        whole_s = max(left_s, duration(said, "of_s") or 0.0)
-        began = now - (whole_s - left_s)
-        if "of_s" not in said and self._kind == event.kind:
+        if gate.elapsed_s is not UNSET:
+            began = now - gate.elapsed_s
+        elif isinstance(self._last, GateBlocking):
             began = self.activity.began
-            whole_s = now - self.activity.began + left_s
-        phase = COUNTDOWNS[event.kind].format_map(said)
-        return Activity(self._step.title, phase, began, whole_s, timed=event.kind in TIMED)
+        else:
+            began = now
+        return Activity(
+            title=self._step.title,
+            phase=f"waiting for gate `{gate.gate}`: {gate.summary}",
+            began=began,
+            limit_s=None if gate.limit_s is UNSET else gate.limit_s,
+        )
+
+    def _countdown(self, wait: Countdown, now: float) -> Activity:
+        of_s = UNSET if isinstance(wait, SessionsExpiring) else wait.of_s
+        if of_s is UNSET and type(self._last) is type(wait):
+            # the event does not say how long the whole wait is, but an earlier one began it
+            began = self.activity.began
+            whole_s = now - began + wait.left_s
+        else:
+            whole_s = max(wait.left_s, of_s or 0.0)
+            began = now - (whole_s - wait.left_s)
+        return Activity(
+            title=self._step.title,
+            phase=_countdown_phase(wait),
+            began=began,
+            limit_s=whole_s,
+            timed=isinstance(wait, TimedWait),
+        )
+
+
+def _countdown_phase(wait: Countdown) -> str:
+    match wait:
+        case Settling():
+            return "until stable"
+        case Seasoning():
+            return "newcomer period"
+        case SessionsExpiring():
+            return f"waiting to see whether {wait.systems} lost a client"
+        case Draining():
+            return f"waiting for {wait.clients} clients to leave"
+        case HostRebooting():
+            return f"rebooting: {wait.why}"
+        case WaitingForLock():
+            return f"waiting for the lock, held by {wait.holder}"

@@ -12,14 +12,14 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.checks.verdict import Verdict
+from zkprov.engine.journal.event_kinds import Fixing, ProgressMade, Undoing
 from zkprov.engine.journal.events import Event
-from zkprov.engine.journal.progress import PROGRESS
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.run.document import Ending
-from zkprov.reports.run.events import Reader, between
+from zkprov.reports.run.events import RunReader, seconds_between
 from zkprov.reports.words import commented
 
 MEANINGS = {
@@ -85,7 +85,7 @@ class Suite(msgspec.Struct, frozen=True):
     run: str = ""
 
 
-def _cases(read: Reader, failure: Failure | None) -> tuple[Case, ...]:
+def _cases(read: RunReader, failure: Failure | None) -> tuple[Case, ...]:
     """The steps of a run as cases.
 
     `failure`: why the run failed, if it did. It belongs to the last step that has begun, but has not succeeded.
@@ -103,7 +103,7 @@ def _cases(read: Reader, failure: Failure | None) -> tuple[Case, ...]:
         elif tried is not None and number == pending and failure is not None:
             why = tried.said if tried.ending is Ending.FAILED else ""
             shown = msgspec.structs.replace(failure, kind=f"gate {tried.gate}") if tried.gate else failure
-            took = between(tried.began, read.attempts[-1].last)
+            took = seconds_between(tried.began, read.attempts[-1].last_time)
             found.append(Case(name, Outcome.FAILED, why, took, 0.0, shown, number))
         else:
             why = "done before" if number < first else "not reached"
@@ -123,15 +123,15 @@ class Account:
         self.gates: tuple[GateRow, ...] = ()
         self.code = 0
         self.took_s = 0.0
-        self._runs: dict[str, Reader] = {}
+        self._runs: dict[str, RunReader] = {}
         self._lines: list[str] = []
         self._verdict = ""
         self._ensembles: list[Case] = []
 
     def __call__(self, event: Event) -> None:
         # progress also comes before a run has begun
-        if event.kind != PROGRESS:
-            self._runs.setdefault(event.run, Reader()).take(event)
+        if not isinstance(event.body, ProgressMade):
+            self._runs.setdefault(event.run, RunReader()).take(event)
 
     def say(self, line: str) -> None:
         """Record something that was done without a run."""
@@ -219,7 +219,7 @@ class Account:
         found = list[Suite]()
         for run, read in self._runs.items():
             if cases := _cases(read, self.failed if run == last else None):
-                undone = (f"{h.kind}: {h.what}" for h in read.happenings if h.kind in ("undo", "mend"))
+                undone = (f"{h.kind}: {h.what}" for h in read.happenings if h.kind in (Undoing.kind(), Fixing.kind()))
                 found.append(Suite(name, cases, tuple(undone), run))
         own: list[Case] = [*self._ensembles, *(_gate_case(g) for g in self.gates)]
         reported = any(c.outcome is Outcome.FAILED for s in found for c in s.cases) or any(c.failure for c in own)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from zkprov.engine.journal.event_kinds import Fixing, RunEnded, StepBegun, StepDone, StepFailed, Undoing
 from zkprov.live.line import LiveLine
 from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.survey.clients import Clients, client_lines
@@ -176,21 +177,22 @@ class FleetProgress(LiveLine):
         if ensemble in self._runs:
             self._runs[ensemble].take(event, time.monotonic())
             self._show_runs()
-        said = event.evidence
-        match event.kind:
-            case "step.begun":
-                self._hosts[ensemble] = str(said["host"])
-            case "step.done":
-                step = step_label(str(said["step"]), self._hosts.get(ensemble, ""))
-                self._line(f"{ensemble}  {event.step:>2} {step:<14} {said['took_s']:>6} s  {said['said']}")
-            case "step.failed":
-                host = said.get("host", self._hosts.get(ensemble, ""))
-                step = step_label(str(said["step"]), str(host))
-                self._line(f"{ensemble}  {event.step:>2} {step:<14}   FAILED  {said['why']}")
-            case "undo" | "mend":
-                self._line(f"{ensemble}     {'undone: ' * (event.kind == 'undo')}{said['what']}")
-            case "run.ended":
-                self._line(f"{ensemble}  {said['headline']}")
+        host = self._hosts.get(ensemble, "")
+        match event.body:
+            case StepBegun() as begun:
+                self._hosts[ensemble] = begun.host
+            case StepDone() as done:
+                step = step_label(done.step, host)
+                self._line(f"{ensemble}  {event.step:>2} {step:<14} {done.took_s!s:>6} s  {done.said}")
+            case StepFailed() as failed:
+                step = step_label(failed.step, host if failed.host is msgspec.UNSET else failed.host)
+                self._line(f"{ensemble}  {event.step:>2} {step:<14}   FAILED  {failed.why}")
+            case Undoing(what=what):
+                self._line(f"{ensemble}     undone: {what}")
+            case Fixing(what=what):
+                self._line(f"{ensemble}     {what}")
+            case RunEnded(headline=headline):
+                self._line(f"{ensemble}  {headline}")
 
     def _show_runs(self) -> None:
         self.show(*(run.activity.within(name) for name, run in self._runs.items()))

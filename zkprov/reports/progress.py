@@ -7,6 +7,17 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from msgspec import UNSET
+
+from zkprov.engine.journal.event_kinds import (
+    ClientWarning,
+    Fixing,
+    ReaderLost,
+    StepBegun,
+    StepDone,
+    StepFailed,
+    WaitingForLock,
+)
 from zkprov.engine.journal.progress import Meters
 from zkprov.live.line import LiveLine
 from zkprov.reports.activities import RunActivity
@@ -38,44 +49,50 @@ class Progress(LiveLine):
     def __call__(self, event: Event) -> None:
         self._run.take(event, time.monotonic())
         self.show(self._run.activity)
-        said = event.evidence
-        match event.kind:
-            case "waiting":
-                self._waits(str(said["holder"]), str(said["left_s"]))
-            case "step.begun":
-                self._host = str(said["host"])
-            case "reader.lost":
-                self._print(f"a reader of the events was lost: {said['why']}")
-            case "step.done":
-                pause = f"{float(str(said['longest_pause_s'])) * 1000:.0f} ms"
-                self._step(event, f"{said['took_s']} s", pause, str(said["said"]))
-            case "step.failed":
-                # a step may fail while it is prepared, before `step.begun`
-                self._host = str(said.get("host", self._host))
-                # the result has the evidence of a gate
-                gate = str(said.get("gate") or "")
-                self._step(event, "FAILED", "", f"gate `{gate}`" if gate else str(said["why"]))
-            case "warning":
-                for line in wrapped(str(said["what"]), self._out.width, "warning  "):
+        match event.body:
+            case WaitingForLock() as waiting:
+                self._log_lock_holder(waiting)
+            case StepBegun(host=host):
+                self._host = host
+            case StepDone() as done:
+                self._print_done(event.step, done)
+            case StepFailed() as failed:
+                self._print_failed(event.step, failed)
+            case ReaderLost(why=why):
+                self._print(f"a reader of the events was lost: {why}")
+            case ClientWarning(what=what):
+                for line in wrapped(what, self._out.width, "warning  "):
                     self._print(line)
-            case "mend":
-                self._print(f"{'':<4}{said['what']}")
+            case Fixing(what=what):
+                self._print(f"    {what}")
 
-    def _step(self, event: Event, took: str, pause: str, result: str) -> None:
+    def _print_done(self, number: int, done: StepDone) -> None:
+        pause = f"{done.longest_pause_s * 1000:.0f} ms"
+        self._print_step(number, done.step, took=f"{done.took_s} s", pause=pause, result=done.said)
+
+    def _print_failed(self, number: int, failed: StepFailed) -> None:
+        # a step may fail while it is prepared, before `StepBegun`
+        if failed.host is not UNSET:
+            self._host = failed.host
+        # the result has the evidence of a gate
+        result = f"gate `{failed.gate}`" if failed.gate else failed.why
+        self._print_step(number, failed.step, took="FAILED", pause="", result=result)
+
+    def _print_step(self, number: int, name: str, *, took: str, pause: str, result: str) -> None:
         """Print the row of a step that has ended, with the column titles above the first one."""
         if not self._headed:
             self._headed = True
-            self._print(_row("#", "step", "took", "write pause", "result"))
-        first = _row(str(event.step), step_label(str(event.evidence["step"]), self._host), took, pause, "")
-        rest = " " * len(_row("", "", "", "", ""))
+            self._print(_row("#", "step", "took", "write pause") + "result")
+        first = _row(str(number), step_label(name, self._host), took, pause)
+        rest = " " * len(_row("", "", "", ""))
         for line in wrapped(result, self._out.width, first, rest):
             self._print(line)
 
-    def _waits(self, holder: str, left_s: str) -> None:
+    def _log_lock_holder(self, waiting: WaitingForLock) -> None:
         """In a log, name each run that holds the lock at once."""
-        if not self.on_terminal and holder != self._holder:
-            self._print(f"waiting for the lock, held by {holder} ({left_s} s at most)")
-        self._holder = holder
+        if not self.on_terminal and waiting.holder != self._holder:
+            self._print(f"waiting for the lock, held by {waiting.holder} ({waiting.left_s} s at most)")
+        self._holder = waiting.holder
 
     def _print(self, text: str) -> None:
         self._out.print(text, soft_wrap=True)
@@ -89,5 +106,6 @@ def showing_progress(phase: str) -> Iterator[Meters]:
         yield Meters.outside_run(progress)
 
 
-def _row(number: str, step: str, took: str, pause: str, result: str) -> str:
-    return f"{number:<2} {step:<{STEP}} {took:>{TOOK}}  {pause:>{PAUSE}}  {result}"
+def _row(number: str, step: str, took: str, pause: str) -> str:
+    """The columns before the result."""
+    return f"{number:<2} {step:<{STEP}} {took:>{TOOK}}  {pause:>{PAUSE}}  "

@@ -13,15 +13,19 @@ from zkprov.model.limits import CHILD_OUTPUT
 
 
 class EventFile:
+    """Follows a file with one event a line, while it grows."""
+
     def __init__(self, path: Path) -> None:
         self.path = path
-        self._read = 0
+        self._offset = 0
 
     def new_events(self) -> list[Event]:
         """The events since the last call. There are none while the file does not exist."""
         with contextlib.suppress(OSError), open_file(self.path) as file:
-            file.seek(self._read)
-            whole, found, _ = read_stream(file, CHILD_OUTPUT, str(self.path)).rpartition(b"\n")
-            self._read += len(whole) + len(found)
-            return [msgspec.json.decode(line, type=Event) for line in whole.split(b"\n") if line]
+            file.seek(self._offset)
+            unread = read_stream(file, CHILD_OUTPUT, str(self.path))
+            # the last line may still be incomplete
+            complete = unread[: unread.rfind(b"\n") + 1]
+            self._offset += len(complete)
+            return [msgspec.json.decode(line, type=Event) for line in complete.split(b"\n") if line]
         return []

@@ -6,18 +6,32 @@ from collections.abc import Mapping
 
 from zkprov import debug_log
 from zkprov.debug_log import Shown
+from zkprov.engine.journal.event_kinds import (
+    Draining,
+    GateBlocking,
+    GatesPassed,
+    HealthyCheck,
+    HostRebooting,
+    PlayTaskEnded,
+    ProgressMade,
+    Seasoning,
+    SessionsExpiring,
+    Settling,
+    WaitingForLock,
+    WritesPaused,
+)
 
 _WAITS = {
-    "waiting": "waiting for the lock",
-    "seasoning": "waiting for the end of the newcomer period",
-    "settling": "waiting until the ensemble is stable",
-    "draining": "waiting for clients to leave",
-    "expiring": "waiting for sessions to expire",
-    "rebooting": "waiting for the host to reboot",
-    "sample": "waiting for healthy checks in a row",
+    WaitingForLock.kind(): "waiting for the lock",
+    Seasoning.kind(): "waiting for the end of the newcomer period",
+    Settling.kind(): "waiting until the ensemble is stable",
+    Draining.kind(): "waiting for clients to leave",
+    SessionsExpiring.kind(): "waiting for sessions to expire",
+    HostRebooting.kind(): "waiting for the host to reboot",
+    HealthyCheck.kind(): "waiting for healthy checks in a row",
 }
 """Kinds of events that are repeated during a wait → what the run waits for."""
-_LOGGED_ELSEWHERE = ("gates", "play")
+_LOGGED_ELSEWHERE = (GatesPassed.kind(), PlayTaskEnded.kind())
 _TEXTS = ("what", "title", "headline", "summary", "answer", "why", "said")
 """Fields that are understood without their name."""
 
@@ -28,16 +42,16 @@ def log_event(step: int, kind: str, evidence: Mapping[str, object]) -> None:
         return
     place = f"step {step}" if step else "run"
     fields = {name: value for name, value in evidence.items() if isinstance(value, str | int | float) and value != ""}
-    if kind == "progress":
+    if kind == ProgressMade.kind():
         phase = str(fields.pop("phase", ""))
         debug_log.note(place, phase, figures=_text_of(fields), shown=Shown.NOW_AND_THEN)
-    elif kind == "gate":
+    elif kind == GateBlocking.kind():
         gate = fields.pop("gate", "")
         verdict = str(fields.pop("verdict", ""))
         debug_log.note(place, f"waiting for the gate `{gate}`", verdict, _text_of(fields), shown=Shown.NOW_AND_THEN)
     elif kind in _WAITS:
         debug_log.note(place, _WAITS[kind], figures=_text_of(fields), shown=Shown.NOW_AND_THEN)
-    elif kind == "pause":
+    elif kind == WritesPaused.kind():
         debug_log.note(place, "write pause", _text_of(fields), shown=Shown.DETAIL)
     else:
         fields.pop("from_config", None)  # the text of the act has it

@@ -40,32 +40,48 @@ def save_plan(plan: Plan, path: Path) -> None:
 
 def load_plan(path: Path) -> Plan:
     """Raises `BadInput` if the file is not a plan, or is incomplete, edited or of a newer format."""
-    again = PLAN_FILE.remedy
     try:
         data = read_bytes(path, PLAN_FILE, pipe=True)
     except OSError as error:
-        raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy=again) from None
+        raise _unusable(path, f"cannot be read: {error.strerror}") from None
+
     try:
-        head = msgspec.json.decode(data)
-        if isinstance(head, dict) and isinstance(head.get("format"), int) and head["format"] > FORMAT:
-            plan = head.get("plan")
-            writer = plain_name(str(plan["zkprov"])) if isinstance(plan, dict) and "zkprov" in plan else "a newer one"
-            what = f"the plan has format {head['format']}; this zkprov reads formats up to {FORMAT}"
-            raise BadInput(what, place=str(path), remedy=f"use zkprov {writer}")
-        if isinstance(head, dict) and "drift" in head:
-            what = "this is output of `plan configure`, which cannot be applied"
-            raise BadInput(what, place=str(path), remedy="zkprov restart --config  writes the current differences")
+        _refuse_other_formats(msgspec.json.decode(data), path)
         document = msgspec.json.decode(data, type=PlanFile)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        raise BadInput(f"this is not a plan, or it is incomplete: {error}", place=str(path), remedy=again) from None
-    # the digest is that of the bytes in the file, because a plan from an older zkprov has fewer fields than `document.plan`
-    written = msgspec.json.format(bytes(msgspec.json.decode(data, type=_RawPlanFile).plan), indent=-1)
-    if document.sha256 != hashlib.sha256(written).hexdigest():
-        raise BadInput("the plan was edited after it was made", place=str(path), remedy=again)
+        raise _unusable(path, f"this is not a plan, or it is incomplete: {error}") from None
+
+    if document.sha256 != _digest_of_plan_in(data):
+        raise _unusable(path, "the plan was edited after it was made")
     # the digest shows accidents only: an editor can compute a new one
     if unsafe := unsafe_name_in(document.plan):
-        raise BadInput(f"zkprov did not write this plan: {unsafe}", place=str(path), remedy=again)
+        raise _unusable(path, f"zkprov did not write this plan: {unsafe}")
     return document.plan
+
+
+def _unusable(path: Path, problem: str) -> BadInput:
+    return BadInput(problem, place=str(path), remedy=PLAN_FILE.remedy)
+
+
+def _refuse_other_formats(content: object, path: Path) -> None:
+    """Raises `BadInput` for a plan of a newer zkprov, and for the output of `plan configure`."""
+    if not isinstance(content, dict):
+        return
+    file_format = content.get("format")
+    if isinstance(file_format, int) and file_format > FORMAT:
+        plan = content.get("plan")
+        writer = plain_name(str(plan["zkprov"])) if isinstance(plan, dict) and "zkprov" in plan else "a newer one"
+        what = f"the plan has format {file_format}; this zkprov reads formats up to {FORMAT}"
+        raise BadInput(what, place=str(path), remedy=f"use zkprov {writer}")
+    if "drift" in content:
+        what = "this is output of `plan configure`, which cannot be applied"
+        raise BadInput(what, place=str(path), remedy="zkprov restart --config  writes the current differences")
+
+
+def _digest_of_plan_in(data: bytes) -> str:
+    """The digest of the plan's bytes in the file, because a plan from an older zkprov has fewer fields than a decoded one."""
+    indented = bytes(msgspec.json.decode(data, type=_RawPlanFile).plan)
+    return hashlib.sha256(msgspec.json.format(indented, indent=-1)).hexdigest()
 
 
 class _RawPlanFile(msgspec.Struct):

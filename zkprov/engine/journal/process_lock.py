@@ -6,7 +6,6 @@ new attempt, and the fences on the hosts stop the older one.
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import os
 import re
@@ -15,6 +14,7 @@ from typing import Protocol
 
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.text.shell import shell_command
+from zkprov.system.file_locks import try_lock
 
 HOLDER = r"\(pid ([0-9]+)\)$"
 """How the text in a locked file ends."""
@@ -28,16 +28,14 @@ def lock_file(journal: Path, run: str, attempt: int) -> Path:
 
 
 def lock(path: Path, who: str) -> int | str:
-    """Lock the file, and write into it who has it. Returns its descriptor, or who has it if it is locked.
+    """Locks the file, and writes the holder `who` into it. Returns its descriptor, or the other holder if it is locked.
 
     Raises `BadInput` if it cannot be written.
     """
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
+        if not try_lock(descriptor):
             holder = os.pread(descriptor, 300, 0).decode("utf-8", "replace")
             os.close(descriptor)
             return holder or "another process"
@@ -83,10 +81,9 @@ class ProcessLock:
     def is_abandoned(self, run: str, attempt: int) -> bool:
         try:
             with lock_file(self._journal, run, attempt).open("rb") as file:
-                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                return try_lock(file, shared=True)
         except OSError:
             return False
-        return True
 
     def close(self) -> None:
         while self._held:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Literal
+from typing import Literal, NamedTuple
 
+from zkprov.engine.journal.event_kinds import ProgressMade
 from zkprov.engine.journal.events import Event, Events
 from zkprov.system.clock import SYSTEM_CLOCK, Clock
 
-PROGRESS = "progress"
-"""The kind of the event."""
 EMIT_EVERY_S = 1.0
 RECORD_EVERY_S = 60.0
 
@@ -25,7 +24,8 @@ class ProgressMeter:
         self._host = host
         self.limit_s = limit_s
         """Seconds from the beginning until the wait fails; None without a limit. The caller may extend it."""
-        self._began = self._emitted = clock.monotonic()
+        self._began = clock.monotonic()
+        self._emitted = self._began
         self._phases: set[str] = set()
 
     def report(self, phase: str, done: int | None = None, total: int | None = None, unit: Unit = "") -> None:
@@ -38,8 +38,7 @@ class ProgressMeter:
             return
         self._phases.add(phase)
         self._emitted = now
-        self._events.try_emit(
-            PROGRESS,
+        progress = ProgressMade(
             phase=phase,
             host=self._host,
             elapsed_s=round(now - self._began, 1),
@@ -48,6 +47,7 @@ class ProgressMeter:
             total=total,
             unit=unit,
         )
+        self._events.try_emit(progress)
 
 
 class Meters:
@@ -78,18 +78,26 @@ UNREAD = Meters.outside_run()
 """For callers that show no progress."""
 
 
+class _Phase(NamedTuple):
+    run: str
+    step: int
+    host: str
+    name: str
+
+
 class ProgressSampler:
     """Chooses the `progress` events that the journal keeps: the first of each phase, and then one a minute."""
 
     def __init__(self) -> None:
-        self._kept_at_s: dict[tuple[str, int, str, str], float] = {}
+        self._kept_at_s: dict[_Phase, float] = {}
 
     def keeps(self, event: Event) -> bool:
         """Whether to record `event`. Events of all other kinds are recorded."""
-        if event.kind != PROGRESS:
+        progress = event.body
+        if not isinstance(progress, ProgressMade):
             return True
-        phase = (event.run, event.step, str(event.evidence["host"]), str(event.evidence["phase"]))
-        elapsed_s = float(str(event.evidence["elapsed_s"]))
+        phase = _Phase(run=event.run, step=event.step, host=progress.host, name=progress.phase)
+        elapsed_s = progress.elapsed_s
         kept_at_s = self._kept_at_s.get(phase)
         # if the elapsed time has gone back, another wait has begun
         if kept_at_s is not None and 0 <= elapsed_s - kept_at_s < RECORD_EVERY_S:

@@ -13,11 +13,12 @@ from zkprov.plan.run_state import State
 
 REFUSED = "refused"
 """The outcome of a run that a rule or a danger stopped (exit 3), whatever its state is."""
+_REFUSED_EXIT_CODE = 3
 OUTCOMES = (*(str(state) for state in State), REFUSED)
 DATE = re.compile(r"\d{4}-?\d{2}-?\d{2}|\d{4}-?W\d{2}(?:-?\d)?")
 
 
-def find_runs(
+def find_runs(  # noqa: PLR0913 - one keyword for each filter of `zkprov history`
     journal: Journal,
     ensemble: str | None = None,
     *,
@@ -30,7 +31,7 @@ def find_runs(
     """Like `Journal.each`. `outcome`: one of `OUTCOMES`."""
     refused = outcome == REFUSED
     states = (State(outcome),) if outcome and not refused else tuple(State)
-    code = 3 if refused else None
+    code = _REFUSED_EXIT_CODE if refused else None
     return journal.each(ensemble, states, kinds=kinds, since=since, until=until, limit=limit, exit_code=code)
 
 
@@ -44,10 +45,12 @@ def parse_time(text: str, now: float, *, end: bool = False) -> float:
     text = text.strip()
     with contextlib.suppress(ValueError):
         return now - with_units_s(text)
-    found = datetime.fromisoformat(text)
+    moment = datetime.fromisoformat(text)
     try:
         if end and DATE.fullmatch(text):
-            found += timedelta(days=1)
-        return (found if found.tzinfo else found.replace(tzinfo=UTC)).timestamp()
+            moment += timedelta(days=1)
+        if moment.tzinfo is None:
+            moment = moment.replace(tzinfo=UTC)
+        return moment.timestamp()
     except OverflowError as error:
         raise ValueError(str(error)) from None

@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 
 from zkprov.engine.journal import database
+from zkprov.engine.journal.event_kinds import RunBegun, RunEnded, StepBegun, StepDone
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.process_lock import AttemptLocks, ProcessLock
 from zkprov.engine.journal.progress import ProgressSampler
@@ -39,6 +40,9 @@ LOCKED_S = 10.0
 """How long to wait for other zkprov processes that write to the journal. On a busy machine each write takes a second or more."""
 MEASURED_RUNS = 20
 """How many of an ensemble's last runs are used to estimate how long a step takes."""
+
+_NO_LIMIT = -1
+"""For `LIMIT` in SQLite."""
 
 COLUMNS = "id, ensemble, kind, inventory, plan, who, began, ended, state, head, attempt"
 
@@ -82,6 +86,16 @@ def _placeholders(values: Sequence[str], first: int) -> str:
     return ",".join(f"?{first + number}" for number in range(len(values)))
 
 
+def _remedy_for(sqlite_message: str) -> str:
+    if "malformed" not in sqlite_message and ("disk" in sqlite_message or "full" in sqlite_message):
+        return "free disk space for the journal; zkprov changes nothing that it cannot record"
+    if "locked" in sqlite_message:
+        return "another zkprov is writing to it; try again"
+    if "readonly" in sqlite_message or "unable to open" in sqlite_message:
+        return "set --journal or ZKPROV_JOURNAL to a writable file"
+    return "move the file away; `zkprov resume` then uses the record in the ensemble"
+
+
 class Journal:
     """Raises `BadInput` if the file cannot be used, and `NotRecorded` if a run in progress cannot be recorded."""
 
@@ -101,10 +115,10 @@ class Journal:
             self._db = database.in_memory(f"{SCHEMA};{LATER}")
             return
         self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
-        found = self._format()
-        if found > FORMAT:
+        file_format = self._format()
+        if file_format > FORMAT:
             raise BadInput(
-                f"the journal has format {found}; this zkprov reads formats up to {FORMAT}",
+                f"the journal has format {file_format}; this zkprov reads formats up to {FORMAT}",
                 place=str(path),
                 remedy="use a newer zkprov, or another --journal",
             )
@@ -116,7 +130,7 @@ class Journal:
         database.check_structure(self._db, f"{SCHEMA};{LATER}")
         self._db.execute("PRAGMA journal_mode=WAL")
         self._db.execute("PRAGMA synchronous=FULL")
-        if found == 0:
+        if file_format == 0:
             self._create_tables()
         self._db.execute(LATER)
         self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
@@ -146,14 +160,7 @@ class Journal:
         except sqlite3.Error as error:
             database.raise_if_interrupted(error)
             text = database.error_text(error)
-            if "malformed" not in text and ("disk" in text or "full" in text):
-                remedy = "free disk space for the journal; zkprov changes nothing that it cannot record"
-            elif "locked" in text:
-                remedy = "another zkprov is writing to it; try again"
-            elif "readonly" in text or "unable to open" in text:
-                remedy = "set --journal or ZKPROV_JOURNAL to a writable file"
-            else:
-                remedy = "move the file away; `zkprov resume` then uses the record in the ensemble"
+            remedy = _remedy_for(text)
             raise problem(f"the journal cannot be used: {text}", place=str(self.path), remedy=remedy) from None
         except OSError as error:
             raise problem(
@@ -187,7 +194,9 @@ class Journal:
         with self._lock, self._translating_errors(NotRecorded):
             self._db.execute(sql, values)
 
-    def begin(self, plan: Plan, inventory: str, who: str, now: float, *, head: int = 1, attempt: int = 0) -> None:
+    def begin(  # noqa: PLR0913 - these are the columns of the record
+        self, plan: Plan, inventory: str, who: str, now: float, *, head: int = 1, attempt: int = 0
+    ) -> None:
         """Records a run with its whole plan, before anything is done. `head`: the step at which it begins."""
         with self._lock, self._translating_errors():
             self._db.execute(
@@ -200,8 +209,10 @@ class Journal:
 
     def advance(self, run: str, head: int, plan: Plan | None = None) -> None:
         """Records that step `head` begins. `plan`: replaces the one in the journal, because the order of its steps may have changed."""
-        now = None if plan is None else msgspec.json.encode(plan)
-        self._write("UPDATE run SET head=?, state=?, plan=coalesce(?, plan) WHERE id=?", head, State.RUNNING, now, run)
+        encoded = None if plan is None else msgspec.json.encode(plan)
+        self._write(
+            "UPDATE run SET head=?, state=?, plan=coalesce(?, plan) WHERE id=?", head, State.RUNNING, encoded, run
+        )
 
     def finish(self, run: str, state: State, now: float) -> None:
         self._write("UPDATE run SET state=?, ended=? WHERE id=?", state, now, run)
@@ -216,7 +227,7 @@ class Journal:
     ) -> tuple[Run, ...]:
         return tuple(self.each(ensemble, states, kinds=kinds))
 
-    def each(
+    def each(  # noqa: PLR0913 - one keyword for each filter of `zkprov history`
         self,
         ensemble: str | None = None,
         states: Sequence[State] = tuple(State),
@@ -233,13 +244,18 @@ class Journal:
         `exit_code`: only runs that ended with it
         """
         left_out = [str(state) for state in State if state not in states]
+        state_marks = _placeholders(left_out, first=5)
+        kind_marks = _placeholders(kinds, first=5 + len(left_out))
+        of_kinds = f"kind IN ({kind_marks})" if kinds else "1"
+        query = (
+            f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2 IS NULL OR began>=?2)"  # noqa: S608 — ours
+            f" AND (?3 IS NULL OR began<?3) AND state NOT IN ({state_marks}) AND {of_kinds} ORDER BY began DESC LIMIT ?4"
+        )
+        # the exit code is in an event, so the query cannot count the runs that have it
+        most_rows = _NO_LIMIT if limit is None or exit_code is not None else limit
+
         with self._translating_errors():
-            rows = self._stream(
-                f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2 IS NULL OR began>=?2)"  # noqa: S608 — ours
-                f" AND (?3 IS NULL OR began<?3) AND state NOT IN ({_placeholders(left_out, 5)})"
-                f" AND {f'kind IN ({_placeholders(kinds, 5 + len(left_out))})' if kinds else 1} ORDER BY began DESC LIMIT ?4",
-                (ensemble, since, until, -1 if limit is None or exit_code is not None else limit, *left_out, *kinds),
-            )
+            rows = self._stream(query, (ensemble, since, until, most_rows, *left_out, *kinds))
             wanted = (row for row in rows if exit_code is None or self.exit_code(row[0]) == exit_code)
             for row in islice(wanted, limit):
                 yield self._decoded(row)
@@ -252,17 +268,20 @@ class Journal:
             ensemble,
             run,
         )
-        found = rows[:1] if run == "last" else [r for r in rows if r[0] == run] or rows
-        if not run or not found:
+        exact = [row for row in rows if row[0] == run]
+        matches = rows[:1] if run == "last" else exact or rows
+        if not run or not matches:
             what = "this journal has no runs" if run == "last" else f"no run {run!r}"
             raise BadInput(what, place=str(self.path), remedy="zkprov history")
-        if len(found) > 1:
-            ids = ", ".join(r[0] for r in found[:5]) + (", …" if len(found) > 5 else "")
+        if len(matches) > 1:
+            ids = ", ".join(row[0] for row in matches[:5])
+            if len(matches) > 5:
+                ids += ", …"
             raise BadInput(
-                f"{len(found)} runs begin with {run!r}: {ids}",
+                f"{len(matches)} runs begin with {run!r}: {ids}",
                 remedy="give more characters of the id, or last",
             )
-        return self._decoded(found[0])
+        return self._decoded(matches[0])
 
     def get_run(self, run: str) -> Run | None:
         """The run with exactly this id."""
@@ -271,15 +290,16 @@ class Journal:
 
     def _decoded(self, row: tuple[Any, ...]) -> Run:
         try:
-            plan = msgspec.json.decode(row[4], type=Plan)
-            known = dict(zip(Run.__struct_fields__, row, strict=True))
-            return Run(**{**known, "plan": plan, "state": State(row[8])})
+            fields = dict(zip(Run.__struct_fields__, row, strict=True))
+            fields["plan"] = msgspec.json.decode(fields["plan"], type=Plan)
+            fields["state"] = State(fields["state"])
+            return Run(**fields)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             raise self._unreadable(f"run {row[0]}", error) from None
 
-    def _unreadable(self, what: str, wrong: Exception) -> BadInput:
+    def _unreadable(self, what: str, error: Exception) -> BadInput:
         remedy = "use the zkprov that wrote it"
-        return BadInput(f"{what} cannot be read: {wrong}", place=str(self.path), remedy=remedy)
+        return BadInput(f"{what} cannot be read: {error}", place=str(self.path), remedy=remedy)
 
     def with_killed_stopped(self, run: Run) -> Run:
         """The run; STOPPED without an end if its process was killed, which could not record that itself.
@@ -309,12 +329,13 @@ class Journal:
         """How the run had ended before its plan was applied again, each state once. Its record has only the last end."""
         events = self.events(run.id) if run.attempt else ()
         ends = []
-        state = None
+        state = ""
         for event in events:
-            if event.kind == "run.ended":
-                state = event.evidence.get("state")
-            elif event.kind == "run.begun" and state in (State.ABORTED, State.UNDONE):
-                ends.append(State(str(state)))
+            match event.body:
+                case RunEnded() as ended:
+                    state = ended.state
+                case RunBegun() if state in (State.ABORTED, State.UNDONE):
+                    ends.append(State(state))
         return tuple(dict.fromkeys(ends))
 
     def unfinished(self, ensemble: str) -> tuple[Run, ...]:
@@ -338,7 +359,7 @@ class Journal:
     def was_begun(self, run: str, step: int) -> bool:
         """Whether the run may have begun this step. True if the journal has no events of the run."""
         events = self.events(run)
-        return not events or any(e.kind == "step.begun" and e.step == step for e in events)
+        return not events or any(event.step == step and isinstance(event.body, StepBegun) for event in events)
 
     def longest_steps(self, ensemble: str) -> dict[str, float]:
         """Kind of step → the longest time in seconds that one took in the last runs on this ensemble."""
@@ -351,11 +372,10 @@ class Journal:
         longest: dict[str, float] = {}
         for (row,) in rows:
             with contextlib.suppress(msgspec.MsgspecError, ValueError):
-                done = msgspec.json.decode(row, type=Event).evidence
-                kind = str(done.get("step", "")).partition(" ")[0]
-                took = done.get("took_s")
-                if isinstance(took, int | float):
-                    longest[kind] = max(longest.get(kind, 0.0), float(took))
+                done = msgspec.json.decode(row, type=Event).body
+                if isinstance(done, StepDone) and done.took_s is not None:
+                    kind = done.step.partition(" ")[0]
+                    longest[kind] = max(longest.get(kind, 0.0), done.took_s)
         return longest
 
     def keep(self, kind: str, key: str, document: bytes) -> None:
@@ -376,8 +396,8 @@ class Journal:
             'SELECT event FROM event WHERE run=? AND CAST(event AS TEXT) LIKE \'%"kind":"run.ended"%\' ORDER BY seq DESC LIMIT 1',
             run,
         )
-        code = msgspec.json.decode(rows[0][0], type=Event).evidence.get("exit_code") if rows else None
-        return code if isinstance(code, int) else None
+        ended = msgspec.json.decode(rows[0][0], type=Event).body if rows else None
+        return ended.exit_code if isinstance(ended, RunEnded) else None
 
     def close(self) -> None:
         with self._lock:

@@ -7,16 +7,29 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.engine.journal.store import Run
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
-from zkprov.reports.run.document import Artifact, Attempt, Ending, GateCounts, RunReport, StepRow, Tone, milliseconds
-from zkprov.reports.run.events import Reader
+from zkprov.reports.run.document import (
+    Artifact,
+    Attempt,
+    Ending,
+    Happening,
+    Pause,
+    RunReport,
+    StepRow,
+    Tone,
+    milliseconds,
+)
+from zkprov.reports.run.events import RunReader
 from zkprov.reports.run.reboots import reboots_of
 
 TONES = {State.DONE: Tone.GOOD, State.UNDONE: Tone.WARNING, State.ABORTED: Tone.WARNING, State.STOPPED: Tone.BAD}
+
+UNFINISHED = (Ending.IN_HAND, Ending.CUT_OFF, Ending.FAILED)
 
 MOVED = (" moved to ", " is at ")
 """What events say of data that was moved aside; the second is in older journals."""
@@ -24,20 +37,19 @@ MOVED = (" moved to ", " is at ")
 
 def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
     """The report. `journal`: the path of the journal."""
-    read = Reader(run.plan)
+    reader = RunReader(run.plan)
     for event in events:
-        read.take(event)
-    read.close(run.state is State.RUNNING)
+        reader.take(event)
+    reader.close(running=run.state is State.RUNNING)
+
     plan = run.plan
     options = run.plan.options
-    attempts = [a.build() for a in read.attempts]
-    steps = [_step(plan, n, read) for n in range(1, len(plan.steps) + 1)]
-    pauses = read.pauses
-    measured = [t.pause_s for s in steps for t in s.tries if t.pause_s is not None] + [p.lasted_s for p in pauses]
+    attempts = [attempt.build() for attempt in reader.attempts]
+    steps = [_step(plan, number, reader) for number in range(1, len(plan.steps) + 1)]
     began = attempts[0].began if attempts else rfc3339(run.began)
     ended = attempts[-1].ended if attempts else rfc3339(run.ended or run.began)
-    carried_out = list(dict.fromkeys(a.who for a in attempts if a.who)) or [run.who]
-    pause_s = max(measured, default=None)
+    carried_out = list(dict.fromkeys(attempt.who for attempt in attempts if attempt.who)) or [run.who]
+    pause_s = _longest_pause_s(steps, reader.pauses)
     return RunReport(
         run=run.id,
         ensemble=run.ensemble,
@@ -63,22 +75,30 @@ def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
         pause_s=pause_s,
         attempts=attempts,
         steps=steps,
-        moments=read.moments,
-        moments_told=read.has_moments,
-        pauses=pauses,
-        gates=[GateCounts(g, p, h, read.said.get(g, "")) for g, (p, h) in read.gates.items()],
-        stops=read.stops,
-        happenings=read.happenings,
-        artifacts=_artifacts(run, read, journal),
+        moments=reader.leaders.moments,
+        moments_told=reader.leaders.is_from_surveys,
+        pauses=reader.pauses,
+        gates=reader.gates.counts(),
+        stops=reader.gates.stops,
+        happenings=reader.happenings,
+        artifacts=_artifacts(run, reader, journal),
         events=len(events),
         reboots=reboots_of(events),
         names={s.id: plan.name_of(s.id) for s in (*plan.base.servers, *plan.final.servers)},
     )
 
 
-def _step(plan: Plan, number: int, read: Reader) -> StepRow:
+def _longest_pause_s(steps: Sequence[StepRow], pauses: Sequence[Pause]) -> float | None:
+    """None if no pause was measured."""
+    tries = [tried for step in steps for tried in step.tries]
+    measured = [tried.pause_s for tried in tries if tried.pause_s is not None]
+    measured += [pause.lasted_s for pause in pauses]
+    return max(measured, default=None)
+
+
+def _step(plan: Plan, number: int, reader: RunReader) -> StepRow:
     step = plan.steps[number - 1]
-    tries = read.tries.get(number, [])
+    tries = reader.tries.get(number, [])
     last = tries[-1] if tries else None
     return StepRow(
         number=number,
@@ -91,7 +111,7 @@ def _step(plan: Plan, number: int, read: Reader) -> StepRow:
         may_fail_after=step.spare_after,
         ending=last.ending if last else Ending.NOT_REACHED,
         said=last.said if last else "",
-        tasks=read.tasks.get(number, 0),
+        tasks=reader.tasks[number],
         tries=tries,
     )
 
@@ -99,38 +119,49 @@ def _step(plan: Plan, number: int, read: Reader) -> StepRow:
 def _verdict(run: Run, attempts: Sequence[Attempt], steps: Sequence[StepRow], pause_s: float | None) -> str:
     """The outcome in one sentence."""
     if not steps:
-        return _of_no_steps(run, attempts)
-    done = sum(s.ending is Ending.DONE for s in steps)
+        return _verdict_without_steps(run, attempts)
+    done = sum(step.ending is Ending.DONE for step in steps)
     last = attempts[-1] if attempts else None
-    took = short_duration(round(sum(a.took_s for a in attempts), 1))
-    more = f", in {len(attempts)} attempts" if len(attempts) > 1 else ""
-    headline = (last.headline if last else "").rstrip(".")
-    reason = f": {headline}" if headline else ""
-    in_hand = next((s for s in steps if s.ending in (Ending.IN_HAND, Ending.CUT_OFF, Ending.FAILED)), None)
-    where = f" at step {in_hand.number} ({in_hand.title})" if in_hand else f" before step {min(run.head, len(steps))}"
+    in_attempts = f", in {len(attempts)} attempts" if len(attempts) > 1 else ""
+    unfinished = next((step for step in steps if step.ending in UNFINISHED), None)
+    where = _stop_place(unfinished, next_step=min(run.head, len(steps)))
+
     match run.state:
         case State.DONE:
+            took = short_duration(round(sum(attempt.took_s for attempt in attempts), 1))
             pause = f"; longest write pause {milliseconds(pause_s)}" if pause_s else ""
-            every = "its only step" if done == 1 else f"all {done} steps"
-            all_of = every if done == len(steps) else f"{done} of {len(steps)} steps"
-            return f"Done: {run.kind} on {run.ensemble}, {all_of}, {took}{more}{pause}."
+            return f"Done: {run.kind} on {run.ensemble}, {_steps_done(done, len(steps))}, {took}{in_attempts}{pause}."
         case State.UNDONE:
-            return f"Not done{reason}. What was begun has been undone."
+            headline = last.headline.rstrip(".") if last else ""
+            return f"Not done{_clause(': ', headline)}. What was begun has been undone."
         case State.ABORTED:
             left = (last.undone or last.stands) if last else ""
-            became = f"; {left.rstrip('.')}" if left else ""
-            return f"Aborted{where}; {done} of {len(steps)} steps were done{more}{became}."
+            return f"Aborted {where}; {done} of {len(steps)} steps were done{in_attempts}{_clause('; ', left)}."
         case State.STOPPED:
-            why = f": {in_hand.said.rstrip('.')}" if in_hand is not None and in_hand.said else ""
-            return f"Stopped{where}{more}{why}. To continue: zkprov resume"
+            why = _clause(": ", unfinished.said) if unfinished else ""
+            return f"Stopped {where}{in_attempts}{why}. To continue: zkprov resume"
         case State.RUNNING:
-            return f"Unfinished{where}: it is still running, or it was killed. After 10 s, zkprov status shows which"
+            return f"Unfinished {where}: it is still running, or it was killed. After 10 s, zkprov status shows which"
 
 
-def _of_no_steps(run: Run, attempts: Sequence[Attempt]) -> str:
+def _stop_place(unfinished: StepRow | None, next_step: int) -> str:
+    return f"at step {unfinished.number} ({unfinished.title})" if unfinished else f"before step {next_step}"
+
+
+def _steps_done(done: int, total: int) -> str:
+    if done != total:
+        return f"{done} of {total} steps"
+    return "its only step" if done == 1 else f"all {done} steps"
+
+
+def _clause(separator: str, sentence: str) -> str:
+    """The sentence as a part of another one; empty if there is none."""
+    return separator + sentence.rstrip(".") if sentence else ""
+
+
+def _verdict_without_steps(run: Run, attempts: Sequence[Attempt]) -> str:
     """The outcome of a run without steps: `grant`, `recover` or `restore`."""
-    last = attempts[-1] if attempts else None
-    reason = f": {last.headline.rstrip('.')}" if last and last.headline else ""
+    reason = _clause(": ", attempts[-1].headline) if attempts else ""
     match run.state:
         case State.DONE:
             return f"Done: {run.kind} on {run.ensemble}."
@@ -142,14 +173,20 @@ def _of_no_steps(run: Run, attempts: Sequence[Attempt]) -> str:
             return f"Aborted{reason}."
 
 
-def _artifacts(run: Run, read: Reader, journal: str) -> list[Artifact]:
-    found = [
-        Artifact("journal, with every event", journal, f"zkprov history {run.id}"),
-        Artifact("this report as JSON", "", f"zkprov report {run.id} --output json"),
-        Artifact("inventory", run.inventory),
+def _artifacts(run: Run, reader: RunReader, journal: str) -> list[Artifact]:
+    artifacts = [
+        Artifact(what="journal, with every event", where=journal, command=f"zkprov history {run.id}"),
+        Artifact(what="this report as JSON", where="", command=f"zkprov report {run.id} --output json"),
     ]
     if run.plan.steps:
-        found.insert(2, Artifact("plan and progress, in the ensemble until the next run", "/zkprov/run"))
-    found += [Artifact("backup", name, "zkprov backup list") for name in dict.fromkeys(read.backups) if name]
-    kept = [h.what for h in read.happenings if h.kind in ("act", "undo") and any(words in h.what for words in MOVED)]
-    return found + [Artifact("moved, not deleted", what) for what in dict.fromkeys(kept)]
+        artifacts.append(Artifact("plan and progress, in the ensemble until the next run", "/zkprov/run"))
+    artifacts.append(Artifact("inventory", run.inventory))
+    artifacts += [Artifact("backup", name, "zkprov backup list") for name in dict.fromkeys(reader.backups) if name]
+    moves = [happening.what for happening in reader.happenings if _is_move(happening)]
+    artifacts += [Artifact("moved, not deleted", move) for move in dict.fromkeys(moves)]
+    return artifacts
+
+
+def _is_move(happening: Happening) -> bool:
+    """Whether data was moved aside. Most stored events say that only in their text."""
+    return happening.kind in (Acting.kind(), Undoing.kind()) and any(words in happening.what for words in MOVED)

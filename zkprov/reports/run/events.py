@@ -2,26 +2,66 @@
 
 from __future__ import annotations
 
-import contextlib
-import math
+from collections import Counter
+from collections.abc import Iterable
 from datetime import datetime
+from functools import partial
+from typing import NamedTuple
 
 import msgspec
+from msgspec import UNSET
 
-from zkprov.engine.journal.events import Event, Value
+from zkprov.engine.journal.event_body import EventBody
+from zkprov.engine.journal.event_kinds import (
+    Acting,
+    Answered,
+    BackupCompleted,
+    ClientWarning,
+    Fixing,
+    GateBlocking,
+    GatesPassed,
+    HealthyCheck,
+    HookDone,
+    HostRebooted,
+    LedgerMissed,
+    PlayTaskEnded,
+    PreflightPassed,
+    RunAborting,
+    RunBegun,
+    RunEnded,
+    RunResumed,
+    RunStopped,
+    StepBegun,
+    StepDone,
+    StepFailed,
+    StepsReordered,
+    Undoing,
+    WatchingClients,
+    WritesCounted,
+    WritesPaused,
+)
+from zkprov.engine.journal.events import Event
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.plan.plan import Plan
-from zkprov.reports.run.document import Attempt, Ending, GateStop, Happening, Moment, Pause, Try
+from zkprov.reports.run.document import Attempt, Ending, GateCounts, GateStop, Happening, Moment, Pause, Try
 
 SAME_S = 0.005
 """Two events with a pause that began within this time are about the same pause.
 
 A pause that lasts longer than its step is reported twice, and times are rounded.
 """
-BEGINNINGS = {"run.begun": "begun", "run.resumed": "resumed", "run.aborting": "abort"}
+RECENT_PAUSES = 49
+"""A pause is compared with so many earlier ones."""
+BEGUN = "begun"
+RESUMED = "resumed"
+ATTEMPT_KINDS = {RunBegun.kind(): BEGUN, RunResumed.kind(): RESUMED, RunAborting.kind(): "abort"}
+"""Kind of event → the kind of attempt that it begins."""
+NO_LEADER = -1
+PREFLIGHT = "preflight"
+"""Reports count the checks before a host is changed as one gate with this name."""
 
 
-def at(time: str) -> float:
+def timestamp_of(time: str) -> float:
     """Seconds since 1970 of an RFC 3339 time; 0 for any other text."""
     try:
         return datetime.fromisoformat(time).timestamp()
@@ -29,267 +69,307 @@ def at(time: str) -> float:
         return 0.0
 
 
-class AttemptBuilder:
-    """An attempt whose events are being read."""
+def seconds_between(began: str, ended: str) -> float:
+    """Seconds between two times; 0 if the clock was set back."""
+    return round(max(0.0, timestamp_of(ended) - timestamp_of(began)), 3)
 
-    def __init__(self, number: int, kind: str, event: Event) -> None:
+
+class AttemptBuilder:
+    """An attempt whose events are being read. `began`: the time of its first event."""
+
+    def __init__(self, number: int, kind: str, began: str) -> None:
         self.number = number
         self.kind = kind
-        self.began = self.last = event.time
+        self.began = began
+        self.last_time = began
         self.who = ""
         self.from_step = 0
-        self.end: dict[str, Value] | None = None
+        self.end: RunEnded | None = None
         self.writes: Account | None = None
-        self.why = ""  # what stopped it
-        self.cut_off = "cut off"
+        self.why_stopped = ""
+        self.is_running = False
+
+    def take(self, time: str, body: EventBody | None) -> None:
+        self.last_time = max(self.last_time, time)
+        match body:
+            case RunBegun():
+                self.who = body.who
+            case RunResumed():
+                self.from_step = body.head
+            case RunAborting():
+                self.who = body.by
+                self.from_step = body.head
+            case RunStopped():
+                self.why_stopped = body.why
+            case WritesCounted() if body.account is not None:
+                self.writes = body.account
+            case RunEnded():
+                self.end = body
 
     def build(self) -> Attempt:
-        end = self.end or {}
-        stopped = "stopped" if self.why else self.cut_off
+        end = self.end or RunEnded(state="", exit_code=None, headline="", next=[])
         return Attempt(
             number=self.number,
             kind=self.kind,
             who=self.who,
             began=self.began,
-            ended=self.last,
-            took_s=between(self.began, self.last),
-            ending=text(end, "state") or stopped,
+            ended=self.last_time,
+            took_s=seconds_between(self.began, self.last_time),
+            ending=end.state or self._ending_without_state(),
             from_step=self.from_step,
-            exit_code=whole(end, "exit_code"),
-            headline=text(end, "headline") or self.why,
-            evidence=lines(end, "evidence"),
-            undone=text(end, "undone"),
-            stands=text(end, "stands"),
-            next=lines(end, "next"),
+            exit_code=end.exit_code,
+            headline=end.headline or self.why_stopped,
+            evidence=end.evidence or [],
+            undone=end.undone or "",
+            stands=end.stands or "",
+            next=end.next,
             writes=self.writes,
         )
 
+    def _ending_without_state(self) -> str:
+        if self.why_stopped:
+            return "stopped"
+        return "running" if self.is_running else "cut off"
 
-class Reader:
+
+class LeaderHistory:
+    """Leader, epoch and config version over the time of a run. `plan`: what was known before the first event."""
+
+    def __init__(self, plan: Plan | None) -> None:
+        self.moments: list[Moment] = []
+        self.is_from_surveys = False
+        """Whether surveys recorded the leader. In journals of older releases they did not."""
+        leader = plan.leader if plan and plan.leader >= 0 else None
+        config = plan.base.version_hex if plan else None
+        self._now = Moment(time="", until="", leader=leader, epoch=None, config=config)
+        self._has_server_0 = plan is not None and 0 in plan.base.ids
+
+    def take(self, time: str, body: EventBody | None) -> None:
+        match body:
+            case RunBegun() if not self.moments:
+                self._record(time, config=body.base)
+            case Acting() if body.from_config and not self.is_from_surveys:
+                self._record(time, config=body.from_config)
+            case StepsReordered():
+                # stored runs may have 0 for an unknown leader
+                is_unknown = body.leader == 0 and not self._has_server_0
+                self._record(time, leader=None if is_unknown else body.leader)
+            case GatesPassed() | GateBlocking() | HealthyCheck() if body.leader is not UNSET:
+                self.is_from_surveys = True
+                leader = NO_LEADER if body.leader is None else body.leader
+                epoch = None if body.epoch is UNSET else body.epoch
+                self._record(time, leader=leader, epoch=epoch, config=body.config or "")
+
+    def _record(self, time: str, *, leader: int | None = None, epoch: int | None = None, config: str = "") -> None:
+        """Record the values from `time` on. `leader` may be `NO_LEADER`. What is not given stays the same."""
+        if leader is None:
+            leader = self._now.leader
+        elif leader < 0:
+            leader = None
+        if epoch is None:
+            epoch = self._now.epoch
+        config = config or self._now.config or ""
+
+        before = self.moments[-1] if self.moments else None
+        # the first survey adds the epoch to what the run began with
+        if before and (before.leader, before.config) == (leader, config) and before.epoch in (None, epoch):
+            self._now = msgspec.structs.replace(before, epoch=epoch, until=time)
+            self.moments[-1] = self._now
+        else:
+            self._now = Moment(time=time, until=time, leader=leader, epoch=epoch, config=config)
+            self.moments.append(self._now)
+
+
+class GateHistory:
+    """How often each gate passed, and when it held the run up."""
+
+    def __init__(self) -> None:
+        self.stops: list[GateStop] = []
+        self._passes: dict[str, int] = {}
+        """Every gate, in the order of their first events → how often it passed."""
+        self._summaries: dict[str, str] = {}
+
+    def take(self, event: Event, body: EventBody | None) -> None:
+        match body:
+            case GatesPassed():
+                self._count_passes(body.passed)
+                self._summaries |= body.said
+            case PreflightPassed():
+                self._count_passes([PREFLIGHT])
+                self._summaries[PREFLIGHT] = body.summary
+            case GateBlocking():
+                self._passes.setdefault(body.gate, 0)
+                stop = GateStop(
+                    time=event.time,
+                    step=event.step,
+                    gate=body.gate,
+                    verdict=body.verdict,
+                    summary=body.summary,
+                    evidence=body.evidence or [],
+                )
+                self.stops.append(stop)
+
+    def _count_passes(self, gates: Iterable[str]) -> None:
+        for gate in gates:
+            self._passes[gate] = self._passes.get(gate, 0) + 1
+
+    def counts(self) -> list[GateCounts]:
+        stops = Counter(stop.gate for stop in self.stops)
+        return [
+            GateCounts(gate=gate, passed=passes, held_up=stops[gate], said=self._summaries.get(gate, ""))
+            for gate, passes in self._passes.items()
+        ]
+
+
+class _OpenTry(NamedTuple):
+    """A step that has begun, and has not ended yet."""
+
+    step: int
+    began: str
+
+
+class RunReader:
     """Reads the events of a run in order, and keeps what reports need. `plan`: what was known before the first event."""
 
     def __init__(self, plan: Plan | None = None) -> None:
-        self.titles: dict[int, str] = {}
         self.attempts: list[AttemptBuilder] = []
-        self.tries: dict[int, list[Try]] = {}
-        self.tasks: dict[int, int] = {}
-        self.current_try: tuple[int, str] | None = None  # (step, since when)
-        self.moments: list[Moment] = []
-        self.has_moments = False
-        leader = plan.leader if plan and plan.leader >= 0 else None
-        self._now = Moment("", "", leader, None, plan.base.version_hex if plan else None)
-        self._has_server_0 = plan is not None and 0 in plan.base.ids
+        self.leaders = LeaderHistory(plan)
+        self.gates = GateHistory()
         self.pauses: list[Pause] = []
-        self._pauses_at: list[float] = []
-        self.gates: dict[str, tuple[int, int]] = {}  # (passed, held up)
-        self.said: dict[str, str] = {}
-        self.stops: list[GateStop] = []
         self.happenings: list[Happening] = []
         self.backups: list[str] = []
+        # by the number of the step:
+        self.titles: dict[int, str] = {}
+        self.tries: dict[int, list[Try]] = {}
+        self.tasks: Counter[int] = Counter()
+
+        self._open_try: _OpenTry | None = None
+        self._pauses_at: list[float] = []
 
     def take(self, event: Event) -> None:
-        said = event.evidence
-        attempt = self._attempt(event)
-        attempt.last = max(attempt.last, event.time)
-        match event.kind:
-            case "run.begun":
-                attempt.who = text(said, "who")
-                self.titles = dict(enumerate(lines(said, "titles"), 1))
-                if not self.moments:
-                    self._moment(event, config=text(said, "base"))
-            case "run.resumed":
-                attempt.from_step = whole(said, "head") or 0
-            case "run.aborting":
-                attempt.who = text(said, "by")
-                attempt.from_step = whole(said, "head") or 0
-            case "run.stopped":
-                attempt.why = text(said, "why")
-            case "writes":
-                with contextlib.suppress(msgspec.ValidationError):
-                    attempt.writes = msgspec.convert(said, Account)
-            case "run.ended":
-                attempt.end = said
-            case "step.begun":
-                self._cut_off(attempt, event.time)
-                self.current_try = event.step, event.time
-                self.titles.setdefault(event.step, text(said, "title"))
-            case "step.done":
-                self._ended(event, attempt, Ending.DONE, text(said, "said"))
-            case "step.failed":
-                self._ended(event, attempt, Ending.FAILED, text(said, "why"))
-            case "gates" | "sample" | "gate" | "preflight" | "turned":
-                self._gate(event)
-            case "pause":
-                self._pause(event)
-            case "play":
-                self._play(event)
-        self._happened(event)
+        body = event.body
+        if self._begins_attempt(event):
+            self._begin_attempt(event)
+        self.attempts[-1].take(event.time, body)
+        self.leaders.take(event.time, body)
+        self.gates.take(event, body)
+        if what := _happening_text(body):
+            self.happenings.append(Happening(time=event.time, step=event.step, kind=event.kind, what=what))
 
-    def _attempt(self, event: Event) -> AttemptBuilder:
-        """The attempt that the event belongs to."""
-        kind = BEGINNINGS.get(event.kind, "")
-        now = self.attempts[-1] if self.attempts else None
-        # a resumed run has both events: first `run.resumed`, then `run.begun`
-        goes_on = event.kind == "run.begun" and now is not None and now.kind == "resumed" and not now.who
-        if now is None or (kind and not goes_on) or (not kind and now.end is not None):
-            self._cut_off(now, now.last if now else "")
-            now = AttemptBuilder(len(self.attempts) + 1, kind or "begun", event)
-            self.attempts.append(now)
-        return now
+        match body:
+            case RunBegun():
+                self.titles = dict(enumerate(body.titles, 1))
+            case StepBegun():
+                self._cut_off_try(event.time)
+                self._open_try = _OpenTry(event.step, event.time)
+                self.titles.setdefault(event.step, body.title)
+            case StepDone() | StepFailed():
+                self._end_try(event, body)
+            case WritesPaused():
+                self._add_pause(event.step, body)
+            case PlayTaskEnded() if not body.has_failed:
+                self.tasks[event.step] += 1
+            case BackupCompleted():
+                self.backups.append(body.name)
 
-    def _cut_off(self, attempt: AttemptBuilder | None, when: str, ending: Ending = Ending.CUT_OFF) -> None:
-        """End the current step, which has no event for its end."""
-        if self.current_try is None or attempt is None:
+    def close(self, *, running: bool) -> None:
+        """Call this after the last event. `running`: whether more events may follow in the journal."""
+        if not self.attempts:
             return
-        number, since = self.current_try
-        self.current_try = None
-        took = between(since, when)
-        self.tries.setdefault(number, []).append(
-            Try(attempt.number, number, since, when, ending, took, said=attempt.why)
-        )
+        last = self.attempts[-1]
+        last.is_running = running and last.end is None
+        self._cut_off_try(last.last_time, Ending.IN_HAND if running else Ending.CUT_OFF)
 
-    def _ended(self, event: Event, attempt: AttemptBuilder, ending: Ending, said: str) -> None:
-        number, since = self.current_try or (-1, "")
-        since = since if number == event.step else event.time
-        self.current_try = None
-        took = duration(event.evidence, "took_s")
-        took_s = between(since, event.time) if took is None else took
-        # a write always takes some time, so 0 means that the run had no canary
-        pause_s = duration(event.evidence, "longest_pause_s") or None
-        gate = text(event.evidence, "gate")
-        self.tries.setdefault(event.step, []).append(
-            Try(attempt.number, event.step, since, event.time, ending, took_s, said, gate, pause_s)
-        )
+    def _begins_attempt(self, event: Event) -> bool:
+        if not self.attempts:
+            return True
+        last = self.attempts[-1]
+        if event.kind not in ATTEMPT_KINDS:
+            return last.end is not None
+        # a resumed run has both events: first `RunResumed`, then `RunBegun`
+        continues_resume = event.kind == RunBegun.kind() and last.kind == RESUMED and not last.who
+        return not continues_resume
 
-    def _gate(self, event: Event) -> None:
-        said = event.evidence
-        passed = lines(said, "passed") if event.kind == "gates" else ["preflight"] if event.kind == "preflight" else []
-        for name in passed:
-            count, held = self.gates.get(name, (0, 0))
-            self.gates[name] = count + 1, held
-        report = said.get("said")
-        self.said |= report if isinstance(report, dict) else {}
-        if event.kind == "preflight":
-            self.said["preflight"] = text(said, "summary")
-        if event.kind == "gate":
-            name = text(said, "gate")
-            count, held = self.gates.get(name, (0, 0))
-            self.gates[name] = count, held + 1
-            verdict = text(said, "verdict")
-            summary = text(said, "summary")
-            evidence = lines(said, "evidence")
-            self.stops.append(GateStop(event.time, event.step, name, verdict, summary, evidence))
-        if event.kind == "turned":
-            leader = whole(said, "leader")
-            # stored runs may have 0 for an unknown leader
-            self._moment(event, leader=None if leader == 0 and not self._has_server_0 else leader)
-        elif "leader" in said:
-            self.has_moments = True
-            leader = whole(said, "leader")
-            leader = -1 if leader is None else leader
-            self._moment(event, leader=leader, epoch=whole(said, "epoch"), config=text(said, "config"))
-
-    def _moment(self, event: Event, *, leader: int | None = None, epoch: int | None = None, config: str = "") -> None:
-        """Record leader, epoch and config from this event on. `leader` −1 means none. What is not given stays the same."""
-        led = self._now.leader if leader is None else None if leader < 0 else leader
-        epoch = self._now.epoch if epoch is None else epoch
-        config = config or self._now.config or ""
-        before = self.moments[-1] if self.moments else None
-        if before is not None and before.epoch is None and (before.leader, before.config) == (led, config):
-            # the first survey adds the epoch to what the run began with
-            before = msgspec.structs.replace(before, epoch=epoch)
-        if before is not None and (before.leader, before.epoch, before.config) == (led, epoch, config):
-            self.moments[-1] = self._now = msgspec.structs.replace(before, until=event.time)
-        else:
-            self._now = Moment(event.time, event.time, led, epoch, config)
-            self.moments.append(self._now)
-
-    def _pause(self, event: Event) -> None:
-        began = text(event.evidence, "began")
-        lasted = duration(event.evidence, "lasted_s")
-        if lasted is None or not at(began):
-            return
-        found = Pause(began, lasted, event.step)
-        when = at(began)
-        for place in range(len(self.pauses) - 1, max(-1, len(self.pauses) - 50), -1):
-            if abs(self._pauses_at[place] - when) < SAME_S:
-                self.pauses[place] = max(found, self.pauses[place], key=lambda p: p.lasted_s)
-                return
-        self.pauses.append(found)
-        self._pauses_at.append(when)
-
-    def _play(self, event: Event) -> None:
-        if text(event.evidence, "outcome") in ("failed", "unreachable"):
-            return
-        self.tasks[event.step] = self.tasks.get(event.step, 0) + 1
-
-    def _happened(self, event: Event) -> None:
-        said = event.evidence
-        what = ""
-        match event.kind:
-            case "act":
-                what = text(said, "what")
-                config = text(said, "from_config")
-                if config and not self.has_moments:
-                    self._moment(event, config=config)
-            case "undo" | "mend" | "warning":
-                what = text(said, "what")
-            case "run.ended" if unchecked := lines(said, "unchecked"):
-                what = f"not checked: {'; '.join(unchecked)}"
-            case "answer":
-                what = " ".join(filter(None, (text(said, "answer"), text(said, "why"))))
-            case "hook":
-                what = f"hook {text(said, 'hook')} on {text(said, 'host')}"
-            case "backup":
-                what = f"backup {text(said, 'name')} is complete"
-                self.backups.append(text(said, "name"))
-            case "play":
-                if text(said, "outcome") in ("failed", "unreachable"):
-                    what = f"{text(said, 'host')}: {text(said, 'play')}, {text(said, 'task')}: {text(said, 'outcome')}"
-            case "turned":
-                what = f"server {text(said, 'leader')} leads now: the order of the remaining steps changed"
-            case "watching":
-                what = f"{text(said, 'systems')} must stay complete"
-            case "rebooted":
-                what = f"{text(said, 'host')} is back after its reboot"
-            case "run.stopped" | "ledger.missed":
-                what = text(said, "why")
-        if what:
-            self.happenings.append(Happening(event.time, event.step, event.kind, what))
-
-    def close(self, running: bool) -> None:
+    def _begin_attempt(self, event: Event) -> None:
         if self.attempts:
-            last = self.attempts[-1]
-            if running and last.end is None:
-                last.cut_off = "running"
-            self._cut_off(last, last.last, Ending.IN_HAND if running else Ending.CUT_OFF)
+            self._cut_off_try(self.attempts[-1].last_time)
+        kind = ATTEMPT_KINDS.get(event.kind, BEGUN)
+        self.attempts.append(AttemptBuilder(len(self.attempts) + 1, kind, event.time))
+
+    def _cut_off_try(self, ended: str, ending: Ending = Ending.CUT_OFF) -> None:
+        """End the current step, which has no event for its end."""
+        if self._open_try is None:
+            return
+        step, began = self._open_try
+        self._open_try = None
+        attempt = self.attempts[-1]
+        tried = Try(
+            attempt=attempt.number,
+            step=step,
+            began=began,
+            ended=ended,
+            ending=ending,
+            took_s=seconds_between(began, ended),
+            said=attempt.why_stopped,
+        )
+        self.tries.setdefault(step, []).append(tried)
+
+    def _end_try(self, event: Event, end: StepDone | StepFailed) -> None:
+        opened = self._open_try
+        self._open_try = None
+        began = opened.began if opened and opened.step == event.step else event.time
+        took_s = seconds_between(began, event.time)
+
+        new_try = partial(Try, attempt=self.attempts[-1].number, step=event.step, began=began, ended=event.time)
+        if isinstance(end, StepFailed):
+            tried = new_try(ending=Ending.FAILED, took_s=took_s, said=end.why, gate=end.gate)
+        else:
+            if end.took_s is not None:
+                took_s = end.took_s
+            # a write always takes some time, so 0 means that the run had no canary
+            pause_s = end.longest_pause_s or None
+            tried = new_try(ending=Ending.DONE, took_s=took_s, said=end.said, pause_s=pause_s)
+        self.tries.setdefault(event.step, []).append(tried)
+
+    def _add_pause(self, step: int, paused: WritesPaused) -> None:
+        began_at = timestamp_of(paused.began)
+        if paused.lasted_s is None or not began_at:
+            return
+        pause = Pause(paused.began, paused.lasted_s, step)
+
+        recent = range(len(self.pauses))[-RECENT_PAUSES:]
+        for place in reversed(recent):
+            if abs(self._pauses_at[place] - began_at) < SAME_S:
+                if pause.lasted_s >= self.pauses[place].lasted_s:
+                    self.pauses[place] = pause
+                return
+        self.pauses.append(pause)
+        self._pauses_at.append(began_at)
 
 
-def between(began: str, ended: str) -> float:
-    """Seconds between two times; 0 if the clock was set back."""
-    return round(max(0.0, at(ended) - at(began)), 3)
-
-
-def text(of: dict[str, Value], key: str) -> str:
-    value = of.get(key)
-    return "" if value is None else str(value)
-
-
-def duration(of: dict[str, Value], key: str) -> float | None:
-    """A number of seconds, or None if the value cannot be a duration."""
-    value = of.get(key)
-    return (
-        float(value)
-        if isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value < math.inf
-        else None
-    )
-
-
-def whole(of: dict[str, Value], key: str) -> int | None:
-    value = of.get(key)
-    return value if isinstance(value, int) and not isinstance(value, bool) else None
-
-
-def lines(of: dict[str, Value], key: str) -> list[str]:
-    value = of.get(key)
-    return [str(line) for line in value] if isinstance(value, list) else []
+def _happening_text(body: EventBody | None) -> str:  # noqa: C901 - a table with one case for each kind of event
+    """What the list of happenings says of an event; empty if it is not listed."""
+    text = ""
+    match body:
+        case Acting() | Undoing() | Fixing() | ClientWarning():
+            text = body.what
+        case RunStopped() | LedgerMissed():
+            text = body.why
+        case RunEnded() if body.unchecked:
+            text = "not checked: " + "; ".join(body.unchecked)
+        case Answered():
+            text = " ".join(filter(None, (body.answer, body.why)))
+        case HookDone():
+            text = f"hook {body.hook} on {body.host}"
+        case BackupCompleted():
+            text = f"backup {body.name} is complete"
+        case PlayTaskEnded() if body.has_failed:
+            text = f"{body.host}: {body.play}, {body.task}: {body.outcome}"
+        case StepsReordered():
+            leader = "" if body.leader is None else body.leader
+            text = f"server {leader} leads now: the order of the remaining steps changed"
+        case WatchingClients():
+            text = f"{body.systems} must stay complete"
+        case HostRebooted():
+            text = f"{body.host} is back after its reboot"
+    return text

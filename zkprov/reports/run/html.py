@@ -19,6 +19,8 @@ MOST_ROWS = 400
 """Rows of one table: the first and the last ones. The journal and `--output json` have all."""
 MOST_TEXT = 1000
 """Characters of one text, because a server may send anything."""
+KINDS_WITH_JOINERS = ("add", "replace", "renew", "set-role")
+KINDS_WITH_LEAVERS = ("remove", "replace", "set-role")
 
 
 def page(report: RunReport) -> str:
@@ -82,19 +84,20 @@ def date_and_time(time: str) -> str:
 
 def options(report: RunReport) -> list[tuple[str, str]]:
     """The options of the run in words. Options without a meaning for its kind are left out."""
-    given = report.options
-    kind = report.kind
-    comes = kind in ("add", "replace", "renew", "set-role")
-    goes = kind in ("remove", "replace", "set-role")
+    chosen = report.options
     shown = [
-        ("healthy checks before a change", f"{given.samples}, {short_duration(given.interval_s)} apart", True),
-        ("wait after a change", short_duration(given.settle_s), True),
-        ("time limit for a gate", short_duration(given.step_timeout_s), True),
-        ("newcomer period", short_duration(given.season_s), comes),
-        ("time for clients to disconnect", short_duration(given.drain_s), goes),
-        ("test time of the first server", short_duration(given.soak_s), kind in SWITCHING),
-        ("hand over leadership", "yes" if given.handover else "no", True),
-        ("backup first", "yes" if given.backup else "no", True),
-        ("write changed files", "yes", given.configure),
+        ("healthy checks before a change", f"{chosen.samples}, {short_duration(chosen.interval_s)} apart"),
+        ("wait after a change", short_duration(chosen.settle_s)),
+        ("time limit for a gate", short_duration(chosen.step_timeout_s)),
     ]
-    return [(name, value) for name, value, meant in shown if meant]
+    if report.kind in KINDS_WITH_JOINERS:
+        shown.append(("newcomer period", short_duration(chosen.season_s)))
+    if report.kind in KINDS_WITH_LEAVERS:
+        shown.append(("time for clients to disconnect", short_duration(chosen.drain_s)))
+    if report.kind in SWITCHING:
+        shown.append(("test time of the first server", short_duration(chosen.soak_s)))
+    shown.append(("hand over leadership", "yes" if chosen.handover else "no"))
+    shown.append(("backup first", "yes" if chosen.backup else "no"))
+    if chosen.configure:
+        shown.append(("write changed files", "yes"))
+    return shown

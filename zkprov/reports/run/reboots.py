@@ -5,31 +5,37 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 
+from zkprov.engine.journal.event_kinds import Acting, HostRebooted, StepDone
 from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.model.text.durations import short_duration
 from zkprov.reports.run.document import Reboot
 
+LONGEST_S = 1e6
+"""A longer reboot can only come from a damaged journal."""
+
 
 def reboots_of(events: Iterable[Event]) -> list[Reboot]:
     """The reboots in order. A host that is not back yet comes last."""
-    found: list[Reboot] = []
-    requested: dict[str, Event] = {}
+    reboots: list[Reboot] = []
+    requests: dict[str, Event] = {}
     for event in events:
-        said = event.evidence
-        if event.kind == "act" and "boot" in said:
-            requested[str(said.get("what", "")).partition(":")[0]] = event
-        elif event.kind == "rebooted":
-            host = str(said.get("host", ""))
-            took = said.get("took_s")
-            took_s = float(took) if isinstance(took, int | float) and 0 <= took < 1e6 else 0.0
-            request = requested.pop(host, None)
-            began = request.time if request else _earlier(event.time, took_s)
-            found.append(Reboot(host, event.step, began, event.time, took_s))
-        elif event.kind == "step.done":
-            # the attempt that requested the reboot was killed, and the next one found the host rebooted
-            hosts = [host for host, request in requested.items() if request.step == event.step]
-            found += [Reboot(host, event.step, requested.pop(host).time, event.time) for host in hosts]
-    return found + [Reboot(host, request.step, request.time) for host, request in requested.items()]
+        match event.body:
+            case Acting(what=what, boot=str()):
+                # the stored event names the host only in its text
+                requests[what.partition(":")[0]] = event
+            case HostRebooted() as rebooted:
+                took_s = rebooted.took_s if rebooted.took_s < LONGEST_S else 0.0
+                request = requests.pop(rebooted.host, None)
+                began = request.time if request else _earlier(event.time, took_s)
+                reboots.append(Reboot(rebooted.host, event.step, began=began, ended=event.time, took_s=took_s))
+            case StepDone():
+                # the attempt that requested the reboot was killed, and the next one found the host rebooted
+                hosts = [host for host, request in requests.items() if request.step == event.step]
+                for host in hosts:
+                    began = requests.pop(host).time
+                    reboots.append(Reboot(host, event.step, began=began, ended=event.time))
+    not_back = [Reboot(host, request.step, began=request.time) for host, request in requests.items()]
+    return reboots + not_back
 
 
 def _earlier(time: str, seconds: float) -> str:
@@ -41,6 +47,13 @@ def _earlier(time: str, seconds: float) -> str:
 
 def reboots_text(reboots: Sequence[Reboot]) -> str:
     """`zk1 in 42 s, zk2 in 38 s; zk3 is not back yet`."""
-    back = ", ".join(f"{r.host} in {short_duration(r.took_s)}" if r.took_s else r.host for r in reboots if r.ended)
-    absent = ", ".join(r.host for r in reboots if not r.ended)
-    return "; ".join(filter(None, (back, f"{absent} not back yet" if absent else "")))
+    back = ", ".join(_host_and_time(reboot) for reboot in reboots if reboot.ended)
+    absent = ", ".join(reboot.host for reboot in reboots if not reboot.ended)
+    parts = [back] if back else []
+    if absent:
+        parts.append(f"{absent} not back yet")
+    return "; ".join(parts)
+
+
+def _host_and_time(reboot: Reboot) -> str:
+    return f"{reboot.host} in {short_duration(reboot.took_s)}" if reboot.took_s else reboot.host

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterator
 from itertools import groupby
+from typing import TYPE_CHECKING
 
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.reports.markdown import fenced, inline
 from zkprov.reports.markdown import table as markdown_table
-from zkprov.reports.run.document import Ending, RunReport, StepRow, Tone, milliseconds
+from zkprov.reports.run.document import Attempt, Ending, RunReport, StepRow, Tone, milliseconds
 from zkprov.reports.run.html import date_and_time, first_and_last, took
 from zkprov.reports.run.reboots import reboots_text
-from zkprov.reports.run.timeline import ENDINGS, LANES, UNKNOWN, ending_text
+from zkprov.reports.run.timeline import LANES, UNKNOWN, ending_text
 from zkprov.reports.words import step_label
 from zkprov.reports.writes import account_text
+
+if TYPE_CHECKING:
+    from rich.console import Console
+
+LabelledText = tuple[str, str]
+"""A label, such as `next`, and its text."""
 
 STYLES = {Tone.GOOD: "green", Tone.WARNING: "yellow", Tone.BAD: "bold red", Tone.OPEN: "yellow"}
 MOST_STEPS = 100
@@ -21,73 +29,100 @@ MOST_STOPS = 8
 
 def show(report: RunReport) -> None:
     """Print the report."""
-    from zkprov.reports.text import GAP, console, labelled, paragraph, table
+    from zkprov.reports.text import console, labelled, paragraph
 
     out = console()
-    out.print(f"{report.ensemble}  run {report.run}  {report.kind} {_lists(report)}", style="bold")
+    out.print(f"{report.ensemble}  run {report.run}  {report.kind} {_members_text(report)}", style="bold")
     paragraph(out, report.verdict, "", "  ", STYLES[report.tone])
     out.print()
+    long_results = _show_steps(out, report) if report.steps else []
+    labelled(out, [*long_results, *extra_rows(report)])
+
+
+def _show_steps(out: Console, report: RunReport) -> list[LabelledText]:
+    """Print the table of steps. Returns the results that do not fit into it."""
+    from zkprov.reports.text import GAP, table
+
     steps = first_and_last(report.steps, MOST_STEPS)
-    head = ["#", "step", "took", "write pause", "result"]
-    rows = [[str(s.number), step_label(s.name, s.host), *_outcome(s)] for s in steps]
-    result_width = out.width - sum(max(map(len, column)) + GAP for column in zip(head[:-1], *rows, strict=True))
+    head = ["#", "step", "took", "write pause"]
+    rows = [[str(step.number), step_label(step.name, step.host), *_outcome(step)] for step in steps]
+    columns = zip(head, *rows, strict=True)
+    result_width = out.width - sum(max(map(len, column)) + GAP for column in columns)
+
     # a path that is too long for its column would be broken, and could not be copied
-    below = [s for s in steps if max(map(len, s.said.split()), default=0) > result_width]
-    results = ["see below" if s in below else s.said for s in steps]
-    if steps:
-        table(out, head, [[*row, said] for row, said in zip(rows, results, strict=True)], right=(0, 2, 3))
-        if len(steps) < len(report.steps):
-            out.print(f"{len(report.steps) - len(steps)} more steps are not shown")
-        out.print()
-    labelled(out, [*((f"step {s.number}", s.said) for s in below), *extra_rows(report)])
+    below = [step for step in steps if _longest_word(step.said) > result_width]
+    for row, step in zip(rows, steps, strict=True):
+        row.append("see below" if step in below else step.said)
+
+    table(out, [*head, "result"], rows, right=(0, 2, 3))
+    if len(steps) < len(report.steps):
+        out.print(f"{len(report.steps) - len(steps)} more steps are not shown")
+    out.print()
+    return [(f"step {step.number}", step.said) for step in below]
 
 
-def extra_rows(report: RunReport) -> Iterable[tuple[str, str]]:
-    """(label, text): what the reports say besides the steps."""
-    yield (
-        "time",
-        f"{date_and_time(report.began)} to {date_and_time(report.ended)} UTC; active for {took(report.took_s)}",
-    )
+def _longest_word(text: str) -> int:
+    return max(map(len, text.split()), default=0)
+
+
+def extra_rows(report: RunReport) -> Iterator[LabelledText]:
+    """What the reports say besides the steps."""
+    period = f"{date_and_time(report.began)} to {date_and_time(report.ended)} UTC"
+    yield "time", f"{period}; active for {took(report.took_s)}"
     yield "by", f"planned by {report.planned_by}; run by {', '.join(report.carried_out_by)}"
     if not report.steps:
         # nothing else says what such a run did
         yield from (("note", note) for note in report.notes)
-        yield from (("did", happening.what) for happening in report.happenings if happening.kind == "act")
+        yield from (("did", happening.what) for happening in report.happenings if happening.kind == Acting.kind())
     for name, values in _over_time(report).items():
         yield name, " → ".join(values)
-    yield (
-        "pause",
-        f"longest write pause {milliseconds(report.pause_s)}" if report.pause_s is not None else "not measured",
-    )
-    for attempt in report.attempts:
-        if attempt.writes is not None:
-            which = f"attempt {attempt.number}: " * (len(report.attempts) > 1)
-            yield "writes", f"{which}zkprov's own: {account_text(attempt.writes)}"
+    yield from _client_rows(report)
     if report.reboots:
         yield "reboots", reboots_text(report.reboots)
+    yield from _reason_rows(report)
+    if len(report.attempts) > 1:
+        yield from (("attempt", _attempt_text(attempt)) for attempt in report.attempts)
+    for stop in report.stops[-MOST_STOPS:]:
+        yield "waited", f"step {stop.step}, gate `{stop.gate}`: {stop.summary}"
+    if report.last is not None:
+        yield from _result_rows(report.last)
+    yield "journal", report.artifacts[0].where
+
+
+def _client_rows(report: RunReport) -> Iterator[LabelledText]:
+    """What the canary measured."""
+    if report.pause_s is None:
+        yield "pause", "not measured"
+    else:
+        yield "pause", f"longest write pause {milliseconds(report.pause_s)}"
+    for attempt in report.attempts:
+        if attempt.writes is not None:
+            which = f"attempt {attempt.number}: " if len(report.attempts) > 1 else ""
+            yield "writes", f"{which}zkprov's own: {account_text(attempt.writes)}"
+
+
+def _reason_rows(report: RunReport) -> Iterator[LabelledText]:
     for rule, reason in report.overrides.items():
         yield "ignored", f"rule {rule}: {reason or report.reason}"
     if report.reason and not report.overrides:
         yield "reason", report.reason
-    if len(report.attempts) > 1:
-        for a in report.attempts:
-            at_step = f" at step {a.from_step}" if a.from_step else ""
-            yield (
-                "attempt",
-                f"{a.number}: {a.kind}{at_step} by {a.who or '?'}, {took(a.took_s)}, {ENDINGS.get(a.ending, a.ending)}. {a.headline}",
-            )
-    for stop in report.stops[-MOST_STOPS:]:
-        yield "waited", f"step {stop.step}, gate `{stop.gate}`: {stop.summary}"
-    if report.last is not None and report.last.exit_code:
-        for line in report.last.evidence:
-            yield "evidence", line
-    if report.last is not None:
-        for name, line in (("undone", report.last.undone), ("now", report.last.stands)):
-            if line:
-                yield name, line
-        for line in report.last.next:
-            yield "next", line
-    yield "journal", report.artifacts[0].where
+
+
+def _attempt_text(attempt: Attempt) -> str:
+    at_step = f" at step {attempt.from_step}" if attempt.from_step else ""
+    who = attempt.who or "?"
+    outcome = f"{took(attempt.took_s)}, {ending_text(attempt.ending)}"
+    return f"{attempt.number}: {attempt.kind}{at_step} by {who}, {outcome}. {attempt.headline}"
+
+
+def _result_rows(last: Attempt) -> Iterator[LabelledText]:
+    if last.exit_code:
+        yield from (("evidence", line) for line in last.evidence)
+    if last.undone:
+        yield "undone", last.undone
+    if last.stands:
+        yield "now", last.stands
+    yield from (("next", line) for line in last.next)
 
 
 def markdown(report: RunReport) -> str:
@@ -114,16 +149,19 @@ def markdown(report: RunReport) -> str:
     return "\n\n".join(parts) + "\n"
 
 
-def _lists(report: RunReport) -> str:
+def _members_text(report: RunReport) -> str:
     changed = f" → {report.list_after}" if report.list_after != report.list_before else ""
     return f"{report.list_before}{changed}"
 
 
 def _outcome(step: StepRow) -> tuple[str, str]:
     """How long the step took and its longest write pause, or how it ended if it is not done."""
+    duration, pause = _figures(step)
     if step.ending is Ending.DONE:
-        return _figures(step)
-    return "FAILED" if step.ending is Ending.FAILED else ending_text(step.ending), _figures(step)[1]
+        return duration, pause
+    if step.ending is Ending.FAILED:
+        return "FAILED", pause
+    return ending_text(step.ending), pause
 
 
 def _figures(step: StepRow) -> tuple[str, str]:
@@ -131,14 +169,19 @@ def _figures(step: StepRow) -> tuple[str, str]:
     if not step.tries or step.ending is Ending.NOT_REACHED:
         return "", ""
     last = step.tries[-1]
-    return took(last.took_s), "" if last.pause_s is None else milliseconds(last.pause_s)
+    pause = "" if last.pause_s is None else milliseconds(last.pause_s)
+    return took(last.took_s), pause
 
 
 def _over_time(report: RunReport) -> dict[str, list[str]]:
     """The values of leader, epoch and config in order. Of many values, only the first and the last are there."""
-    found = {}
-    for name, value in LANES.items():
-        known = (text for moment in report.moments if (text := value(report, moment)) != UNKNOWN)
-        if values := [text for text, _ in groupby(known)]:
-            found[name] = values if len(values) <= 10 else [*values[:5], "…", *values[-4:]]
-    return found
+    values_of = {}
+    for name, value_at in LANES.items():
+        texts = [value_at(report, moment) for moment in report.moments]
+        known = [text for text in texts if text != UNKNOWN]
+        values = [text for text, _ in groupby(known)]
+        if len(values) > 10:
+            values = [*values[:5], "…", *values[-4:]]
+        if values:
+            values_of[name] = values
+    return values_of

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import bisect
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
@@ -34,14 +34,8 @@ class Axis:
     """A place on the axis is a number of seconds of active time. `spans`: when the run was active, in seconds since 1970."""
 
     def __init__(self, spans: Sequence[tuple[float, float]]) -> None:
-        merged: list[tuple[float, float]] = []
         active = max(sum(max(0.0, end - begin) for begin, end in spans), 0.1)
-        for begin, end in sorted(spans):
-            if merged and begin - merged[-1][1] <= active * BREAK:
-                merged[-1] = merged[-1][0], max(merged[-1][1], end)
-            else:
-                merged.append((begin, max(end, begin)))
-        self._spans = merged or [(0.0, 0.1)]
+        self._spans = _merge_spans(spans, longest_break_s=active * BREAK) or [(0.0, 0.1)]
         self._begins = [begin for begin, _ in self._spans]
         self._places: list[float] = []
         self.gaps: list[Gap] = []
@@ -53,7 +47,7 @@ class Axis:
                 self.gaps.append(Gap(place, place + width, short_duration(round(begin - before, 1))))
                 place += width
             self._places.append(place)
-            place = place + (end - begin)
+            place += end - begin
             before = end
         self.length = max(place, 0.1)
 
@@ -65,19 +59,35 @@ class Axis:
 
     def ticks(self, most: int = 9) -> list[Tick]:
         """Ticks at round times of day in UTC, at most about `most`."""
-        step = next((s for s in STEPS_S if self.length / s <= most), STEPS_S[-1])
-        found: list[Tick] = []
+        step = next((step for step in STEPS_S if self.length / step <= most), STEPS_S[-1])
+        least_distance = self.length / (2 * most)
+        ticks: list[Tick] = []
+        for tick in self._ticks_every(step):
+            if not ticks or tick.place - ticks[-1].place >= least_distance:
+                ticks.append(tick)
+        return ticks or [Tick(0.0, _of_day(self._spans[0][0], 1))]
+
+    def _ticks_every(self, step: float) -> Iterator[Tick]:
+        """A tick at each multiple of `step` at which the run was active."""
         for (begin, end), place in zip(self._spans, self._places, strict=True):
-            number = int(begin // step) + (begin % step > 0)
-            while number * step <= end:
-                found.append(Tick(place + number * step - begin, _of_day(number * step, step)))
+            number = int(begin // step)
+            if begin % step > 0:
                 number += 1
-        apart = self.length / (2 * most)
-        kept: list[Tick] = []
-        for tick in found:
-            if not kept or tick.place - kept[-1].place >= apart:
-                kept.append(tick)
-        return kept or [Tick(0.0, _of_day(self._spans[0][0], 1))]
+            while number * step <= end:
+                yield Tick(place + number * step - begin, _of_day(number * step, step))
+                number += 1
+
+
+def _merge_spans(spans: Sequence[tuple[float, float]], longest_break_s: float) -> list[tuple[float, float]]:
+    """The spans in order. Those with only a short break between them become one."""
+    merged: list[tuple[float, float]] = []
+    for begin, end in sorted(spans):
+        if merged and begin - merged[-1][1] <= longest_break_s:
+            last_begin, last_end = merged[-1]
+            merged[-1] = (last_begin, max(last_end, end))
+        else:
+            merged.append((begin, max(end, begin)))
+    return merged
 
 
 def _of_day(time: float, step: float) -> str:

@@ -1,4 +1,4 @@
-"""The timeline of a run: what stands where on its time axis, in percent of the axis. Pure; `timeline.html.j2` draws it.
+"""The timeline of a run: what is where on its time axis, in percent of the axis. Pure; `timeline.html.j2` draws it.
 
 The page's tables have every figure. The timeline leaves out what is too narrow to be seen.
 """
@@ -12,7 +12,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from zkprov.reports.run.document import Ending, Moment, Pause, RunReport, StepRow, Try, milliseconds
-from zkprov.reports.run.events import at
+from zkprov.reports.run.events import timestamp_of
 from zkprov.reports.run.reboots import reboots_text
 from zkprov.reports.run.time_axis import Axis
 from zkprov.reports.words import step_label
@@ -62,7 +62,7 @@ class Row(NamedTuple):
 
 
 class Lane(NamedTuple):
-    """A value over time: when it was seen, the room for its text, and when nobody looked.
+    """A value over time: when it was seen, the room for its text, and when there was no survey.
 
     `changes`: its values in order; empty if there is only one.
     """
@@ -104,9 +104,9 @@ class Timeline(NamedTuple):
 
 
 def timeline(report: RunReport) -> Timeline:
-    axis = Axis([(at(a.began), at(a.ended)) for a in report.attempts] or [(at(report.began), at(report.ended))])
+    periods = [(attempt.began, attempt.ended) for attempt in report.attempts] or [(report.began, report.ended)]
+    axis = Axis([(timestamp_of(began), timestamp_of(ended)) for began, ended in periods])
     ticks = axis.ticks(MOST_TICKS)
-    endings = {t.ending for s in report.steps for t in s.tries}
     return Timeline(
         ticks=[_part(axis, t.place, t.place, t.label) for t in ticks],
         gaps=[_part(axis, gap.begin, gap.end) for gap in axis.gaps],
@@ -114,12 +114,17 @@ def timeline(report: RunReport) -> Timeline:
         steps=_rows(report, axis),
         lanes=[_lane(name, partial(value, report), report, axis) for name, value in LANES.items()],
         pauses=_pauses(report, axis),
-        legend=" ".join(
-            [f"{pattern}: {ending_text(ending)}." for ending, pattern in PATTERNS.items() if ending in endings]
-            + ["Line within a bar: the host reboots."] * bool(report.reboots)
-        ),
+        legend=_legend(report),
         description=_description(report),
     )
+
+
+def _legend(report: RunReport) -> str:
+    endings = {tried.ending for step in report.steps for tried in step.tries}
+    sentences = [f"{pattern}: {ending_text(ending)}." for ending, pattern in PATTERNS.items() if ending in endings]
+    if report.reboots:
+        sentences.append("Line within a bar: the host reboots.")
+    return " ".join(sentences)
 
 
 def _part(axis: Axis, begin: float, end: float, text: str = "") -> Part:
@@ -129,7 +134,7 @@ def _part(axis: Axis, begin: float, end: float, text: str = "") -> Part:
 
 
 def _between(axis: Axis, began: str, ended: str) -> Part:
-    return _part(axis, axis.place(at(began)), axis.place(at(ended)))
+    return _part(axis, axis.place(timestamp_of(began)), axis.place(timestamp_of(ended)))
 
 
 def _gap_notes(axis: Axis) -> list[Part]:
@@ -149,13 +154,17 @@ def _gap_notes(axis: Axis) -> list[Part]:
 
 def _rows(report: RunReport, axis: Axis) -> list[Row]:
     """Steps share rows if there are too many, but those that failed or are unfinished have their own."""
-    steps = report.steps
-    share = -(-len(steps) // MOST_ROWS)
+    steps_per_row = math.ceil(len(report.steps) / MOST_ROWS)
     rows: list[Row] = []
-    for ending, alike in groupby(steps, key=lambda step: step.ending):
-        together = list(alike)
-        size = share if ending is Ending.DONE else len(together) if ending is Ending.NOT_REACHED and share > 1 else 1
-        rows += [_row(together[n : n + size], report, axis) for n in range(0, len(together), size)]
+    for ending, group in groupby(report.steps, key=lambda step: step.ending):
+        alike = list(group)
+        if ending is Ending.DONE:
+            size = steps_per_row
+        elif ending is Ending.NOT_REACHED and steps_per_row > 1:
+            size = len(alike)
+        else:
+            size = 1
+        rows += [_row(alike[first : first + size], report, axis) for first in range(0, len(alike), size)]
     return rows
 
 
@@ -181,35 +190,50 @@ LANES: dict[str, Callable[[RunReport, Moment], str]] = {
 }
 
 
+class _Sighting(NamedTuple):
+    """From where to where on the axis a value was seen."""
+
+    begin: float
+    until: float
+    text: str
+
+
 def _lane(name: str, value: Callable[[Moment], str], report: RunReport, axis: Axis) -> Lane:
-    seen = _seen(value, report, axis)
-    following = [*(begin for begin, _, _ in seen[1:]), axis.length]
-    rooms = [_part(axis, begin, end, text) for (begin, _, text), end in zip(seen, following, strict=False)]
-    return Lane(
-        name,
-        _changes([text for text, _ in groupby(map(value, report.moments))]),
-        [_part(axis, begin, until, text) for begin, until, text in seen],
-        [room for room in rooms if room.width >= NARROWEST_TEXT],
-        [_part(axis, until, end) for (_, until, _), end in zip(seen, following, strict=False) if end > until],
-    )
+    sightings = _sightings(value, report, axis)
+    # the room of a value ends where the next one begins
+    ends = [*(sighting.begin for sighting in sightings[1:]), axis.length]
+    seen = []
+    rooms = []
+    unseen = []
+    for sighting, end in zip(sightings, ends, strict=False):
+        seen.append(_part(axis, sighting.begin, sighting.until, sighting.text))
+        room = _part(axis, sighting.begin, end, sighting.text)
+        if room.width >= NARROWEST_TEXT:
+            rooms.append(room)
+        if end > sighting.until:
+            unseen.append(_part(axis, sighting.until, end))
+
+    values = [text for text, _ in groupby(map(value, report.moments))]
+    return Lane(name=name, changes=_changes(values), seen=seen, rooms=rooms, unseen=unseen)
 
 
-def _seen(value: Callable[[Moment], str], report: RunReport, axis: Axis) -> list[tuple[float, float, str]]:
-    """From where to where on the axis each value was seen."""
-    found: list[tuple[float, float, str]] = []
+def _sightings(value: Callable[[Moment], str], report: RunReport, axis: Axis) -> list[_Sighting]:
+    sightings: list[_Sighting] = []
     moments = report.moments
     thin = axis.length * THIN / 100
     for number, moment in enumerate(moments):
-        # an older journal does not tell when a value was last seen: it is valid until the next one
-        end = moments[number + 1].time if number + 1 < len(moments) else report.ended
-        begin = axis.place(at(moment.time))
-        until = axis.place(at(moment.until if report.moments_told else end))
+        # an older journal does not say when a value was last seen: it is valid until the next one
+        next_time = moments[number + 1].time if number + 1 < len(moments) else report.ended
+        begin = axis.place(timestamp_of(moment.time))
+        until = axis.place(timestamp_of(moment.until if report.moments_told else next_time))
         text = value(moment)
-        if found and (found[-1][2] == text or begin - found[-1][0] < thin):
-            found[-1] = found[-1][0], until, text
+
+        last = sightings[-1] if sightings else None
+        if last and (last.text == text or begin - last.begin < thin):
+            sightings[-1] = _Sighting(last.begin, until, text)
         else:
-            found.append((begin, until, text))
-    return found
+            sightings.append(_Sighting(begin, until, text))
+    return sightings
 
 
 def _changes(values: Sequence[str]) -> str:
@@ -221,21 +245,27 @@ def _changes(values: Sequence[str]) -> str:
 
 
 def _pauses(report: RunReport, axis: Axis) -> Pauses:
-    longest = sorted(report.pauses, key=lambda p: -p.lasted_s)[:MOST_PAUSES]
-    known = {p.step for p in report.pauses}
-    unplaced = [(t, t.pause_s) for s in report.steps for t in s.tries if t.pause_s is not None and t.step not in known]
-    highest_s = max((*(p.lasted_s for p in longest), *(pause_s for _, pause_s in unplaced)), default=0.0) or 0.001
-    placed = [_pause(p, axis) for p in longest]
+    longest = sorted(report.pauses, key=lambda pause: -pause.lasted_s)[:MOST_PAUSES]
+    placed = [(_pause(pause, axis), pause.lasted_s) for pause in longest]
+
+    steps_with_pauses = {pause.step for pause in report.pauses}
+    tries = [tried for step in report.steps for tried in step.tries if tried.step not in steps_with_pauses]
+    unplaced = [
+        (_between(axis, tried.began, tried.ended), tried.pause_s) for tried in tries if tried.pause_s is not None
+    ]
+
+    lengths_s = [pause_s for _, pause_s in (*placed, *unplaced)]
+    highest_s = max(lengths_s, default=0.0) or 0.001
     return Pauses(
-        [(part, _height(p.lasted_s, highest_s)) for part, p in zip(placed, longest, strict=True)],
-        [(_between(axis, t.began, t.ended), _height(pause_s, highest_s)) for t, pause_s in unplaced],
-        _levels(highest_s) if longest or unplaced else [],
-        placed[0] if placed else None,
+        placed=[(part, _height(pause_s, highest_s)) for part, pause_s in placed],
+        unplaced=[(part, _height(pause_s, highest_s)) for part, pause_s in unplaced],
+        levels=_levels(highest_s) if lengths_s else [],
+        longest=placed[0][0] if placed else None,
     )
 
 
 def _pause(pause: Pause, axis: Axis) -> Part:
-    began = at(pause.began)
+    began = timestamp_of(pause.began)
     return _part(axis, axis.place(began), axis.place(began + pause.lasted_s), milliseconds(pause.lasted_s))
 
 

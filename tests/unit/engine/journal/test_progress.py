@@ -10,7 +10,7 @@ from zkprov.engine.journal.event_kinds import RunBegun
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.journal.store import Journal, NotRecorded
-from zkprov.reports.run.events import Reader
+from zkprov.reports.run.events import RunReader
 
 
 class ManualClock:
@@ -77,7 +77,7 @@ def test_journal_keeps_each_phase_and_one_event_a_minute(tmp_path: Path) -> None
 
 def test_reports_do_not_list_progress() -> None:
     clock = ManualClock()
-    reader = Reader()
+    reader = RunReader()
     events = Events("4f1c00", clock.now, [reader.take])
     events.emit(RunBegun.from_evidence({"titles": ["add zk4"]}))
     report_for(ProgressMeter(events, clock, "zk4"), clock, "starting", 3)

@@ -19,7 +19,7 @@ from zkprov.plan.run_state import State
 from zkprov.reports.documents import as_json
 from zkprov.reports.run.build import run_report
 from zkprov.reports.run.document import Ending, RunReport, Tone
-from zkprov.reports.run.events import at
+from zkprov.reports.run.events import timestamp_of
 from zkprov.reports.run.text import markdown
 from zkprov.reports.run.time_axis import Axis
 from zkprov.reports.run.timeline import timeline
@@ -205,7 +205,12 @@ class TestAxis:
         assert 1 <= len(ticks) <= 25 and all(-1e-6 <= t.place <= axis.length * (1 + 1e-9) + 1e-6 for t in ticks)
 
     def test_ticks_are_times_of_day(self) -> None:
-        assert [t.label for t in Axis([(at("2026-11-28T22:00:00.400Z"), at("2026-11-28T22:00:04.000Z"))]).ticks()] == [
+        assert [
+            t.label
+            for t in Axis(
+                [(timestamp_of("2026-11-28T22:00:00.400Z"), timestamp_of("2026-11-28T22:00:04.000Z"))]
+            ).ticks()
+        ] == [
             *("22:00:00.5", "22:00:01.0", "22:00:01.5", "22:00:02.0", "22:00:02.5", "22:00:03.0", "22:00:03.5"),
             "22:00:04.0",
         ]

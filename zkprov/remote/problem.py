@@ -1,11 +1,17 @@
 """A problem on a host, and how programs report it to zkprov."""
 
+import errno
+
 from .files.safe_files import Refused
 from .secrets.disclosure import public_text
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Callable, Dict
+
+
+BECOME_ROOT = "let zkprov become root there: ansible_become: true"
+"""The remedy if permissions are missing."""
 
 
 class Problem(Exception):
@@ -36,15 +42,30 @@ def access_problem(error: OSError, place: str) -> Problem:
     if isinstance(error, Refused):
         return refusal(error)
     text = f"{error.filename or place}: {error.strerror or error}"
-    return Problem("unhealthy", text, "let zkprov become root there: ansible_become: true")
+    return Problem("unhealthy", text, BECOME_ROOT)
 
 
-def result_of(act: "Callable[[], Any]", disk_problem: "Callable[[OSError], Problem]") -> "Dict[str, Any]":
+def disk_problem(error: OSError, denied: str = BECOME_ROOT) -> Problem:
+    """The error as a `Problem` with its path. `denied`: the remedy if permissions are missing."""
+    if isinstance(error, Refused):
+        return refusal(error)
+    remedies = {
+        errno.EROFS: "mount it for writing",
+        errno.ENOSPC: "free disk space there",
+        errno.EDQUOT: "free disk space there",
+        errno.EACCES: denied,
+    }
+    text = "cannot write {}: {}".format(error.filename or "the disk", error.strerror or error)
+    remedy = remedies.get(error.errno or 0) or "correct the folder or its permissions, or zkprov_*_dir in the inventory"
+    return Problem("unhealthy", text, remedy)
+
+
+def result_of(act: "Callable[[], Any]", as_problem: "Callable[[OSError], Problem]") -> "Dict[str, Any]":
     """What a program prints: `{"ok": result}`, or `{"problem": kind, "text": …, "remedy": …}`."""
     try:
         try:
             return {"ok": act()}
         except OSError as error:
-            raise disk_problem(error) from None
+            raise as_problem(error) from None
     except Problem as problem:
         return {"problem": problem.kind, "text": problem.text, "remedy": problem.remedy}

@@ -7,13 +7,15 @@ from .safe_files import list_folder, open_file, status_of
 
 TAIL = 64 * 1024
 """Bytes at the end of a log that are read."""
-NO_ROOM = (b"No space left on device", b"Disk quota exceeded", b"File too large")
+DISK_FULL = (b"No space left on device", b"Disk quota exceeded", b"File too large")
 # The first line that a server logs. Lines before it are from an earlier server.
 BEGINS = b"environment:zookeeper.version="
 # Only failed writes of data and epochs matter. Libraries may also fail to write to a full /tmp.
-ITS_DATA = (b"server.persistence", b"SyncThread", b"AtomicFile")
-FILES = 4
+DATA_WRITERS = (b"server.persistence", b"SyncThread", b"AtomicFile")
+MOST_LOGS = 4
+MOST_ERRORS = 32
 OVER_S = 60.0
+"""A failure is over if the log continues for this long after it."""
 
 
 def room_at(path: "str") -> "tuple[int, int] | None":
@@ -21,61 +23,69 @@ def room_at(path: "str") -> "tuple[int, int] | None":
     at = os.path.abspath(path)
     while True:
         try:
-            found = os.statvfs(at.encode("utf-8", "surrogateescape"))
+            disk = os.statvfs(at.encode("utf-8", "surrogateescape"))
         except (OSError, ValueError):
             if at == os.path.dirname(at):
                 return None
             at = os.path.dirname(at)
             continue
-        return found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
+        return disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
 
 
 def unwritten(folder: "str", now: "float") -> "tuple[str, str, float] | None":
     """The last failed write of the server that started last: the line in its log, the log, and its age in seconds (-1: unknown)."""
     try:
         logs = [folder + "/" + name for name in list_folder(folder) if name.endswith((".log", ".out"))]
-        found = sorted(((status_of(path, follow=False).st_mtime, path) for path in logs), reverse=True)[:FILES]
+        dated = [(status_of(path, follow=False).st_mtime, path) for path in logs]
     except (OSError, ValueError):
         return None
-    for _, path in found:
+    for _, path in sorted(dated, reverse=True)[:MOST_LOGS]:
         try:
             with open_file(path) as file:
-                file.seek(0, 2)
+                file.seek(0, os.SEEK_END)
                 file.seek(max(0, file.tell() - TAIL))
-                said = failure(file.read(TAIL), now)
+                failed_write = failure(file.read(TAIL), now)
         except OSError:
             continue
-        if said is not None:
-            return said[0], path, said[1]
+        if failed_write is not None:
+            line, age_s = failed_write
+            return line, path, age_s
     return None
 
 
 def failure(text: "bytes", now: "float") -> "tuple[str, float] | None":
+    """The line about the last failed write in the end of a log, and its age in seconds. None if writes succeed again."""
     text = text[max(0, text.rfind(BEGINS)) :]
+    log_age_s = age_of_last_line(text, now)
     end = len(text)
-    last = age(text, now)
-    for _ in range(32):
-        at = max(text.rfind(words, 0, end) for words in NO_ROOM)
+    for _ in range(MOST_ERRORS):
+        at = max(text.rfind(words, 0, end) for words in DISK_FULL)
         if at < 0:
             return None
         around = text[max(0, at - 500) : at + 3000]
-        if any(words in around for words in ITS_DATA):
-            begin = text.rfind(b"\n", 0, at) + 1
-            stop = text.find(b"\n", at)
-            line = text[begin : stop if stop > 0 else len(text)][:200].decode("utf-8", "replace").strip()
-            ago = age(text[:at], now)
+        if any(words in around for words in DATA_WRITERS):
+            failure_age_s = age_of_last_line(text[:at], now)
             # if the log continues for longer, the server can write again; on a full disk, the log ends there
-            return None if ago - last > OVER_S else (line, ago)
+            if failure_age_s - log_age_s > OVER_S:
+                return None
+            return line_around(text, at), failure_age_s
         end = at
     return None
 
 
-def age(before: "bytes", now: "float") -> "float":
+def line_around(text: "bytes", at: "int") -> "str":
+    """The beginning of the line that has the position `at`."""
+    begin = text.rfind(b"\n", 0, at) + 1
+    line = text[begin:].partition(b"\n")[0]
+    return line[:200].decode("utf-8", "replace").strip()
+
+
+def age_of_last_line(before: "bytes", now: "float") -> "float":
     """Age in seconds of the last line that begins with a time, as log4j and logback write it by the host's clock; -1 if there is none."""
     for line in reversed(before[-4000:].split(b"\n")):
         try:
             day, clock = line[:19].decode("ascii").split(" ")
-            parts = [int(x) for x in day.split("-")] + [int(x) for x in clock.split(":")]
+            parts = [int(part) for part in day.split("-") + clock.split(":")]
             if len(parts) == 6:
                 year, month, date, hour, minute, second = parts
                 return max(0.0, now - time.mktime((year, month, date, hour, minute, second, 0, 0, -1)))

@@ -6,7 +6,7 @@
 import os
 import stat
 
-from .safe_files import OPEN_FOLDER, READ_FOLDER, Place, Refused, decoded, is_folder, is_there, where
+from .safe_files import OPEN_FOLDER, READ_FOLDER, Place, Refused, decoded, full_path_of, is_folder, is_there
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,26 +20,33 @@ if TYPE_CHECKING:
 MOST_DEPTH = 100
 NEW_FILE = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 REPLACED = "another user replaced it at the same time"
-TOP_FOLDERS = (
-    "bin",
-    "boot",
-    "dev",
-    "etc",
-    "lib",
-    "lib64",
-    "opt",
-    "proc",
-    "root",
-    "run",
-    "sbin",
-    "sys",
-    "tmp",
-    "usr",
-    "var",
-)
-SYSTEM_FOLDERS = {"/", *("/" + name for name in TOP_FOLDERS)} | {
-    *("/usr/" + name for name in ("bin", "lib", "local", "sbin", "share")),
-    *("/var/" + name for name in ("cache", "lib", "log", "opt", "tmp")),
+SYSTEM_FOLDERS = {
+    "/",
+    "/bin",
+    "/boot",
+    "/dev",
+    "/etc",
+    "/lib",
+    "/lib64",
+    "/opt",
+    "/proc",
+    "/root",
+    "/run",
+    "/sbin",
+    "/sys",
+    "/tmp",  # noqa: S108 - it is not used, but protected
+    "/usr",
+    "/usr/bin",
+    "/usr/lib",
+    "/usr/local",
+    "/usr/sbin",
+    "/usr/share",
+    "/var",
+    "/var/cache",
+    "/var/lib",
+    "/var/log",
+    "/var/opt",
+    "/var/tmp",  # noqa: S108 - it is not used, but protected
 }
 """Other programs need these folders, so they keep their place, owner and permissions."""
 
@@ -53,16 +60,17 @@ def create_file(path: "Path", owner: "Owner" = None, mode: int = 0o600) -> "Bina
 def _create(folder: int, name: bytes, owner: "Owner", mode: int) -> "BinaryIO":
     file = os.open(name, NEW_FILE, 0o600, dir_fd=folder)
     try:
-        _own(file, mode, owner)
+        _set_owner_and_mode(file, mode, owner)
         return os.fdopen(file, "wb")
     except BaseException:
         os.close(file)
         raise
 
 
-def _own(opened: int, mode: int, owner: "Owner") -> None:
+def _set_owner_and_mode(opened: int, mode: int, owner: "Owner") -> None:
     if owner is not None and os.geteuid() == 0:
-        os.fchown(opened, owner[0], owner[1])
+        uid, gid = owner
+        os.fchown(opened, uid, gid)
     os.fchmod(opened, mode)
 
 
@@ -114,8 +122,8 @@ def make_folder(path: "Path", mode: int = 0o700, owner: "Owner" = None) -> None:
         try:
             # another user may have put another folder of ours there, which must not get that owner
             if os.fstat(opened).st_uid != os.geteuid() or (owner is not None and os.listdir(opened)):
-                raise Refused(REPLACED, "find out who changes this folder", where(folder, name))
-            _own(opened, mode, owner)
+                raise Refused(REPLACED, "find out who changes this folder", full_path_of(folder, name))
+            _set_owner_and_mode(opened, mode, owner)
         finally:
             os.close(opened)
 
@@ -134,7 +142,7 @@ def own_folder(path: "Path", mode: int, owner: "Owner") -> None:
         try:
             # the path may be a link to one
             check_not_system(decoded(os.readlink(b"/proc/self/fd/%d" % opened)))
-            _own(opened, mode, owner)
+            _set_owner_and_mode(opened, mode, owner)
         finally:
             os.close(opened)
 
@@ -169,8 +177,8 @@ class PrivateFolder(object):
         make_folder(self.place)
         with Place(self.place, follow=False) as (folder, name):
             self.descriptor = os.open(name, OPEN_FOLDER, dir_fd=folder)
-        found = os.fstat(self.descriptor)
-        if found.st_uid != os.geteuid() or found.st_mode & 0o077:
+        status = os.fstat(self.descriptor)
+        if status.st_uid != os.geteuid() or status.st_mode & 0o077:
             raise Refused(REPLACED, "find out who changes the folder above it", self.place)
         self.path = "/proc/%d/fd/%d" % (os.getpid(), self.descriptor)
         return self
@@ -182,8 +190,8 @@ class PrivateFolder(object):
 
 def move(source: "Path", target: "Path") -> None:
     """Renames a file, a folder, or a link itself."""
-    with Place(source, follow=False) as (before, old), Place(target, follow=False) as (after, new):
-        os.rename(old, new, src_dir_fd=before, dst_dir_fd=after)
+    with Place(source, follow=False) as (old_folder, old), Place(target, follow=False) as (new_folder, new):
+        os.rename(old, new, src_dir_fd=old_folder, dst_dir_fd=new_folder)
 
 
 def replace_link(path: "Path", target: str) -> None:
@@ -230,7 +238,7 @@ def discard(path: "Path") -> None:
 
 def _remove(folder: int, name: bytes, depth: int) -> None:
     if depth > MOST_DEPTH:
-        raise Refused("too many nested folders", "remove it manually", where(folder, name))
+        raise Refused("too many nested folders", "remove it manually", full_path_of(folder, name))
     if not stat.S_ISDIR(os.stat(name, dir_fd=folder, follow_symlinks=False).st_mode):
         os.unlink(name, dir_fd=folder)
         return

@@ -12,10 +12,23 @@ if TYPE_CHECKING:
 
 MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
-# A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
 HEAD = 16
+"""Bytes of a log before its first record."""
+# A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
+CHECKSUM_AND_LENGTH = 12
 RECORD = struct.Struct(">qiqiqqi")
 SNAPSHOT_END = b"\0\0\0\1/"
+
+
+class DatedFile:
+    """A snapshot or a transaction log. `zxid`: the one in its name. `written`: in seconds since 1970."""
+
+    __slots__ = ("path", "written", "zxid")
+
+    def __init__(self, path: bytes, zxid: int, written: float) -> None:
+        self.path = path
+        self.zxid = zxid
+        self.written = written
 
 
 def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
@@ -26,33 +39,41 @@ def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
     if `read_log`; a log that is in use may be large. `snapshot_bytes`: see `newest_snapshot_bytes`.
     `started_empty`: an epoch is -1, which a server writes if it starts without data and may not vote.
     """
-    found = {}  # type: dict[str, Any]
-    for key, file in (("accepted", "acceptedEpoch"), ("current", "currentEpoch")):
-        text = epoch_in(data + "/" + file)
-        if text is not None and text.isdigit() and len(text) < 19:
-            found[key] = int(text)
-        elif text == b"-1":
-            found["started_empty"] = True
-        elif text is not None:
-            found.setdefault("damaged", []).append(file)
-    times = []  # type: list[float]
-    zxids = {b"snapshot.": [], b"log.": []}  # type: dict[bytes, list[tuple[int, bytes]]]
-    for folder, kind in ((data, b"snapshot."), (logs, b"log.")):
-        for name, zxid, written in named(folder, kind):
-            times.append(written)
-            zxids[kind].append((zxid, name))
+    history = read_epochs(data)
+    snapshots = list_data_files(data, b"snapshot.")
+    log_files = list_data_files(logs, b"log.")
+
+    times = [file.written for file in snapshots + log_files]
     if times:
-        found["oldest"], found["newest"] = min(times), max(times)
-    for kind, key in ((b"snapshot.", "snapshots"), (b"log.", "logs")):
-        found[key] = [zxid for zxid, _ in sorted(zxids[kind])[-MOST_FILES:]]
-    size = newest_snapshot_bytes([name for _, name in sorted(zxids[b"snapshot."])])
+        history["oldest"] = min(times)
+        history["newest"] = max(times)
+    history["snapshots"] = [file.zxid for file in snapshots[-MOST_FILES:]]
+    history["logs"] = [file.zxid for file in log_files[-MOST_FILES:]]
+
+    size = newest_snapshot_bytes([file.path for file in snapshots])
     if size is not None:
-        found["snapshot_bytes"] = size
-    if read_log and zxids[b"log."]:
-        last = last_zxid(max(zxids[b"log."])[1])
+        history["snapshot_bytes"] = size
+    if read_log and log_files:
+        last = last_zxid(log_files[-1].path)
         if last is not None:
-            found["last"] = last
-    return found
+            history["last"] = last
+    return history
+
+
+def read_epochs(folder: "str") -> "dict[str, Any]":
+    """`accepted`, `current`, `started_empty` and `damaged` of `history_at`."""
+    epochs = {}  # type: dict[str, Any]
+    for key, file in (("accepted", "acceptedEpoch"), ("current", "currentEpoch")):
+        text = epoch_in(folder + "/" + file)
+        if text is None:
+            continue
+        if text.isdigit() and len(text) < 19:
+            epochs[key] = int(text)
+        elif text == b"-1":
+            epochs["started_empty"] = True
+        else:
+            epochs.setdefault("damaged", []).append(file)
+    return epochs
 
 
 def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
@@ -80,19 +101,25 @@ def epoch_in(path: "str") -> "bytes | None":
         return None
 
 
-def named(folder: "str", kind: "bytes") -> "list[tuple[bytes, int, float]]":
-    """(path, zxid, time) of each file of that kind."""
-    found = []
+def list_data_files(folder: "str", prefix: "bytes") -> "list[DatedFile]":
+    """The files whose names are `prefix` and a zxid, the lowest zxid first."""
+    files = []
     try:
         for name in map(os.fsencode, list_folder(folder)):
             # in the name of a compressed snapshot, the method follows the zxid
-            zxid = name[len(kind) :].split(b".")[0]
-            if name.startswith(kind) and 0 < len(zxid) <= 16 and not zxid.strip(b"0123456789abcdefABCDEF"):
+            zxid = name[len(prefix) :].split(b".")[0]
+            is_zxid = 0 < len(zxid) <= 16 and not zxid.strip(b"0123456789abcdefABCDEF")
+            if name.startswith(prefix) and is_zxid:
                 path = folder.encode("utf-8", "surrogateescape") + b"/" + name
-                found.append((path, int(zxid, 16), status_of(path, follow=False).st_mtime))
+                files.append(DatedFile(path, int(zxid, 16), status_of(path, follow=False).st_mtime))
     except (OSError, ValueError):
         pass
-    return found
+    return sorted(files, key=lambda file: (file.zxid, file.path))
+
+
+# TRANSITION: use list_data_files
+def named(folder: "str", kind: "bytes") -> "list[tuple[bytes, int, float]]":
+    return [(file.path, file.zxid, file.written) for file in list_data_files(folder, kind)]
 
 
 def last_zxid(path: "bytes") -> "int | None":
@@ -112,11 +139,12 @@ def last_zxid(path: "bytes") -> "int | None":
                 # preallocated, and not written yet
                 if length <= 0:
                     return last
-                file.seek(at + 12 + length)
+                end = at + CHECKSUM_AND_LENGTH + length
+                file.seek(end)
                 if file.read(1) != b"B":
                     return last
                 last = zxid
-                at = at + 12 + length + 1
+                at = end + 1
     except (OSError, ValueError):
         pass
     return None

@@ -2,8 +2,8 @@
 
 Root reads and writes more than these users may, so a link of theirs would lead it to a file that they cannot reach themselves.
 
-- A link is followed if it and its folder belong to root, or to the user that runs this, or if nobody else can write in that folder.
-- A link that root made in another user's folder leads to a file that is read, if everybody may read that file.
+- A link is followed if it and its folder belong to root, or to the user that runs this, or if no other user can write in that folder.
+- A link that root made in another user's folder leads to a file that is read, if every user may read that file.
 - A link that another user made leads to a file that is read, if that user may read that file. Debian's `myid` is one after a `chown -R`.
 - Any other link raises `Refused`. Nothing is written through the last two kinds, and no folder is entered.
 - Each part of a path is opened from the folder before it, so a folder that is replaced meanwhile leads nowhere else.
@@ -47,12 +47,12 @@ class Place(object):
     """A context manager. Gives `(folder, name)` of a path: an open descriptor of its folder, and its name there.
 
     `follow`: follow a link at the end of the path, if root made it. Otherwise, `name` is the link itself.
-    `reads`: the path is only read, so the link may also lead to a file that its maker or everybody may read.
+    `reads`: the path is only read, so the link may also lead to a file that its maker or every user may read.
     """
 
     def __init__(self, path: "Path", follow: bool = True, reads: bool = False) -> None:
-        given = os.fspath(path)
-        self.path = given if isinstance(given, bytes) else given.encode("utf-8", "surrogateescape")
+        text = os.fspath(path)
+        self.path = text if isinstance(text, bytes) else text.encode("utf-8", "surrogateescape")
         self.follow = follow
         self.reads = reads
         self.folder = -1
@@ -74,14 +74,15 @@ class Place(object):
             error.filename = decoded(self.path)
 
     def resolve(self) -> bytes:
+        """Walks the path, so that `folder` becomes its last folder. Returns the name in that folder."""
         self.folder = os.open(b"/" if self.path.startswith(b"/") else b".", OPEN_FOLDER)
-        left = parts_of(self.path)
+        remaining = parts_of(self.path)
         links = 0
-        while left:
+        while remaining:
             if self.foreign:
                 self.foreign.check(os.fstat(self.folder), stat.S_IFDIR)
-            name = left.pop()
-            if not left:
+            name = remaining.pop()
+            if not remaining:
                 target = self.target_of(name, self.reads) if self.follow else None
                 if target is None:
                     self.check_file(os.stat(name, dir_fd=self.folder, follow_symlinks=False) if self.foreign else None)
@@ -99,7 +100,7 @@ class Place(object):
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
             if target.startswith(b"/"):
                 self.enter(b"/")
-            left += parts_of(target)
+            remaining += parts_of(target)
         self.check_file(os.fstat(self.folder))
         return b"."
 
@@ -109,15 +110,15 @@ class Place(object):
             return link_target(self.folder, name, reads)
         except Refused as refused:
             link = foreign_link(self.folder, name, refused) if reads else None
-            if link is None or (self.foreign and self.foreign.made.st_uid != link.made.st_uid):
+            if link is None or (self.foreign and self.foreign.status.st_uid != link.status.st_uid):
                 raise
             self.foreign = link
             return link.target
 
-    def check_file(self, found: "os.stat_result | None") -> None:
+    def check_file(self, status: "os.stat_result | None") -> None:
         """Raises `Refused` if another user's link leads to something that this user cannot read, or that is no file."""
-        if self.foreign and found:
-            self.foreign.check(found, stat.S_IFREG)
+        if self.foreign and status:
+            self.foreign.check(status, stat.S_IFREG)
 
     def enter(self, name: bytes) -> None:
         inner = os.open(name, OPEN_FOLDER, dir_fd=self.folder)
@@ -126,21 +127,21 @@ class Place(object):
 
 
 class ForeignLink(object):
-    """A link that another user made. `made`: its status. `refused`: the error if it leads to a folder."""
+    """A link that another user made. `status`: that of the link itself. `refused`: the error if it leads to a folder."""
 
-    def __init__(self, made: os.stat_result, target: bytes, refused: Refused) -> None:
-        self.made = made
+    def __init__(self, status: os.stat_result, target: bytes, refused: Refused) -> None:
+        self.status = status
         self.target = target
         self.refused = refused
         # not the group of the link, which may come from its folder
-        self.groups = user_groups(made.st_uid)
+        self.groups = user_groups(status.st_uid)
 
-    def check(self, found: os.stat_result, kind: int) -> None:
+    def check(self, status: os.stat_result, kind: int) -> None:
         """Raises `Refused` unless `found` is of this kind, and the user may enter it (a folder) or read it (a file)."""
-        wanted = 1 if kind == stat.S_IFDIR else 4
-        if stat.S_IFMT(found.st_mode) != kind:
+        wanted = os.X_OK if kind == stat.S_IFDIR else os.R_OK
+        if stat.S_IFMT(status.st_mode) != kind:
             raise self.refused
-        if not allows(found, self.made.st_uid, self.groups, wanted):
+        if not allows(status, self.status.st_uid, self.groups, wanted):
             why = "it is a link that root did not make, and its owner cannot read the target"
             remedy = "check where it leads; if that is right, replace the link by a copy of the target"
             raise Refused(why, remedy, self.refused.filename)
@@ -155,16 +156,16 @@ def decoded(path: bytes) -> str:
     return path.decode("utf-8", "surrogateescape")
 
 
-def is_trusted(found: os.stat_result) -> bool:
+def is_trusted(status: os.stat_result) -> bool:
     """Whether the owner is root, or the user that runs this."""
-    return found.st_uid in (0, os.geteuid())
+    return status.st_uid in (0, os.geteuid())
 
 
-def is_private(found: os.stat_result) -> bool:
+def is_private(status: os.stat_result) -> bool:
     """Whether only root, or the user that runs this, may write it."""
     # a user's group is often that user's alone
     others = 0o022 if os.geteuid() == 0 else 0o002
-    return is_trusted(found) and not found.st_mode & others
+    return is_trusted(status) and not status.st_mode & others
 
 
 def link_target(folder: int, name: bytes, reads: bool = False) -> "bytes | None":
@@ -176,17 +177,18 @@ def link_target(folder: int, name: bytes, reads: bool = False) -> "bytes | None"
     except FileNotFoundError:
         return None
     try:
-        found = os.fstat(link)
-        if not stat.S_ISLNK(found.st_mode):
+        status = os.fstat(link)
+        if not stat.S_ISLNK(status.st_mode):
             return None
-        above, target = os.fstat(folder), os.readlink(b"", dir_fd=link)
+        above = os.fstat(folder)
+        target = os.readlink(b"", dir_fd=link)
         # some kernels let any user make a hard link to root's link, which then has two names
-        from_root = is_trusted(found) and found.st_nlink == 1
+        from_root = is_trusted(status) and status.st_nlink == 1
         if is_private(above) or (from_root and (is_trusted(above) or (reads and is_public(target)))):
             return target
         why = "it is a link that root did not make, or that is in another user's folder"
         remedy = "name the target in the inventory, or replace the link by a copy of the target"
-        raise Refused(why, remedy, where(folder, name))
+        raise Refused(why, remedy, full_path_of(folder, name))
     finally:
         os.close(link)
 
@@ -195,25 +197,25 @@ def foreign_link(folder: int, name: bytes, refused: Refused) -> "ForeignLink | N
     """The link that `link_target` has refused, if another user made it."""
     link = os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)
     try:
-        found = os.fstat(link)
+        status = os.fstat(link)
         # with a second name, it may be a link of yet another user, who may read more
-        if not stat.S_ISLNK(found.st_mode) or is_trusted(found) or found.st_nlink > 1:
+        if not stat.S_ISLNK(status.st_mode) or is_trusted(status) or status.st_nlink > 1:
             return None
-        return ForeignLink(found, os.readlink(b"", dir_fd=link), refused)
+        return ForeignLink(status, os.readlink(b"", dir_fd=link), refused)
     finally:
         os.close(link)
 
 
 def is_public(target: bytes) -> bool:
-    """Whether everybody may read a link's target, and the link leads there from any folder."""
+    """Whether every user may read a link's target, and the link leads there from any folder."""
     if not target.startswith(b"/"):
         return False
     with Place(target) as (folder, name):
-        found = os.stat(name, dir_fd=folder, follow_symlinks=False)
-    return stat.S_ISREG(found.st_mode) and bool(found.st_mode & 0o004)
+        status = os.stat(name, dir_fd=folder, follow_symlinks=False)
+    return stat.S_ISREG(status.st_mode) and bool(status.st_mode & stat.S_IROTH)
 
 
-def where(folder: int, name: bytes) -> str:
+def full_path_of(folder: int, name: bytes) -> str:
     """The full path of `name`, for a message."""
     try:
         return decoded(os.readlink(b"/proc/self/fd/%d" % folder).rstrip(b"/") + b"/" + name)
@@ -254,9 +256,8 @@ def read_whole(file: "BinaryIO") -> bytes:
     content = file.read(LARGEST_FILE + 1)
     if len(content) > LARGEST_FILE:
         path = os.readlink("/proc/self/fd/%d" % file.fileno())
-        raise Refused(
-            "too large: more than %d MB" % (LARGEST_FILE // 1000000), "check that this is the right file", path
-        )
+        why = "too large: more than %d MB" % (LARGEST_FILE // 1000000)
+        raise Refused(why, "check that this is the right file", path)
     return content
 
 
@@ -266,24 +267,24 @@ def open_file(path: "Path") -> "BinaryIO":
     with place as (folder, name):
         file = os.open(name, OPEN_FILE, dir_fd=folder)
         try:
-            found = os.fstat(file)
-            place.check_file(found)
-            if not stat.S_ISREG(found.st_mode):
-                raise Refused("not a file", "", where(folder, name))
-            if found.st_nlink > 1 and is_foreign(found, os.fstat(folder)):
+            status = os.fstat(file)
+            place.check_file(status)
+            if not stat.S_ISREG(status.st_mode):
+                raise Refused("not a file", "", full_path_of(folder, name))
+            if status.st_nlink > 1 and is_foreign(status, os.fstat(folder)):
                 remedy = "if it is needed, replace it by a copy"
-                raise Refused("it is a hard link, possibly to another user's file", remedy, where(folder, name))
+                raise Refused("it is a hard link, possibly to another user's file", remedy, full_path_of(folder, name))
             return os.fdopen(file, "rb")
         except BaseException:
             os.close(file)
             raise
 
 
-def is_foreign(found: os.stat_result, folder: os.stat_result) -> bool:
+def is_foreign(status: os.stat_result, folder: os.stat_result) -> bool:
     """Whether another user may have linked this file into the folder, without being its owner."""
     if is_trusted(folder):
         return not is_private(folder)
-    return found.st_uid != folder.st_uid
+    return status.st_uid != folder.st_uid
 
 
 def may_read(path: "Path", owner: os.stat_result) -> bool:
@@ -292,21 +293,26 @@ def may_read(path: "Path", owner: os.stat_result) -> bool:
         return True
     groups = groups_of(owner)
     at = os.path.realpath(Place(path).path)
-    wanted = 4
+    wanted = os.R_OK
     while True:
-        found = status_of(at)
-        if not allows(found, owner.st_uid, groups, wanted):
+        status = status_of(at)
+        if not allows(status, owner.st_uid, groups, wanted):
             return False
         if at == b"/":
             return True
         at = os.path.dirname(at)
-        wanted = 1
+        wanted = os.X_OK
 
 
-def allows(found: os.stat_result, uid: int, groups: "List[int]", wanted: int) -> bool:
-    """Whether a user has a permission for a file or folder. `wanted`: 4 to read, 2 to write, 1 to enter."""
-    shift = 6 if found.st_uid == uid else 3 if found.st_gid in groups else 0
-    return bool(found.st_mode >> shift & wanted)
+def allows(status: os.stat_result, uid: int, groups: "List[int]", wanted: int) -> bool:
+    """Whether a user has a permission for a file or folder. `wanted`: `os.R_OK`, `os.W_OK`, or `os.X_OK` to enter."""
+    if status.st_uid == uid:
+        permissions = status.st_mode >> 6
+    elif status.st_gid in groups:
+        permissions = status.st_mode >> 3
+    else:
+        permissions = status.st_mode
+    return bool(permissions & wanted)
 
 
 def groups_of(owner: os.stat_result) -> "List[int]":

@@ -6,7 +6,11 @@ from .safe_files import open_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List
+    from typing import Any, Dict, List, Tuple
+
+
+BLANKS = " \t\f"
+ESCAPES = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
 
 def zoo_cfg_in_use(arguments: "Dict[str, Any]") -> str:
@@ -26,26 +30,33 @@ def settings_in(path: str) -> "Dict[str, str]":
 
 
 def properties(text: str) -> "Dict[str, str]":
-    found = {}  # type: Dict[str, str]
+    """The settings in the text of a Java properties file."""
+    settings = {}  # type: Dict[str, str]
     continued: "List[str]" = []
-    for written in text.replace("\r\n", "\n").replace("\r", "\n").split("\n"):
-        piece = written.lstrip(" \t\f")
+    for line in text.replace("\r\n", "\n").replace("\r", "\n").split("\n"):
+        piece = line.lstrip(BLANKS)
         if not continued and piece[:1] in ("", "#", "!"):
             continue
-        if (len(piece) - len(piece.rstrip("\\"))) % 2:
+        backslashes = len(piece) - len(piece.rstrip("\\"))
+        if backslashes % 2:
             if piece[:-1]:
                 continued.append(piece[:-1])
             continue
-        line = "".join(continued) + piece
-        end = 0
-        while end < len(line) and line[end] not in "=: \t\f":
-            end += 2 if line[end] == "\\" else 1
-        value = line[end:].lstrip(" \t\f")
-        if value[:1] in ("=", ":"):
-            value = value[1:].lstrip(" \t\f")
-        found[unescaped(line[:end])] = unescaped(value).strip()
+        key, value = split_setting("".join(continued) + piece)
+        settings[key] = value
         continued = []
-    return found
+    return settings
+
+
+def split_setting(line: str) -> "Tuple[str, str]":
+    """The key and the value. They are separated by `=`, `:` or blanks."""
+    end = 0
+    while end < len(line) and line[end] not in "=:" + BLANKS:
+        end += 2 if line[end] == "\\" else 1
+    value = line[end:].lstrip(BLANKS)
+    if value[:1] in ("=", ":"):
+        value = value[1:].lstrip(BLANKS)
+    return unescaped(line[:end]), unescaped(value).strip()
 
 
 def unescaped(text: str) -> str:
@@ -57,7 +68,7 @@ def unescaped(text: str) -> str:
         char = text[i]
         if char == "\\" and i + 1 < len(text):
             i += 1
-            char = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}.get(text[i], text[i])
+            char = ESCAPES.get(text[i], text[i])
             if text[i] == "u":
                 try:
                     char = chr(int(text[i + 1 : i + 5], 16))

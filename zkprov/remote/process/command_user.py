@@ -46,25 +46,27 @@ def as_right_user(words: "List[str]", server: ServerFiles) -> "List[str]":
         words = words[4:]
     if os.geteuid() != 0:
         return words
+
     programs = list(programs_of(words))
     scripts = [path for path in programs if starts_server(path, words)]
     files = programs + [file for script in scripts for file in files_of_script(script, server)]
     changeable = first_changeable(files, possible_users(server))
     if not scripts and not changeable:
         return words
+
     user = last_user(server)
-    runuser = program_on_host("runuser")
-    if user != "root" and runuser:
-        return [runuser, "-u", user, "--", *words]
     if user != "root":
-        raise Refused("it must run as %s, but there is no runuser" % user, "install util-linux", programs[-1])
+        runuser = program_on_host("runuser")
+        if not runuser:
+            raise Refused("it must run as %s, but there is no runuser" % user, "install util-linux", programs[-1])
+        return [runuser, "-u", user, "--", *words]
+
     if changeable:
         path, writer = changeable
-        remedy = "stop the server manually, give its data and logs to %s (chown -R), and start it as %s" % (
-            writer,
-            writer,
+        remedy = (
+            f"stop the server manually, give its data and logs to {writer} (chown -R), and start it as {writer}"
+            "; or let only root change that file"
         )
-        remedy += "; or let only root change that file"
         raise Refused("the server runs as root, but %s can change this file" % writer, remedy, path)
     return words
 
@@ -89,6 +91,7 @@ def without_roots_variables(environment: "Dict[str, str]") -> "Dict[str, str]":
 
 def programs_of(words: "List[str]", folder: str = "") -> "Iterator[str]":
     """The files that a command runs as its caller, as far as its words show them. `folder`: where it runs."""
+    # skips assignments of variables
     while words and "=" in words[0].partition("/")[0]:
         words = words[1:]
     if not words:
@@ -101,18 +104,27 @@ def programs_of(words: "List[str]", folder: str = "") -> "Iterator[str]":
     if name in INTERPRETERS:
         yield from programs_of_shell(rest, folder)
     elif name in LAUNCHERS and not (name == "sudo" and names_other_user(rest)):
-        launched = next((at for at, word in enumerate(rest) if program_on_host(word, folder)), len(rest))
-        yield from programs_of(rest[launched:], folder)
+        yield from programs_of(launched_command(rest, folder), folder)
+
+
+def launched_command(arguments: "List[str]", folder: str) -> "List[str]":
+    """The arguments of a launcher, from the first one that names a program."""
+    for at, word in enumerate(arguments):
+        if program_on_host(word, folder):
+            return arguments[at:]
+    return []
 
 
 def programs_of_shell(arguments: "List[str]", folder: str) -> "Iterator[str]":
     options = [word for word in arguments if word.startswith("-")]
-    first = next((word for word in arguments if word not in options), "")
-    if not any("c" in option for option in options if not option.startswith("--")):
-        if os.path.isfile(os.path.join(folder, first)):
-            yield os.path.abspath(os.path.join(folder, first))
+    operand = next((word for word in arguments if word not in options), "")
+    has_option_c = any("c" in option for option in options if not option.startswith("--"))
+    if not has_option_c:
+        script = os.path.join(folder, operand)
+        if os.path.isfile(script):
+            yield os.path.abspath(script)
         return
-    for words in simple_commands(first):
+    for words in simple_commands(operand):
         if words[:1] == ["cd"]:
             folder = os.path.join(folder, words[-1])
         yield from programs_of(words, folder)
@@ -124,17 +136,17 @@ def simple_commands(script: str) -> "List[List[str]]":
 
     lexer = shlex.shlex(script, posix=True, punctuation_chars=True)
     lexer.wordchars += ":,@+%$"
-    found = [[]]  # type: List[List[str]]
+    commands = [[]]  # type: List[List[str]]
     try:
         for word in lexer:
             if word in SEPARATORS:
-                found.append([])
+                commands.append([])
             else:
-                found[-1].append(word)
+                commands[-1].append(word)
     except ValueError:
         # a quote is not closed; the shell reports that
         pass
-    return found
+    return commands
 
 
 def names_other_user(options: "List[str]") -> bool:
@@ -151,9 +163,13 @@ def names_other_user(options: "List[str]") -> bool:
 
 def program_on_host(word: str, folder: str = "") -> str:
     """The full path of the executable file that a word names; empty if there is none."""
-    folders = [folder] if "/" in word else (os.environ.get("PATH", "") + ":" + SYSTEM_PATH).split(":")
-    paths = (os.path.abspath(os.path.join(one, word)) for one in folders)
-    return next((path for path in paths if os.path.isfile(path) and os.access(path, os.X_OK)), "")
+    search_path = os.environ.get("PATH", "") + ":" + SYSTEM_PATH
+    candidates = [folder] if "/" in word else search_path.split(":")
+    for candidate in candidates:
+        path = os.path.abspath(os.path.join(candidate, word))
+        if os.path.isfile(path) and os.access(path, os.X_OK):
+            return path
+    return ""
 
 
 def files_of_script(script: str, server: ServerFiles) -> "List[str]":
@@ -165,7 +181,7 @@ def files_of_script(script: str, server: ServerFiles) -> "List[str]":
     return [*files, server.zoo_cfg]
 
 
-def steps_to(path: str) -> "Iterator[os.stat_result]":
+def statuses_along(path: str) -> "Iterator[os.stat_result]":
     """Each folder and link on the way to a file, and the file itself, as far as they exist."""
     path = os.path.abspath(path)
     for _ in range(MOST_LINKS):
@@ -175,11 +191,11 @@ def steps_to(path: str) -> "Iterator[os.stat_result]":
             above = at
             at = os.path.join(at, part)
             try:
-                found = os.lstat(at)
+                status = os.lstat(at)
             except OSError:
                 return
-            yield found
-            if stat.S_ISLNK(found.st_mode):
+            yield status
+            if stat.S_ISLNK(status.st_mode):
                 path = os.path.normpath(os.path.join(above, os.readlink(at), *parts[number:]))
                 break
         else:
@@ -191,31 +207,38 @@ def first_changeable(files: "List[str]", users: "Set[int]") -> "Optional[Tuple[s
     for uid in sorted(users):
         groups = user_groups(uid)
         for path in files:
-            if any(may_change(found, uid, groups) for found in steps_to(path)):
+            if any(may_change(status, uid, groups) for status in statuses_along(path)):
                 return os.path.normpath(path), pwd.getpwuid(uid).pw_name
     return None
 
 
-def may_change(found: os.stat_result, uid: int, groups: "List[int]") -> bool:
-    if found.st_uid == uid:
+def may_change(status: os.stat_result, uid: int, groups: "List[int]") -> bool:
+    if status.st_uid == uid:
         return True
     # the mode of a link means nothing, and in a folder such as /tmp only the owner of a file can replace it
-    return not stat.S_ISLNK(found.st_mode) and not found.st_mode & stat.S_ISVTX and allows(found, uid, groups, 2)
+    if stat.S_ISLNK(status.st_mode) or status.st_mode & stat.S_ISVTX:
+        return False
+    return allows(status, uid, groups, os.W_OK)
 
 
 def possible_users(server: ServerFiles) -> "Set[int]":
     """The users besides root that may be the server's: the one in the inventory, and owners of its data folders."""
-    owners = {found.st_uid for folder in server.data_folders for found in steps_to(folder + "/version-2")}
+    owners = {status.st_uid for folder in server.data_folders for status in statuses_along(folder + "/version-2")}
     return {uid for uid in (uid_of(server.user), *owners) if uid and user_name(uid)}
 
 
 def last_user(server: ServerFiles) -> str:
     """The user that the server runs as, or ran as last: the owner of its newest data file. Otherwise, of its folder."""
-    written = [found for folder in server.data_folders for found in data_files(folder + "/version-2")]
-    if written:
-        return user_name(max(written, key=lambda found: found.st_mtime).st_uid) or "root"
+    files = [status for folder in server.data_folders for status in data_files(folder + "/version-2")]
+    if files:
+        newest = max(files, key=lambda status: status.st_mtime)
+        return user_name(newest.st_uid) or "root"
+
     owners = [status_of(folder).st_uid for folder in server.data_folders if is_folder(folder)]
-    return next((user_name(uid) for uid in (*owners, uid_of(server.user)) if uid and user_name(uid)), "root")
+    for uid in (*owners, uid_of(server.user)):
+        if uid and user_name(uid):
+            return user_name(uid)
+    return "root"
 
 
 def data_files(folder: str) -> "Iterator[os.stat_result]":

@@ -9,12 +9,17 @@ from .server_owner import become_writer
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict
+    from typing import Any, Dict, Optional
+
+
+def find_java(name: str) -> "Optional[str]":
+    """The path of the Java called `name`. The PATH of a session over SSH may lack the usual folders."""
+    return shutil.which(name, path=os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin")
 
 
 def java_of(name: str) -> "Dict[str, Any]":
     """`path` and `major` version of the Java called `name`; the path is empty if there is none."""
-    path = shutil.which(name, path=os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin")
+    path = find_java(name)
     if not path:
         return {"path": "", "major": 0, "said": ""}
     try:
@@ -26,23 +31,27 @@ def java_of(name: str) -> "Dict[str, Any]":
             check=False,
             preexec_fn=lambda: become_writer(path),
         )
-        said = done.stdout.decode(errors="replace")
+        output = done.stdout.decode(errors="replace")
     except (OSError, subprocess.TimeoutExpired) as error:
-        said = str(error)
-    found = re.search(r'version "(?:1\.)?(\d+)', said)
-    return {"path": path, "major": int(found.group(1)) if found else 0, "said": said.strip().splitlines()[:1]}
+        output = str(error)
+    match = re.search(r'version "(?:1\.)?(\d+)', output)
+    major = int(match.group(1)) if match else 0
+    return {"path": path, "major": major, "said": output.strip().splitlines()[:1]}
 
 
 def memory_kb() -> int:
     """The memory of this host; 0 if unknown."""
     try:
         with open("/proc/meminfo") as file:
-            found = re.search(r"MemTotal:\s+(\d+)", file.read())
+            match = re.search(r"MemTotal:\s+(\d+)", file.read())
     except OSError:
         return 0
-    return int(found.group(1)) if found else 0
+    return int(match.group(1)) if match else 0
 
 
 def heap_of(memory_kb: int) -> str:
     """A third of the memory in steps of 64 MB, at most 4 GB, so that a few pages less after a reboot change nothing."""
-    return f"{max(64, min(4096, memory_kb // 1024 // 3 // 64 * 64))}m"
+    third_mb = memory_kb // 1024 // 3
+    rounded_mb = third_mb // 64 * 64
+    heap_mb = max(64, min(4096, rounded_mb))
+    return f"{heap_mb}m"

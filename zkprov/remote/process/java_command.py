@@ -2,26 +2,30 @@
 
 import os
 import shlex
-from typing import List, Optional, Tuple
+from typing import List, NamedTuple, Optional
 
 from ..files.safe_files import open_file
-from .server_owner import belongs_to, server_users
-from .server_processes import is_zoo_cfg, server_commands
+from .server_owner import server_users
+from .server_processes import servers_on
 
 OURS = "Written by zkprov"
 """Marks a unit that zkprov wrote."""
 
 
-def command_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[Tuple[int, List[str]]]:
-    """The start of the server in ticks since the boot, and Java's arguments; None if no server is seen on this zoo.cfg."""
+class JavaCommand(NamedTuple):
+    """`started`: in clock ticks since the boot. `arguments`: those of Java, before the main class."""
+
+    started: int
+    arguments: List[str]
+
+
+def command_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[JavaCommand]:
+    """None if no server is seen on this zoo.cfg."""
     users = server_users(zoo_cfg, user, folders)
-    for pid, started, words, argument in server_commands():
-        try:
-            if is_zoo_cfg(pid, argument, zoo_cfg) and belongs_to(pid, users):
-                return started, [os.fsdecode(word) for word in words[1:]]
-        except OSError:
-            continue
-    return None
+    server = next(servers_on(zoo_cfg, users), None)
+    if server is None:
+        return None
+    return JavaCommand(server.started, [os.fsdecode(word) for word in server.words[1:]])
 
 
 def expanded(word: str) -> List[str]:

@@ -21,19 +21,21 @@ def server_users(zoo_cfg: str, user: str = "", folders: "Sequence[str]" = ()) ->
 
     `user`, `folders`: the server's user and data folders in the inventory, if known.
     """
-    found = set()  # type: Set[int]
+    uids = set()  # type: Set[int]
     try:
-        found.add(pwd.getpwnam(user).pw_uid)
+        uids.add(pwd.getpwnam(user).pw_uid)
     except KeyError:
         pass
     for folder in [*folders, *data_folders(zoo_cfg)]:
         # the folder may belong to another user, but the server itself makes version-2
         for path in (folder, os.path.join(folder, "version-2")):
             try:
-                found.add(status_of(path).st_uid)
+                uids.add(status_of(path).st_uid)
             except (OSError, ValueError):
                 pass
-    return found | {0, os.geteuid()} if found else None
+    if not uids:
+        return None
+    return uids | {0, os.geteuid()}
 
 
 def data_folders(zoo_cfg: str) -> "List[str]":
@@ -82,7 +84,9 @@ def may_write(pid: int, folder: "str | bytes") -> "bool | None":
             code = 0 if os.access(folder, os.W_OK | os.X_OK) else 1
         finally:
             os._exit(code)
-    return {0: True, 256: False}.get(os.waitpid(child, 0)[1])
+    _, wait_status = os.waitpid(child, 0)
+    # the exit code is in the second byte
+    return {0: True, 1 << 8: False}.get(wait_status)
 
 
 def writer_of(program: str) -> "Tuple[int, int] | None":
@@ -94,10 +98,10 @@ def writer_of(program: str) -> "Tuple[int, int] | None":
         for number, part in enumerate(parts, 1):
             above = at
             at = os.path.join(at, part)
-            found = os.lstat(at)
-            if not is_trusted(found):
-                return found.st_uid, found.st_gid
-            if stat.S_ISLNK(found.st_mode):
+            status = os.lstat(at)
+            if not is_trusted(status):
+                return status.st_uid, status.st_gid
+            if stat.S_ISLNK(status.st_mode):
                 path = os.path.normpath(os.path.join(above, os.readlink(at), *parts[number:]))
                 break
         else:
@@ -109,6 +113,11 @@ def become_writer(program: str) -> None:
     """Called by a new process before it runs `program`. If another user could have written that program, root takes that user's rights."""
     user = writer_of(program) if os.geteuid() == 0 else None
     if user is not None:
-        os.setgroups([])
-        os.setgid(user[1])
-        os.setuid(user[0])
+        become_user(*user)
+
+
+def become_user(uid: int, gid: int) -> None:
+    """Gives up the rights of root for those of this user, without further groups."""
+    os.setgroups([])
+    os.setgid(gid)
+    os.setuid(uid)

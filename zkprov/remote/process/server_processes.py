@@ -7,31 +7,82 @@ import os
 
 from ..files.start_paths import start_folder
 from ..secrets.disclosure import names_password, public_flag
+from .server_owner import belongs_to
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List, Tuple
+    from typing import Iterator, List, Set, Tuple
 
 
 MAIN_CLASS = b"org.apache.zookeeper.server.quorum.QuorumPeerMain"
+ENDED_STATES = (b"Z", b"X")
+"""States of a process that has ended, but is still listed in /proc."""
 
 
+class ServerCommand:
+    """A running process with the command line of a server.
+
+    `started`: in clock ticks since the boot. `words`: the command line before the main class.
+    `argument`: the path of zoo.cfg, as it was typed.
+    """
+
+    __slots__ = ("argument", "pid", "started", "words")
+
+    def __init__(self, pid: int, started: int, words: "List[bytes]", argument: bytes) -> None:
+        self.pid = pid
+        self.started = started
+        self.words = words
+        self.argument = argument
+
+    def runs_on(self, zoo_cfg: str) -> bool:
+        return is_zoo_cfg(self.pid, self.argument, zoo_cfg)
+
+
+def list_server_commands() -> "List[ServerCommand]":
+    commands = []
+    for pid in list_pids():
+        try:
+            command = read_server_command(pid)
+        except OSError:
+            # it has ended
+            continue
+        if command is not None:
+            commands.append(command)
+    return commands
+
+
+def list_pids() -> "List[int]":
+    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
+
+
+def read_server_command(pid: int) -> "ServerCommand | None":
+    """None if the process is not a running server. Raises OSError if there is no such process."""
+    with open("/proc/%d/cmdline" % pid, "rb") as file:
+        words = file.read(1_000_000).split(b"\0")
+    if MAIN_CLASS not in words[:-1]:
+        return None
+    state, started = process_state(pid)
+    if state in ENDED_STATES:
+        return None
+    at = words.index(MAIN_CLASS)
+    return ServerCommand(pid=pid, started=started, words=words[:at], argument=words[at + 1])
+
+
+def servers_on(zoo_cfg: str, users: "Set[int] | None") -> "Iterator[ServerCommand]":
+    """The servers that run on this zoo.cfg, and belong to one of `users` (see `server_users`)."""
+    for command in list_server_commands():
+        try:
+            is_server = command.runs_on(zoo_cfg) and belongs_to(command.pid, users)
+        except OSError:
+            # it has ended
+            continue
+        if is_server:
+            yield command
+
+
+# TRANSITION: use list_server_commands
 def server_commands() -> "List[Tuple[int, int, List[bytes], bytes]]":
-    """Each running process with a server's command line: pid, start, the words before the main class, and zoo.cfg as it was typed."""
-    found = []
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            try:
-                with open("/proc/%s/cmdline" % name, "rb") as file:
-                    words = file.read(1_000_000).split(b"\0")
-                if MAIN_CLASS in words[:-1]:
-                    at = words.index(MAIN_CLASS)
-                    state, started = process_state(int(name))
-                    if state not in (b"Z", b"X"):
-                        found.append((int(name), started, words[:at], words[at + 1]))
-            except OSError:
-                continue
-    return found
+    return [(command.pid, command.started, command.words, command.argument) for command in list_server_commands()]
 
 
 def process_state(pid: int) -> "Tuple[bytes, int]":
@@ -69,7 +120,8 @@ def runs_on_moved_file(pid: int, argument: bytes, zoo_cfg: str) -> bool:
     if not argument.endswith(b".config/zoo.cfg"):
         return False
     try:
-        return os.readlink(start_folder(unit_of(pid)[: -len(".service")]) + "/zoo.cfg") == zoo_cfg
+        unit = unit_of(pid)[: -len(".service")]
+        return os.readlink(start_folder(unit) + "/zoo.cfg") == zoo_cfg
     except OSError:
         return False
 
@@ -99,6 +151,8 @@ def flags(words: "list[bytes]") -> "list[str]":
 
     Flags with a password are left out, and only harmless values leave the host.
     """
-    heard = [word for word in words if word.startswith((b"-Dzookeeper.", b"-Djava.security.auth.login.config=", b"@"))]
-    texts = [word.decode("utf-8", "replace") for word in heard]
+    relevant = [
+        word for word in words if word.startswith((b"-Dzookeeper.", b"-Djava.security.auth.login.config=", b"@"))
+    ]
+    texts = [word.decode("utf-8", "replace") for word in relevant]
     return [public_flag(text) for text in texts if text.startswith("@") or not names_password(text.partition("=")[0])]

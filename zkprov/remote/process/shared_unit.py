@@ -3,7 +3,7 @@
 import os
 
 from ..files.start_paths import drop_in_path
-from .server_processes import unit_of
+from .server_processes import ENDED_STATES, list_pids, unit_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ def why_shared(unit: str, server: int) -> str:
 
     `unit`: with or without `.service`. `server`: its pid; 0 if it is down.
     """
-    return sentence_about_unit(unit, server, None)
+    return describe_other_programs(unit, server, counted=None)
 
 
 def why_not_stopped(unit: str, server: int) -> str:
@@ -38,10 +38,10 @@ def why_not_stopped(unit: str, server: int) -> str:
 
     Another Java does count: it may be a Kafka broker.
     """
-    return sentence_about_unit(unit, server, SUPERVISORS | {"java"})
+    return describe_other_programs(unit, server, counted=SUPERVISORS | {"java"})
 
 
-def sentence_about_unit(unit: str, server: int, counted: "Optional[FrozenSet[str]]") -> str:
+def describe_other_programs(unit: str, server: int, counted: "Optional[FrozenSet[str]]") -> str:
     """`counted`: the names of the programs that count; None for all."""
     name = unit if unit.endswith(".service") else unit + ".service"
     stem = name[: -len(".service")]
@@ -63,7 +63,7 @@ def other_programs(processes: "Processes", server: int) -> "List[str]":
     if server not in processes:
         return []
     scripts = ancestors_among(processes, server)
-    names_of_scripts = SHELL_NAMES | {processes[pid][0] for pid in scripts} - {"java"}
+    names_of_scripts = SHELL_NAMES | ({processes[pid][0] for pid in scripts} - {"java"})
     # a subshell has the name of its script
     shells = {pid for pid, (name, _) in processes.items() if name in names_of_scripts - SUPERVISORS}
     others = set()
@@ -75,17 +75,17 @@ def other_programs(processes: "Processes", server: int) -> "List[str]":
 
 
 def ancestors_among(processes: "Processes", pid: int) -> "Set[int]":
-    found = set()  # type: Set[int]
+    ancestors = set()  # type: Set[int]
     parent = processes[pid][1]
-    while parent in processes and parent not in found:
-        found.add(parent)
+    while parent in processes and parent not in ancestors:
+        ancestors.add(parent)
         parent = processes[parent][1]
-    return found
+    return ancestors
 
 
 def processes_of_unit(name: str) -> "Processes":
-    found = {}
-    for pid in (int(entry) for entry in os.listdir("/proc") if entry.isdigit()):
+    processes = {}
+    for pid in list_pids():
         if unit_of(pid) != name:
             continue
         try:
@@ -95,6 +95,7 @@ def processes_of_unit(name: str) -> "Processes":
             # it has ended
             continue
         state, parent = after.split()[:2]
-        if state not in (b"Z", b"X"):
-            found[pid] = (before.partition(b"(")[2].decode("utf-8", "replace"), int(parent))
-    return found
+        if state not in ENDED_STATES:
+            program = before.partition(b"(")[2].decode("utf-8", "replace")
+            processes[pid] = (program, int(parent))
+    return processes

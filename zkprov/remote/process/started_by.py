@@ -28,37 +28,48 @@ def unit_of_server(pid: int) -> "Dict[str, Any]":
     `shared`: what else it runs, if it is there for this server
     """
     name = unit_of(pid)
-    found = {"name": name, "own": False, "shared": ""}  # type: Dict[str, Any]
+    unit = {"name": name, "own": False, "shared": ""}  # type: Dict[str, Any]
     if not name or not os.path.isdir("/run/systemd/system"):
-        return found
-    words = ["systemctl", "show", "--no-pager", "--property=MainPID", "--property=LoadState", "--", name]
+        return unit
+
+    properties = read_main_process(name)
+    main_pid = int(properties.get("MainPID") or 0)
+    # a server that was started manually is often in the group of sshd or Puppet, whose main process is another one
+    if properties.get("LoadState") != "loaded" or main_pid not in [0, *lineage_of(pid)]:
+        return unit
+
+    shared = why_shared(name, pid)
+    unit["own"] = not shared
+    template = name[: -len(".service")].partition("@")[0]
+    if main_pid and template not in GENERAL_UNITS:
+        unit["shared"] = shared
+    return unit
+
+
+def read_main_process(service: str) -> "Dict[str, str]":
+    """`MainPID` and `LoadState` of a service; empty if systemd does not answer."""
+    words = ["systemctl", "show", "--no-pager", "--property=MainPID", "--property=LoadState", "--", service]
     try:
         done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=8, check=False)
     except (OSError, subprocess.TimeoutExpired):
-        return found
-    shown = dict(line.split("=", 1) for line in done.stdout.decode("utf-8", "replace").splitlines() if "=" in line)
-    main_pid = int(shown.get("MainPID", "0") or 0)
-    # a server that was started manually is often in the group of sshd or Puppet, whose main process is another one
-    if shown.get("LoadState") != "loaded" or main_pid not in [0, *lineage_of(pid)]:
-        return found
-    shared = why_shared(name, pid)
-    found["own"] = not shared
-    if main_pid and name[: -len(".service")].partition("@")[0] not in GENERAL_UNITS:
-        found["shared"] = shared
-    return found
+        return {}
+    lines = done.stdout.decode("utf-8", "replace").splitlines()
+    return dict(line.split("=", 1) for line in lines if "=" in line)
 
 
 def lineage_of(pid: int) -> "List[int]":
     """The process, and those above it."""
-    found = []  # type: List[int]
-    while pid > 0 and pid not in found:
-        found.append(pid)
+    lineage = []  # type: List[int]
+    while pid > 0 and pid not in lineage:
+        lineage.append(pid)
         try:
             with open("/proc/%d/stat" % pid, "rb") as file:
-                pid = int(file.read().rpartition(b")")[2].split()[1])
+                after_name = file.read().rpartition(b")")[2]
         except OSError:
             break
-    return found
+        _state, parent = after_name.split()[:2]
+        pid = int(parent)
+    return lineage
 
 
 def script_beside(classpath: "List[str]") -> str:
@@ -81,13 +92,15 @@ def callers_variables(variables: "Dict[str, str]", sourced: str) -> "Dict[str, s
 
     `sourced`: the text of `SOURCED_FILES`. A variable that they set is left to them, so that an edit there counts.
     """
-    found = {name: value for name, value in variables.items() if SCRIPT_VARIABLES.fullmatch(name)}
+    relevant = {name: value for name, value in variables.items() if SCRIPT_VARIABLES.fullmatch(name)}
     # the script puts the heap before SERVER_JVMFLAGS, and those before JVMFLAGS
-    server_flags = found.get("SERVER_JVMFLAGS", "")
-    if found.get("JVMFLAGS", "").startswith(server_flags):
-        found["JVMFLAGS"] = found.get("JVMFLAGS", "")[len(server_flags) :]
-    found["SERVER_JVMFLAGS"] = re.sub(r"\A-Xmx\d+m ", "", server_flags)
-    return {name: value.strip() for name, value in found.items() if value.strip() and not sets_variable(sourced, name)}
+    server_flags = relevant.get("SERVER_JVMFLAGS", "")
+    if relevant.get("JVMFLAGS", "").startswith(server_flags):
+        relevant["JVMFLAGS"] = relevant.get("JVMFLAGS", "")[len(server_flags) :]
+    relevant["SERVER_JVMFLAGS"] = re.sub(r"\A-Xmx\d+m ", "", server_flags)
+    return {
+        name: value.strip() for name, value in relevant.items() if value.strip() and not sets_variable(sourced, name)
+    }
 
 
 def sets_variable(script: str, name: str) -> bool:

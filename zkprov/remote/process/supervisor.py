@@ -18,7 +18,7 @@ SUPERVISOR_FILES = ("supervisord.conf", "etc/supervisord.conf", "/etc/supervisor
 """Where supervisord looks for its configuration, in this order; Debian's file follows."""
 DEBIANS_SUPERVISOR_FILE = "/etc/supervisor/supervisord.conf"
 RUNNING_PROGRAM = re.compile(r"(?m)^(\S+)\s+RUNNING\s+pid (\d+),")
-SUPERVISOR_S = 12.0
+SUPERVISOR_TIMEOUT_S = 12.0
 
 
 def supervised_by(lineage: "List[int]") -> "Optional[Dict[str, Any]]":
@@ -34,13 +34,15 @@ def supervised_by(lineage: "List[int]") -> "Optional[Dict[str, Any]]":
         except (OSError, KeyError):
             # it has ended, or its user has no name
             continue
-        if control and not is_safe_to_run(control, server_uid):
+        if not control:
+            continue
+        if not is_safe_to_run(control, server_uid):
             return {"control": control, "program": ""}
-        if control:
-            running = RUNNING_PROGRAM.findall(ask_supervisor(control, "status"))
-            name = next((name for name, number in running if int(number) in lineage), "")
-            old = re.match(r"[0-3]\.", ask_supervisor(control, "version")) is not None
-            return {"control": control, "program": name, "has_exit_codes": not old}
+
+        running = RUNNING_PROGRAM.findall(ask_supervisor(control, "status"))
+        program = next((name for name, its_pid in running if int(its_pid) in lineage), "")
+        is_before_version_4 = re.match(r"[0-3]\.", ask_supervisor(control, "version")) is not None
+        return {"control": control, "program": program, "has_exit_codes": not is_before_version_4}
     return None
 
 
@@ -60,20 +62,20 @@ def control_command(pid: int) -> "List[str]":
     if not daemon or not belongs_to(pid, {uid}):
         return []
     beside = os.path.join(os.path.dirname(daemon), "supervisorctl")
-    program = beside if beside.startswith("/") and os.path.isfile(beside) else installed("supervisorctl")
+    program = beside if beside.startswith("/") and os.path.isfile(beside) else system_program("supervisorctl")
     config = supervisor_file(pid, words)
     control = [program, "-c", config] if config else [program]
     # that user can change the configuration, and with it what supervisorctl runs
     return control if uid == 0 else ["runuser", "-u", pwd.getpwuid(uid).pw_name, "--", *control]
 
 
-def installed(program: str) -> str:
+def system_program(program: str) -> str:
     return shutil.which(program, path=SYSTEM_PATH) or program
 
 
 def supervisor_file(pid: int, words: "List[str]") -> str:
     """The configuration file of a supervisord; empty if it is not found."""
-    named = [word for at, word in enumerate(words[1:]) if words[at] in ("-c", "--configuration")]
+    named = [words[at + 1] for at, option in enumerate(words[:-1]) if option in ("-c", "--configuration")]
     named += [word.partition("=")[2] for word in words if word.startswith("--configuration=")]
     try:
         folder = os.readlink("/proc/%d/cwd" % pid)
@@ -89,14 +91,14 @@ def ask_supervisor(control: "List[str]", question: str) -> str:
         control = control[4:]
     try:
         done = subprocess.run(
-            [installed(control[0]), *control[1:], question],
+            [system_program(control[0]), *control[1:], question],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             cwd="/",
             env={"PATH": SYSTEM_PATH},
             start_new_session=True,
-            timeout=SUPERVISOR_S,
+            timeout=SUPERVISOR_TIMEOUT_S,
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired):

@@ -7,8 +7,8 @@ import subprocess
 def systemd_version() -> int:
     """Such as 252; 0 if it is unknown."""
     try:
-        said = subprocess.check_output(["systemctl", "--version"], stdin=subprocess.DEVNULL, timeout=20)
+        output = subprocess.check_output(["systemctl", "--version"], stdin=subprocess.DEVNULL, timeout=20)
     except (OSError, subprocess.SubprocessError):
         return 0
-    found = re.match(rb"systemd (\d+)", said)
-    return int(found.group(1)) if found else 0
+    match = re.match(rb"systemd (\d+)", output)
+    return int(match.group(1)) if match else 0

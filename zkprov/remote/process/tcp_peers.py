@@ -2,14 +2,28 @@
 
 import sys
 
-USUAL = (2888, 3888)
+DEFAULT_PORTS = (2888, 3888)
 """The default ports between servers."""
 MOST_PEERS = 256
 LISTENS = "0A"
 ESTABLISHED = "01"
 
+# Columns of /proc/net/tcp and tcp6.
+LOCAL = 1
+REMOTE = 2
+STATE = 3
+UID = 7
+INODE = 9
+
+
+def split_endpoint(field: "str") -> "tuple[str, int]":
+    """The address, still in hexadecimal, and the port in the column `LOCAL` or `REMOTE`."""
+    address, _, port = field.partition(":")
+    return address, int(port, 16)
+
 
 def readable(address: "str") -> "str":
+    """An address from /proc/net/tcp or tcp6 in its usual notation."""
     words = [bytes.fromhex(address[i : i + 8]) for i in range(0, len(address), 8)]
     raw = b"".join(word[::-1] if sys.byteorder == "little" else word for word in words)
     if raw[:12] == b"\0" * 10 + b"\xff\xff":
@@ -28,7 +42,7 @@ def sockets(
 
     `users`: only sockets of these uids.
     """
-    found = set()  # type: set[tuple[str, int, str, int]]
+    connections = set()  # type: set[tuple[str, int, str, int]]
     for name in ("tcp", "tcp6"):
         try:
             with open(folder + "/" + name) as file:
@@ -37,21 +51,22 @@ def sockets(
                     if " " + state + " " not in line[:120]:
                         continue
                     fields = line.split()
-                    if fields[3] != state or (users is not None and int(fields[7]) not in users):
+                    if fields[STATE] != state or (users is not None and int(fields[UID]) not in users):
                         continue
-                    (here, _, port), (there, _, remote) = (field.partition(":") for field in fields[1:3])
-                    if not ports or int(port, 16) in ports or int(remote, 16) in ports:
-                        found.add((readable(here), int(port, 16), readable(there), int(remote, 16)))
+                    address, port = split_endpoint(fields[LOCAL])
+                    remote_address, remote_port = split_endpoint(fields[REMOTE])
+                    if not ports or port in ports or remote_port in ports:
+                        connections.add((readable(address), port, readable(remote_address), remote_port))
         except OSError:
             continue
-    return found
+    return connections
 
 
 def established(
     own: "list[int]", folder: "str" = "/proc/net", users: "set[int] | None" = None
 ) -> "set[tuple[str, int, str, int]]":
     """The connections to or from these ports, or the default ones."""
-    return sockets(ESTABLISHED, frozenset(own) | frozenset(USUAL), folder, users)
+    return sockets(ESTABLISHED, frozenset(own) | frozenset(DEFAULT_PORTS), folder, users)
 
 
 def connected(own: "list[int]", among: "set[tuple[str, int, str, int]]") -> "list[tuple[str, int]]":
@@ -59,10 +74,11 @@ def connected(own: "list[int]", among: "set[tuple[str, int, str, int]]") -> "lis
 
     `among`: the result of `established`. Connections from this host without a port of a server are left out.
     """
-    ports = frozenset(own) | frozenset(USUAL)
-    found = set()
-    for _, port, there, remote in among:
-        known = remote if remote in ports else 0
-        if (port in own or known) and (known or there not in ("127.0.0.1", "::1")):
-            found.add((there, known))
-    return sorted(found)[:MOST_PEERS]
+    ports = frozenset(own) | frozenset(DEFAULT_PORTS)
+    peers = set()
+    for _, port, remote_address, remote_port in among:
+        if remote_port and remote_port in ports:
+            peers.add((remote_address, remote_port))
+        elif port in own and remote_address not in ("127.0.0.1", "::1"):
+            peers.add((remote_address, 0))
+    return sorted(peers)[:MOST_PEERS]

@@ -7,10 +7,11 @@ import time
 from typing import Any, Dict, List, Optional
 
 from ..files.disk_space import room_at
+from ..files.records import text_in
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..process.host_state import text_in, unit_state
 from ..process.java import heap_of, memory_kb
 from ..process.java_command import OURS, command_of_server, expanded
+from ..process.systemd import unit_state
 
 OF_HEAP = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 CLOCK_BOOTTIME = 7
@@ -43,9 +44,9 @@ def capacity(a: Dict[str, Any]) -> Dict[str, Any]:
     unit = text_in(unit_file) if unit_file else ""
     room = room_at(a["folders"][0])
     return {
-        "running": heap_flags(server[1]) if server else None,
-        "edited": server is not None and edited_since(server[1], server[0]),
-        "reads_file": server is not None and "@" + flags_file in server[1],
+        "running": heap_flags(server.arguments) if server else None,
+        "edited": server is not None and edited_since(server.arguments, server.started),
+        "reads_file": server is not None and "@" + flags_file in server.arguments,
         "in_file": heap_flags(["@" + flags_file]) if os.path.isfile(flags_file) else None,
         "in_unit": flags_in_unit(unit),
         "own_unit": bool(unit_file) and OURS not in unit,

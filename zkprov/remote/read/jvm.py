@@ -6,11 +6,12 @@ import os
 import re
 from typing import Any, Dict, List, Optional
 
+from ..files.records import text_in
 from ..files.start_paths import drop_in_path
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..process.host_state import text_in, unit_state
 from ..process.java import heap_of, memory_kb
 from ..process.java_command import OURS, command_of_server, expanded
+from ..process.systemd import unit_state
 from ..secrets.disclosure import names_password
 
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
@@ -27,7 +28,7 @@ UNSUITABLE = re.compile(
 def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
     """The suitable flags; None if no server is seen on this zoo.cfg."""
     server = command_of_server(zoo_cfg, user, folders)
-    return suitable([flag for word in server[1] for flag in expanded(word)]) if server else None
+    return suitable([flag for word in server.arguments for flag in expanded(word)]) if server else None
 
 
 def suitable(flags: List[str]) -> List[str]:

@@ -7,7 +7,7 @@ import subprocess
 import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
-from ..files.disk_space import age
+from ..files.disk_space import age_of_last_line
 from ..files.safe_files import list_folder, open_file, status_of
 from ..secrets.disclosure import public_text
 from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
@@ -138,7 +138,7 @@ def cause_in(text: str, within_s: float) -> Optional[LoggedError]:
     bad_snapshot = None  # type: Optional[Tuple[str, LoggedError]]
     now = time.time()
     for lines in entries_in(text):
-        age_s = age(lines[0].lstrip("[").encode(), now)
+        age_s = age_of_last_line(lines[0].lstrip("[").encode(), now)
         if age_s > within_s:
             best = bad_snapshot = None  # lines without a time before this one are old too
             continue

@@ -11,8 +11,9 @@ from ..files.file_changes import replace_link
 from ..files.safe_files import entries, is_there, status_of
 from ..files.start_paths import links_folder, start_folder
 from ..problem import Problem
-from ..process.host_state import at_rest, servers, systemctl
 from ..process.java import java_of
+from ..process.service import at_rest, servers
+from ..process.systemd import systemctl
 from .jar_places import places_of_unit
 
 TYPE_CHECKING = False

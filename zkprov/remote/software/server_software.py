@@ -7,7 +7,7 @@ import subprocess
 
 from ..files.start_paths import START_FOLDERS, start_folder
 from ..problem import Problem
-from ..process.host_state import systemctl
+from ..process.systemd import systemctl
 from .releases import current, starts_current
 
 TYPE_CHECKING = False

@@ -11,10 +11,10 @@ import subprocess
 from ..files.start_paths import links_unit_path, start_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
-from ..process.host_state import systemctl
 from ..process.server_owner import belongs_to, server_users
 from ..process.server_processes import is_zoo_cfg, server_commands
 from ..process.shared_unit import why_not_stopped
+from ..process.systemd import systemctl
 from ..shell.words import file_test
 from ..software.jar_places import RELEASE_DROP_IN
 from ..software.releases import folder_of, starts_current

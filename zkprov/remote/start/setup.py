@@ -3,9 +3,10 @@
 import os
 import re
 
+from ..files.records import text_in
 from ..problem import Problem
-from ..process.host_state import systemctl, text_in
 from ..process.server_processes import server_commands
+from ..process.systemd import systemctl
 from ..software.jar_places import (
     RELEASE_DROP_IN,
     SERVER_JAR,

@@ -17,7 +17,7 @@ from zkprov.hosts.ansible.playbooks import PlayResult, Plays
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, NotSwitchable
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.operations.upgrade.steps import installed_releases
-from zkprov.remote.process.host_state import Problem
+from zkprov.remote.problem import Problem
 from zkprov.remote.software import releases
 
 pytestmark = pytest.mark.matrix(keep=10, of="releases on hosts")

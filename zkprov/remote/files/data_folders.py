@@ -1,0 +1,99 @@
+"""Whether a server's folders contain data, and how that data is moved aside."""
+
+import errno
+import os
+
+from ..problem import Problem
+from .file_changes import check_not_system, make_folder, move, sync_folder
+from .safe_files import entries, is_folder, is_there
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable, List
+
+
+COPY = "zkprov-disk"
+"""The name of the copy of the disk's mark in `version-2`."""
+ASIDE = "zkprov-aside."
+"""The prefix of a folder with data that was moved aside within a mount point."""
+
+
+def holds_data(folder: str) -> bool:
+    """Whether `version-2` in the folder contains more than the copy of the disk's mark."""
+    return any(name != COPY for name in entries(os.path.join(folder, "version-2")))
+
+
+def content_of_folder(folder: str) -> "List[str]":
+    """The names in a folder, without `lost+found` and data that was moved aside within a mount point."""
+    return sorted(name for name in entries(folder) if name != "lost+found" and not name.startswith(ASIDE))
+
+
+def set_aside(folders: "List[str]", label: str, is_mount: "Callable[[str], bool]" = os.path.ismount) -> "List[str]":
+    """Moves each folder or file to `<path>.<label>`, in this order. It deletes nothing, and can be repeated after a crash.
+
+    A mount point cannot be moved, and a copy may fill another disk, so its content goes to a folder within it. Returns the folders for
+    which that was necessary. Raises `Problem`, and moves nothing, if a target exists.
+    """
+    # on overlayfs, a file is on another device than its folder, so it looks like a mount point
+    mounts = [source for source in folders if is_mount(source) and is_folder(source)]
+    for source in folders:
+        check_not_system(source)
+        if source in mounts:
+            check_movable(source, folder_within(source, label), is_mount)
+        elif is_there(source) and is_there(f"{source}.{label}"):
+            raise conflict(source, f"{source}.{label}")
+
+    for source in folders:
+        if not is_there(source):
+            continue
+        if source in mounts or not try_rename(source, f"{source}.{label}"):
+            move_content(source, folder_within(source, label), is_mount)
+
+    return [source for source in folders if is_folder(folder_within(source, label))]
+
+
+def folder_within(mount: str, label: str) -> str:
+    """Where the content of a mount point is moved."""
+    return f"{mount}/{ASIDE}{label}"
+
+
+def try_rename(source: str, target: str) -> bool:
+    """Renames a file or folder. Returns False if it turns out to be a mount point."""
+    try:
+        move(source, target)
+        sync_folder(os.path.dirname(source))
+    except OSError as error:
+        # a bind mount of the same file system shows only here, and so does a folder in a lower layer of overlayfs
+        if error.errno in (errno.EBUSY, errno.EXDEV):
+            return False
+        raise
+    return True
+
+
+def move_content(source: str, target: str, is_mount: "Callable[[str], bool]") -> None:
+    """Moves what is in the folder `source` to the folder `target` within it."""
+    if not content_of_folder(source):
+        return
+    check_movable(source, target, is_mount)
+    if not is_folder(target):
+        make_folder(target)
+    for name in content_of_folder(source):
+        move(os.path.join(source, name), os.path.join(target, name))
+    sync_folder(target)
+    sync_folder(source)
+
+
+def check_movable(source: str, target: str, is_mount: "Callable[[str], bool]") -> None:
+    if os.path.islink(target):
+        raise conflict(source, target)
+    for name in content_of_folder(source):
+        if is_there(os.path.join(target, name)):
+            raise conflict(os.path.join(source, name), os.path.join(target, name))
+        if is_mount(os.path.join(source, name)) and is_folder(os.path.join(source, name)):
+            text = f"{source}/{name} is a mount point within another"
+            raise Problem("unhealthy", text, "move its content manually")
+
+
+def conflict(source: str, target: str) -> Problem:
+    remedy = f"check which one is needed, then move {target} elsewhere"
+    return Problem("unhealthy", f"both {source} and {target} exist", remedy)

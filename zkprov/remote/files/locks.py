@@ -1,0 +1,17 @@
+"""Locks an open file against other processes. A lock ends when its file is closed, or its process ends."""
+
+import fcntl
+
+
+def lock(descriptor: int) -> None:
+    """Takes the lock, and waits for it without a limit."""
+    fcntl.flock(descriptor, fcntl.LOCK_EX)
+
+
+def try_lock(descriptor: int) -> bool:
+    """Takes the lock if it is free. Returns whether it was."""
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True

@@ -1,0 +1,82 @@
+"""The fence of a host: it names the run, and the attempt at that run, that may change the host.
+
+`control` is the folder with zkprov's own files on the host: /var/lib/zkprov/<host>, or `<config_dir>.zkprov` on this
+machine. The fence is the file `run` there.
+"""
+
+import contextlib
+import os
+
+from ..files.file_changes import remove_file, sync_folder
+from ..files.locks import lock
+from ..files.records import text_in, write
+from ..problem import Problem
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Iterator, Tuple
+
+
+def holder(control: str) -> "Tuple[str, int]":
+    """The run that may change the host, and the number of its attempt. The name is empty if there is none."""
+    run, _, attempt = text_in(os.path.join(control, "run")).partition(" ")
+    return run, int(attempt) if attempt.isdigit() else 0
+
+
+def check_free(control: str, run: str) -> None:
+    """Raises `Problem` if another run has the fence."""
+    holding_run, _ = holder(control)
+    if holding_run and holding_run != run:
+        remedy = "zkprov resume    continues it\nzkprov abort    ends it instead"
+        raise Problem("busy", f"run {holding_run} is unfinished", remedy)
+
+
+def fence_lost(run: str) -> Problem:
+    return Problem("interrupted", f"run {run} was taken over by another zkprov, so this one stops", "zkprov history")
+
+
+def check_fence(control: str, run: str, attempt: int) -> None:
+    """Raises `Problem` unless this attempt has the fence. With an empty `run`: unless no run has it."""
+    check_free(control, run)
+    if run and holder(control) != (run, attempt):
+        raise fence_lost(run)
+
+
+@contextlib.contextmanager
+def control_locked(control: str) -> "Iterator[None]":
+    """Locks the control folder against other processes on this host. The lock ends with its process."""
+    os.makedirs(control, mode=0o700, exist_ok=True)
+    with open(os.path.join(control, ".lock"), "a") as file:
+        lock(file.fileno())
+        yield
+
+
+def fence(control: str, run: str, attempt: int) -> bool:
+    """Takes the fence for an attempt at a run. Returns whether an attempt at that run had it before."""
+    if holder(control) == (run, attempt):
+        return True  # this works even if the disk is read-only now
+    with control_locked(control):
+        holding_run, holding_attempt = holder(control)
+        check_free(control, run)
+        if holding_run and holding_attempt > attempt:
+            raise fence_lost(run)
+        if not holding_run or holding_attempt < attempt:
+            write(os.path.join(control, "run"), f"{run} {attempt}".encode())
+        return bool(holding_run)
+
+
+def unfence(control: str, run: str, attempt: int) -> None:
+    """Removes the fence, unless a later attempt has it. Raises `Problem` if another run has it."""
+    holding_run, _ = holder(control)
+    if not holding_run:
+        return
+
+    with control_locked(control):
+        holding_run, holding_attempt = holder(control)
+        check_free(control, run)
+        if holding_run and holding_attempt <= attempt:
+            remove_file(os.path.join(control, "run"))
+            with contextlib.suppress(FileNotFoundError):
+                # the reboot that this attempt ordered; another attempt at the same plan orders its own
+                remove_file(os.path.join(control, "reboot"))
+            sync_folder(control)

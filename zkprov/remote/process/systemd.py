@@ -1,0 +1,49 @@
+"""Asks and commands the systemd of this host."""
+
+from ..problem import Problem
+from .programs import run_program
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Dict
+
+
+STATE_PROPERTIES = (
+    "LoadState",
+    "ActiveState",
+    "SubState",
+    "UnitFileState",
+    "FragmentPath",
+    "Result",
+    "NeedDaemonReload",
+    "ExecStop",
+    "SuccessExitStatus",
+    "BoundBy",
+)
+
+
+def systemctl(*arguments: str) -> str:
+    """The output of the command. Raises `Problem` if it fails."""
+    command = ["systemctl", *arguments]
+    done = run_program(command, timeout_s=90.0)
+    if done.returncode != 0:
+        errors = done.stderr.decode(errors="replace").strip().splitlines()
+        reason = errors[-1][:200] if errors else done.returncode
+        raise Problem("unhealthy", "{}: {}".format(" ".join(command), reason), "run it manually to see why")
+    return done.stdout.decode(errors="replace")
+
+
+def unit_state(unit: str) -> "Dict[str, str]":
+    """The `STATE_PROPERTIES` of a systemd unit; empty without systemd."""
+    command = ["systemctl", "show", "--property=" + ",".join(STATE_PROPERTIES), unit + ".service"]
+    try:
+        done = run_program(command, timeout_s=20.0)
+    except OSError:
+        return {}
+    return parse_properties(done.stdout.decode(errors="replace"))
+
+
+def parse_properties(output: str) -> "Dict[str, str]":
+    """Name → value, from the output of `systemctl show`."""
+    lines = (line.partition("=") for line in output.splitlines())
+    return {name: value for name, _, value in lines}

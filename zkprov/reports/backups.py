@@ -54,25 +54,31 @@ class BackupDocument(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def created(ensemble: str, made: MadeBackup) -> BackupDocument:
-    missing = [Unread(host, why) for host, why in made.missing]
-    return BackupDocument(ensemble, "create", made.data is not None, [row(b) for b in made.backups], missing)
+def created(ensemble: str, backup: MadeBackup) -> BackupDocument:
+    rows = [row(part) for part in backup.backups]
+    missing = [Unread(host, why) for host, why in backup.missing]
+    return BackupDocument(ensemble=ensemble, act="create", ok=backup.data is not None, backups=rows, unread=missing)
 
 
-def listing(ensemble: str, found: FoundBackups) -> BackupDocument:
-    unread = [Unread(host, why) for host, why in found.unread]
-    return BackupDocument(ensemble, "list", not unread, [row(b) for b in found.backups], unread)
+def listing(ensemble: str, search: FoundBackups) -> BackupDocument:
+    rows = [row(backup) for backup in search.backups]
+    unread = [Unread(host, why) for host, why in search.unread]
+    return BackupDocument(ensemble=ensemble, act="list", ok=not unread, backups=rows, unread=unread)
 
 
-def verified(ensemble: str, found: Sequence[VerifiedBackup], unread: Sequence[tuple[str, str]]) -> BackupDocument:
-    rows = [msgspec.structs.replace(row(v.backup), checks=list(v.checks)) for v in found]
-    ok = all(passed(v.checks) for v in found)
-    return BackupDocument(ensemble, "verify", ok, rows, [Unread(*u) for u in unread])
+def verified(ensemble: str, results: Sequence[VerifiedBackup], unread: Sequence[tuple[str, str]]) -> BackupDocument:
+    return BackupDocument(
+        ensemble=ensemble,
+        act="verify",
+        ok=all(passed(result.checks) for result in results),
+        backups=[msgspec.structs.replace(row(result.backup), checks=list(result.checks)) for result in results],
+        unread=[Unread(host, why) for host, why in unread],
+    )
 
 
-def fetched(ensemble: str, found: Sequence[tuple[Backup, Path]]) -> BackupDocument:
-    rows = [msgspec.structs.replace(row(b), path=str(place)) for b, place in found]
-    return BackupDocument(ensemble, "fetch", True, rows, [])
+def fetched(ensemble: str, copies: Sequence[tuple[Backup, Path]]) -> BackupDocument:
+    rows = [msgspec.structs.replace(row(backup), path=str(path)) for backup, path in copies]
+    return BackupDocument(ensemble=ensemble, act="fetch", ok=True, backups=rows, unread=[])
 
 
 def row(backup: Backup) -> BackupRow:
@@ -100,7 +106,7 @@ def show(document: BackupDocument, target: str = "") -> None:
     if not document.backups:
         out.print(f"{document.ensemble}: no backup")
     elif document.act == "verify":
-        _checks(document, target)
+        _show_checks(document, target)
     elif document.act == "fetch":
         lines(f"{b.host}  {b.name}  {', '.join(b.what)}: {b.path}" for b in document.backups)
     else:
@@ -109,17 +115,22 @@ def show(document: BackupDocument, target: str = "") -> None:
             for b in document.backups
         ]
         table(out, ["backup", "host", "id", "release", "contents", "size", "last zxid", "state"], rows, right=(2, 5))
-    for one in document.unread:
-        out.print(f"{'not saved' if document.act == 'create' else 'not read'}  {one.host}: {one.why}")
+    label = "not saved" if document.act == "create" else "not read"
+    for unread in document.unread:
+        out.print(f"{label}  {unread.host}: {unread.why}")
     if document.act == "create" and not document.ok:
         out.print("INCOMPLETE: configs and epochs are saved, but no data is: no server serves clients", style="bold")
         labelled(out, [("next", f"zkprov backup create --data-of SERVER{target}  saves the data of SERVER")])
 
 
-def _checks(document: BackupDocument, target: str) -> None:
+def _show_checks(document: BackupDocument, target: str) -> None:
     out = console()
-    said = {True: "ok", False: "FAILED", None: "not compared"}
-    rows = [[b.name, b.host, c.what, said[c.ok], c.said] for b in document.backups for c in b.checks]
+    results = {True: "ok", False: "FAILED", None: "not compared"}
+    rows = [
+        [backup.name, backup.host, check.what, results[check.ok], check.said]
+        for backup in document.backups
+        for check in backup.checks
+    ]
     table(out, ["backup", "host", "check", "result", "evidence"], rows, right=())
     bad = sorted({b.host for b in document.backups if not passed(tuple(b.checks))})
     if bad:

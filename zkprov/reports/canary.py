@@ -29,8 +29,10 @@ def canary_lines(document: CanaryDocument) -> list[str]:
     """The result as text, with the verdict in the first line."""
     writes = document.writes
     head = f"{document.ensemble}  writes paused {document.longest_pause_s:.1f} s, {account_text(writes, reasons=False)}"
-    replayed = f", {counted(writes.replayed, 'write')} of an earlier canary replayed" * bool(writes.replayed)
-    lines = [head, f"  {counted(writes.acknowledged, 'write')} acknowledged in {document.took_s:.0f} s{replayed}"]
+    totals = f"  {counted(writes.acknowledged, 'write')} acknowledged in {document.took_s:.0f} s"
+    if writes.replayed:
+        totals += f", {counted(writes.replayed, 'write')} of an earlier canary replayed"
+    lines = [head, totals]
     lines += [f"  {reason}" for reason in writes.reasons]
     lines += [f"  {name} was only read: it is not listed, so it got no password" for name in writes.only_read]
     following = {Verdict.PASS: [], Verdict.FAIL: ["zkprov check --trees"], Verdict.UNKNOWN: ["zkprov status"]}
@@ -57,6 +59,15 @@ class CanaryProgress(LiveLine):
 def progress_line(document: CanaryDocument) -> str:
     """The state while the canary writes. Not all of it is verified yet."""
     writes = document.writes
-    found = f", {writes.lost} lost" * bool(writes.lost) + f", {writes.duplicated} duplicated" * bool(writes.duplicated)
-    open_writes = f", {writes.unsettled} waiting" * bool(writes.unsettled)
-    return f"{counted(writes.acknowledged, 'write')}, paused {document.longest_pause_s:.1f} s, {writes.delayed} delayed{open_writes}{found}"
+    figures = [
+        counted(writes.acknowledged, "write"),
+        f"paused {document.longest_pause_s:.1f} s",
+        f"{writes.delayed} delayed",
+    ]
+    if writes.unsettled:
+        figures.append(f"{writes.unsettled} waiting")
+    if writes.lost:
+        figures.append(f"{writes.lost} lost")
+    if writes.duplicated:
+        figures.append(f"{writes.duplicated} duplicated")
+    return ", ".join(figures)

@@ -19,7 +19,7 @@ from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.run.document import Ending
-from zkprov.reports.run.events import RunReader, seconds_between
+from zkprov.reports.run.events import RESUMED, RunReader, seconds_between
 from zkprov.reports.words import commented
 
 MEANINGS = {
@@ -35,6 +35,8 @@ MEANINGS = {
 }
 """Exit codes in a word or two."""
 FAILING = frozenset(range(1, 8))
+CORRECTIONS = (Undoing.kind(), Fixing.kind())
+"""Kinds of events that a suite lists besides its steps."""
 
 
 class Outcome(StrEnum):
@@ -85,30 +87,37 @@ class Suite(msgspec.Struct, frozen=True):
     run: str = ""
 
 
-def _cases(read: RunReader, failure: Failure | None) -> tuple[Case, ...]:
+def _cases(reader: RunReader, failure: Failure | None) -> tuple[Case, ...]:
     """The steps of a run as cases.
 
     `failure`: why the run failed, if it did. It belongs to the last step that has begun, but has not succeeded.
     """
-    read.close(running=False)
-    first = max((a.from_step for a in read.attempts if a.kind == "resumed"), default=1)
-    last = {number: tries[-1] for number, tries in read.tries.items()}
-    pending = max((number for number, tried in last.items() if tried.ending is not Ending.DONE), default=None)
-    found = []
-    for number in sorted({*read.titles, *last}):
-        name = f"{number} {read.titles.get(number, 'step')}"
-        tried = last.get(number)
+    reader.close(running=False)
+    first_step = max((attempt.from_step for attempt in reader.attempts if attempt.kind == RESUMED), default=1)
+    last_tries = {number: tries[-1] for number, tries in reader.tries.items()}
+    unfinished = [number for number, tried in last_tries.items() if tried.ending is not Ending.DONE]
+
+    cases = []
+    for number in sorted({*reader.titles, *last_tries}):
+        name = f"{number} {reader.titles.get(number, 'step')}"
+        tried = last_tries.get(number)
         if tried is not None and tried.ending is Ending.DONE:
-            found.append(Case(name, Outcome.PASSED, tried.said, tried.took_s, tried.pause_s or 0.0, None, number))
-        elif tried is not None and number == pending and failure is not None:
-            why = tried.said if tried.ending is Ending.FAILED else ""
-            shown = msgspec.structs.replace(failure, kind=f"gate {tried.gate}") if tried.gate else failure
-            took = seconds_between(tried.began, read.attempts[-1].last_time)
-            found.append(Case(name, Outcome.FAILED, why, took, 0.0, shown, number))
+            pause_s = tried.pause_s or 0.0
+            case = Case(name, Outcome.PASSED, said=tried.said, took_s=tried.took_s, pause_s=pause_s, number=number)
+        elif tried is not None and failure is not None and number == max(unfinished):
+            case = Case(
+                name,
+                Outcome.FAILED,
+                said=tried.said if tried.ending is Ending.FAILED else "",
+                took_s=seconds_between(tried.began, reader.attempts[-1].last_time),
+                failure=msgspec.structs.replace(failure, kind=f"gate {tried.gate}") if tried.gate else failure,
+                number=number,
+            )
         else:
-            why = "done before" if number < first else "not reached"
-            found.append(Case(name, Outcome.SKIPPED, why, number=number))
-    return tuple(found)
+            why = "done before" if number < first_step else "not reached"
+            case = Case(name, Outcome.SKIPPED, said=why, number=number)
+        cases.append(case)
+    return tuple(cases)
 
 
 class Account:
@@ -215,23 +224,32 @@ class Account:
     def suites(self) -> tuple[Suite, ...]:
         """At least one suite. If the command failed, there is a failed case."""
         name = f"{self.command} {self.ensemble}".strip()
-        last = next(reversed(self._runs), "")
-        found = list[Suite]()
-        for run, read in self._runs.items():
-            if cases := _cases(read, self.failed if run == last else None):
-                undone = (f"{h.kind}: {h.what}" for h in read.happenings if h.kind in (Undoing.kind(), Fixing.kind()))
-                found.append(Suite(name, cases, tuple(undone), run))
-        own: list[Case] = [*self._ensembles, *(_gate_case(g) for g in self.gates)]
-        reported = any(c.outcome is Outcome.FAILED for s in found for c in s.cases) or any(c.failure for c in own)
-        if self.failed is not None and not reported:
-            own.append(Case(self.command, Outcome.FAILED, "", self.took_s, 0.0, self.failed))
-        elif self._lines or not (found or own or self._only_planned()):
-            own.append(Case(self.command, Outcome.PASSED, self.headline, 0.0 if found else self.took_s))
-        if not found:
+        runs = self._run_suites(name)
+        own = [*self._ensembles, *(_gate_case(gate) for gate in self.gates)]
+
+        has_failed_step = any(case.outcome is Outcome.FAILED for suite in runs for case in suite.cases)
+        is_failure_shown = has_failed_step or any(case.failure for case in own)
+        if self.failed is not None and not is_failure_shown:
+            own.append(Case(self.command, Outcome.FAILED, took_s=self.took_s, failure=self.failed))
+        elif self._lines or not (runs or own or self._only_planned()):
+            own.append(Case(self.command, Outcome.PASSED, said=self.headline, took_s=0.0 if runs else self.took_s))
+        if not runs:
             own += self._only_planned()
-        if own:
-            found.insert(0, Suite(name, tuple(own), tuple(self._lines)))
-        return tuple(found)
+
+        if not own:
+            return tuple(runs)
+        return (Suite(name, tuple(own), lines=tuple(self._lines)), *runs)
+
+    def _run_suites(self, name: str) -> list[Suite]:
+        """A suite for each run that has steps. If the command failed, that was in its last run."""
+        last_run = next(reversed(self._runs), "")
+        suites = []
+        for run, reader in self._runs.items():
+            cases = _cases(reader, self.failed if run == last_run else None)
+            if cases:
+                lines = [f"{each.kind}: {each.what}" for each in reader.happenings if each.kind in CORRECTIONS]
+                suites.append(Suite(name, cases, lines=tuple(lines), run=run))
+        return suites
 
     def _only_planned(self) -> list[Case]:
         if self.plan is None or (self.result is not None and not self.result.exit_code):

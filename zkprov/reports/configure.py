@@ -38,10 +38,7 @@ def drift_document(drift: Drift, size: DataSize | None = None, warnings: Sequenc
 def show(document: DriftDocument, *, diff: bool = False) -> None:
     drift = document.drift
     out = console()
-    head = f"{drift.ensemble}  " + ("hosts differ from the inventory and the templates" if drift.differs else "")
-    if not drift.differs:
-        head += "no drift seen" if drift.unread or drift.refused else "no drift"
-    out.print(head, soft_wrap=True)
+    out.print(f"{drift.ensemble}  {_headline(drift)}", soft_wrap=True)
     if drift.condition is not Condition.SAFE:
         paragraph(out, f"the ensemble is not healthy: {str(drift.condition).upper()}, {drift.headline}", "  ", "    ")
     out.print()
@@ -59,8 +56,16 @@ def show(document: DriftDocument, *, diff: bool = False) -> None:
     labelled(out, [*data, *warnings, *(("next", step) for step in document.next)])
 
 
+def _headline(drift: Drift) -> str:
+    if drift.differs:
+        return "hosts differ from the inventory and the templates"
+    return "no drift seen" if drift.unread or drift.refused else "no drift"
+
+
 def _restart(host: HostDrift) -> str:
-    return "yes" if host.restart else "no" if host.files else "-"
+    if host.restart:
+        return "yes"
+    return "no" if host.files else "-"
 
 
 def _lines(host: HostDrift) -> Iterator[str]:

@@ -82,8 +82,8 @@ def connect_string_document(
 
 def notes(document: ConnectStringDocument) -> list[str]:
     """What people should know besides the string; for stderr."""
-    found = [f"note: {x.name} is not in the string: {x.reason}" for x in document.left_out]
+    lines = [f"note: {server.name} is not in the string: {server.reason}" for server in document.left_out]
     if document.client_settings:
-        found.append(f"note: these are TLS ports; {document.client} also needs:")
-        found += [f"  {setting}" for setting in document.client_settings]
-    return [*found, *(f"warning: {text}" for text in document.warnings)]
+        lines.append(f"note: these are TLS ports; {document.client} also needs:")
+        lines += [f"  {setting}" for setting in document.client_settings]
+    return [*lines, *(f"warning: {text}" for text in document.warnings)]

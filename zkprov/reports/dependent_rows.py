@@ -39,11 +39,17 @@ def dependent_rows(topology: Topology) -> list[DependentRow]:
 
 def _row(system: SystemHealth) -> DependentRow:
     failed = (*system.histories, *system.failed)
+    if failed:
+        verdict = Verdict.FAIL
+    elif system.unknown:
+        verdict = Verdict.UNKNOWN
+    else:
+        verdict = Verdict.PASS
     return DependentRow(
         name=system.dependent.name,
         chroot=system.dependent.chroot,
         watch=str(system.dependent.watch),
-        verdict=Verdict.FAIL if failed else Verdict.UNKNOWN if system.unknown else Verdict.PASS,
+        verdict=verdict,
         members=list(system.members),
         missing=list(system.missing),
         evidence=[str(line) for line in (*failed, *system.unknown, *system.warnings)],
@@ -55,13 +61,16 @@ def dependent_text(row: DependentRow) -> str:
     """`kafka at /kafka: k1:9092, k2:9092; missing: k3:9092`."""
     name = f"{row.name} at {row.chroot}" if row.chroot else row.name
     if not row.members:
-        return f"{name}: {'unknown' if row.verdict is Verdict.UNKNOWN else 'no member is registered'}"
-    text = f"{name}: {_some(row.members)}"
+        why = "unknown" if row.verdict is Verdict.UNKNOWN else "no member is registered"
+        return f"{name}: {why}"
+    text = f"{name}: {_first_names(row.members)}"
     if row.is_sample:
         text += " (in a sample of its znodes)"
-    return f"{text}; missing: {_some(row.missing)}" if row.missing else text
+    return f"{text}; missing: {_first_names(row.missing)}" if row.missing else text
 
 
-def _some(names: list[str]) -> str:
-    more = len(names) - MOST_NAMES
-    return ", ".join(names[:MOST_NAMES]) + (f" and {more:,} more" if more > 0 else "")
+def _first_names(names: list[str]) -> str:
+    text = ", ".join(names[:MOST_NAMES])
+    if len(names) > MOST_NAMES:
+        text += f" and {len(names) - MOST_NAMES:,} more"
+    return text

@@ -11,6 +11,7 @@ from zkprov.checks.cluster.server_reports import is_standalone
 from zkprov.operations.discover.plan import Draft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
+from zkprov.reports.words import counted
 
 EVERY = "all"
 SUPERVISOR = "supervisord"
@@ -62,15 +63,25 @@ def found_servers(members: Sequence[Member]) -> tuple[FoundServer, ...]:
 
 def _found(member: Member) -> FoundServer:
     setup = member.setup
-    own = member.line.id if member.line else setup.my_id if setup else None
     port = for_clients(member).get("client_port")
     release = running_release(member)
     if setup is None:
-        return FoundServer(member.name, own, port, release=release)
+        server_id = member.line.id if member.line else None
+        return FoundServer(host=member.name, id=server_id, client_port=port, release=release)
+
     script = "" if setup.unit else setup.script
     if setup.supervised:
         script = SUPERVISOR
-    return FoundServer(member.name, own, port, setup.config_dir, setup.unit, script, setup.user, release)
+    return FoundServer(
+        host=member.name,
+        id=member.line.id if member.line else setup.my_id,
+        client_port=port,
+        config_dir=setup.config_dir,
+        unit=setup.unit,
+        script=script,
+        user=setup.user,
+        release=release,
+    )
 
 
 def new_document(
@@ -93,15 +104,12 @@ def show(document: DiscoverDocument, *, err: bool = False) -> None:
     out = console(err=err)
     servers = document.servers
     compared = document.inventory is None
-    head = f"{document.ensemble}: {len(servers)} server{'s' * (len(servers) != 1)}"
+    head = f"{document.ensemble}: {counted(len(servers), 'server')}"
     if not compared:
-        out.print(f"{head} found" + (f", {document.file} written" if document.file else ""), soft_wrap=True)
-        rows = [
-            [s.id, s.host, s.client_port or "?", s.config_dir or "?", _started_by(s), s.user or "?", s.release or "?"]
-            for s in servers
-        ]
+        written = f", {document.file} written" if document.file else ""
+        out.print(f"{head} found{written}", soft_wrap=True)
         out.print()
-        table(out, ["id", "server", "port", "configuration", "started by", "user", "release"], rows)
+        table(out, ["id", "server", "port", "configuration", "started by", "user", "release"], map(_cells, servers))
         out.print()
     elif document.wrong or document.unlisted:
         _show_wrong(document, err=err)
@@ -119,15 +127,17 @@ def show(document: DiscoverDocument, *, err: bool = False) -> None:
     labelled(out, [*labels, *(("next", step) for step in document.next)])
 
 
-def _started_by(server: FoundServer) -> str:
-    return server.unit or server.script.rpartition("/")[2] or "?"
+def _cells(server: FoundServer) -> list[object]:
+    started_by = server.unit or server.script.rpartition("/")[2]
+    details = (server.client_port, server.config_dir, started_by, server.user, server.release)
+    return [server.id, server.host, *(detail or "?" for detail in details)]
 
 
 def _show_wrong(document: DiscoverDocument, *, err: bool) -> None:
     out = console(err=err)
     rows = list(_merged(document))
     count = len(rows) + len(document.unlisted)
-    paragraph(out, f"{document.file}: {count} wrong value{'s' * (count != 1)} for {document.ensemble}", style="bold")
+    paragraph(out, f"{document.file}: {counted(count, 'wrong value')} for {document.ensemble}", style="bold")
     out.print()
     if rows:
         table(out, ["server", "variable", "inventory", "correct"], rows, right=())
@@ -138,13 +148,13 @@ def _show_wrong(document: DiscoverDocument, *, err: bool) -> None:
 
 def _merged(document: DiscoverDocument) -> Iterator[list[str]]:
     """One row for a value that is wrong in the same way on all servers."""
-    every = len(document.servers)
-    kinds = [(w.variable, w.inventory, w.running) for w in document.wrong]
-    told = set()
-    for one, kind in zip(document.wrong, kinds, strict=True):
-        if every > 1 and kinds.count(kind) == every:
-            if kind not in told:
-                yield [EVERY, *kind]
-            told.add(kind)
-        else:
-            yield [one.server, *kind]
+    servers = len(document.servers)
+    rows = [(value.variable, value.inventory, value.running) for value in document.wrong]
+    merged = set()
+    for value, cells in zip(document.wrong, rows, strict=True):
+        is_on_all = servers > 1 and rows.count(cells) == servers
+        if not is_on_all:
+            yield [value.server, *cells]
+        elif cells not in merged:
+            merged.add(cells)
+            yield [EVERY, *cells]

@@ -164,54 +164,75 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
     """Everything that `status` reports. The text for people has nothing that is not in here."""
     topology = health.topology
     survey = health.topology.survey
-    live = topology.live
+    members = topology.live.servers if topology.live else ()
     ledger = ledger_of(survey)
-    ours = [x for x in health.leaders if not x.stranger]
-    answered = sum(f.up for f in survey.servers)
-    shown = [f for f in survey.servers if not _idle(f, health)]
-    beside = [f for f in topology.with_standing(ServerStanding.ROGUE, ServerStanding.STRANGER) if is_rogue(f, health)]
-    overall = health.overall
-    head = EnsembleRow(
-        name=survey.ensemble,
-        verdict=overall.condition,
-        headline=health.headline or _leader_text(health),
-        leaders=[x.id for x in ours if x.id is not None],
-        epoch=ours[0].epoch if len(ours) == 1 else None,
-        config_version=live.version_hex if live else None,
-        members=sorted(live.ids) if live else [],
-        voters=sorted(live.voters) if live else [],
-        observers=sorted(live.observers) if live else [],
-        newcomers={str(n.id): round(n.left_s, 1) for n in health.newcomers},
-        rogues=[topology.id_and_name(f) for f in beside],
-        strangers=[topology.id_and_name(f) for f in topology.with_standing(ServerStanding.STRANGER) if f not in beside],
-        histories=_histories(health),
-        clients_beside=sum(len(f.cons.value) for f in beside if f.cons.value),
-        spare=health.spare,
-        asked=sum(f.client is not None for f in survey.servers),
-        answered=answered,
-        took_s=survey.took,
-        uuid=ledger.uuid if ledger else None,
-        # A pause may exist before the ledger has its first entry.
-        paused=next((x.paused for f in topology.members if (x := f.ledger.value) and x.paused), None),
-        run=_run(ledger.run) if ledger else None,
-        groups=live.seated if live else {},
-        unfinished=ledger.open_run.run if overall.unfinished and ledger and ledger.open_run else None,
-        quorum=overall.quorum,
-        severity=overall.severity,
-    )
-    rows = [server_row(f, health) for f in shown]
-    rows += [unasked_row(s) for s in (live.servers if live else ()) if topology.member(s.id) is None]
+    retired = ledger.retired if ledger else ()
+
+    rows = [server_row(facts, health) for facts in survey.servers if not _idle(facts, health)]
+    rows += [unasked_row(server) for server in members if topology.member(server.id) is None]
     return StatusDocument(
-        ensemble=head,
+        ensemble=_ensemble_row(health),
         servers=sorted(rows, key=lambda r: (r.id is None, r.id or 0, r.name)),
         gates=[gate_row(g) for g in health.gates],
-        retired=[RetiredRow(r.id, r.host, r.since_ms, r.where, r.fate) for r in (ledger.retired if ledger else ())],
+        retired=[_retired_row(entry) for entry in retired],
         next=_next(health, here or RunsHere()),
         incidents=[_incident(i) for i in health.incidents],
         time=rfc3339(survey.began),
         trees=trees,
         dependents=dependent_rows(topology),
     )
+
+
+def _ensemble_row(health: Health) -> EnsembleRow:
+    topology = health.topology
+    survey = topology.survey
+    live = topology.live
+    ledger = ledger_of(survey)
+    ours = [leader for leader in health.leaders if not leader.stranger]
+    strangers = topology.with_standing(ServerStanding.STRANGER)
+    outsiders = topology.with_standing(ServerStanding.ROGUE, ServerStanding.STRANGER)
+    rogues = [facts for facts in outsiders if is_rogue(facts, health)]
+    overall = health.overall
+    return EnsembleRow(
+        name=survey.ensemble,
+        verdict=overall.condition,
+        headline=health.headline or _leader_text(health),
+        leaders=[leader.id for leader in ours if leader.id is not None],
+        epoch=ours[0].epoch if len(ours) == 1 else None,
+        config_version=live.version_hex if live else None,
+        members=sorted(live.ids) if live else [],
+        voters=sorted(live.voters) if live else [],
+        observers=sorted(live.observers) if live else [],
+        newcomers={str(n.id): round(n.left_s, 1) for n in health.newcomers},
+        rogues=[topology.id_and_name(facts) for facts in rogues],
+        strangers=[topology.id_and_name(facts) for facts in strangers if facts not in rogues],
+        histories=_histories(health),
+        clients_beside=sum(len(facts.cons.value) for facts in rogues if facts.cons.value),
+        spare=health.spare,
+        asked=sum(facts.client is not None for facts in survey.servers),
+        answered=sum(facts.up for facts in survey.servers),
+        took_s=survey.took,
+        uuid=ledger.uuid if ledger else None,
+        paused=_pause_reason(topology),
+        run=_run(ledger.run) if ledger else None,
+        groups=live.seated if live else {},
+        unfinished=ledger.open_run.run if overall.unfinished and ledger and ledger.open_run else None,
+        quorum=overall.quorum,
+        severity=overall.severity,
+    )
+
+
+def _pause_reason(topology: Topology) -> str | None:
+    """Asks every member's view, because a pause may exist before the ledger has its first entry."""
+    for facts in topology.members:
+        ledger = facts.ledger.value
+        if ledger and ledger.paused:
+            return ledger.paused
+    return None
+
+
+def _retired_row(entry: Retired) -> RetiredRow:
+    return RetiredRow(id=entry.id, host=entry.host, since_ms=entry.since_ms, where=entry.where, fate=entry.fate)
 
 
 def _incident(found: Incident) -> IncidentRow:
@@ -237,7 +258,8 @@ def _side(side: Side) -> SideRow:
 
 
 def _histories(health: Health) -> dict[str, list[str]]:
-    found: dict[str, list[str]] = {}
+    """History → the servers that hold it."""
+    holders: dict[str, list[str]] = {}
     for facts in health.topology.with_standing(ServerStanding.MEMBER, ServerStanding.JOINER, ServerStanding.ROGUE):
         value = facts.identity.value
         if value is not None:
@@ -246,16 +268,21 @@ def _histories(health: Health) -> dict[str, list[str]]:
             history = "none: no permanent znode"
         else:
             continue
-        found.setdefault(history, []).append(health.topology.id_and_name(facts))
-    return found
+        holders.setdefault(history, []).append(health.topology.id_and_name(facts))
+    return holders
 
 
 def gate_row(gate: GateResult) -> GateRow:
-    evidence = [str(e) for e in (*gate.evidence, *gate.warnings)]
-    sources = list(gate.sources)
-    warnings = [str(warning) for warning in gate.warnings]
     return GateRow(
-        gate.gate, gate.verdict, gate.required, gate.unsafe, gate.summary, evidence, sources, gate.remedy, warnings
+        gate=gate.gate,
+        verdict=gate.verdict,
+        required=gate.required,
+        unsafe=gate.unsafe,
+        summary=gate.summary,
+        evidence=[str(line) for line in (*gate.evidence, *gate.warnings)],
+        sources=list(gate.sources),
+        remedy=gate.remedy,
+        warnings=[str(warning) for warning in gate.warnings],
     )
 
 
@@ -264,23 +291,23 @@ def _idle(facts: ServerFacts, health: Health) -> bool:
 
     A host that refuses access may have anything, so it gets one.
     """
-    nothing = health.topology.standing[facts.name] is ServerStanding.DOWN and not facts.up
-    empty = facts.disk.outcome in (Outcome.ABSENT, Outcome.NOT_ASKED) or (
-        facts.disk.value is not None and not facts.disk.value.has_data
-    )
-    named = {"retired", "connect"}.intersection(facts.known_as)
-    return nothing and empty and not named and facts.srvr.outcome is not Outcome.DENIED
+    is_down = health.topology.standing[facts.name] is ServerStanding.DOWN and not facts.up
+    has_no_files = facts.disk.outcome in (Outcome.ABSENT, Outcome.NOT_ASKED)
+    has_no_data = facts.disk.value is not None and not facts.disk.value.has_data
+    is_named = "retired" in facts.known_as or "connect" in facts.known_as
+    return is_down and (has_no_files or has_no_data) and not is_named and facts.srvr.outcome is not Outcome.DENIED
 
 
 def _leader_text(health: Health) -> str:
-    leader = next((x for x in health.leaders if not x.stranger), None)
+    leader = next((leader for leader in health.leaders if not leader.stranger), None)
     return f"one leader: {leader.name}" if leader else "one leader, name unknown"
 
 
 def _run(text: str) -> str | None:
     """The beginning of the ledger's entry about the last run. The whole plan follows it there."""
-    found = ANY_RUN.match(text)
-    return f"{found[1]}}}" if found else text or None
+    if beginning := ANY_RUN.match(text):
+        return beginning[1] + "}"
+    return text or None
 
 
 def _open_work(left: Retired, topology: Topology) -> list[str]:

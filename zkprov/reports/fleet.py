@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -18,6 +19,9 @@ from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.status import answered, missing_quorum
 from zkprov.reports.text import COLOURS, console, paragraph, print_lines, table
 from zkprov.reports.words import command_lines, counted, tolerated
+
+if TYPE_CHECKING:
+    from rich.text import Text
 
 ERROR = "error"
 MOST_NEXT = 8
@@ -85,10 +89,10 @@ def seen_row(status: StatusDocument, *, strict: bool) -> SeenRow:
     )
 
 
-def wrong_row(name: str, wrong: ZkprovError) -> SeenRow:
+def wrong_row(name: str, error: ZkprovError) -> SeenRow:
     """The row of an ensemble that could not be surveyed."""
-    following = [wrong.remedy] if wrong.remedy else []
-    return SeenRow(name, ERROR, wrong.exit_code, str(wrong), next=following)
+    following = [error.remedy] if error.remedy else []
+    return SeenRow(name, ERROR, error.exit_code, str(error), next=following)
 
 
 def fleet_document(inventory: str, rows: Sequence[SeenRow], left_out: Sequence[str], took_s: float) -> FleetDocument:
@@ -101,16 +105,9 @@ def show_seen(document: FleetDocument, *, own_labs: bool = False) -> None:
 
     `own_labs`: whether the ensembles are the user's labs, which commands find without an inventory.
     """
-    from rich.text import Text
-
     out = console()
-    counts = Counter(row.verdict for row in document.ensembles)
     inventory = "" if own_labs else document.inventory
-    line = Text(f"{printable(inventory) or 'labs'}  ", style="bold")
-    for number, (verdict, count) in enumerate(sorted(counts.items())):
-        line.append(f"{', ' if number else ''}{count} {verdict}", style=COLOURS.get(verdict, "red"))
-    line.append(f"; {counted(len(document.ensembles), 'ensemble')}, {document.took_s:.2f} s", style="none")
-    out.print(line)
+    out.print(_headline(document, inventory))
     out.print()
     head = ["ensemble", "verdict", "leader", "members", "tolerates", "release", "config"]
     table(out, head, [_cells(row) for row in document.ensembles], right=())
@@ -121,7 +118,9 @@ def show_seen(document: FleetDocument, *, own_labs: bool = False) -> None:
         paragraph(out, note, f"{printable(name)}: ", "  ")
     if document.left_out:
         out.print()
-        names = ", ".join(document.left_out[:MOST_NEXT]) + (" …" if len(document.left_out) > MOST_NEXT else "")
+        names = ", ".join(document.left_out[:MOST_NEXT])
+        if len(document.left_out) > MOST_NEXT:
+            names += " …"
         out.print(f"note  hosts in no ensemble, not checked: {names}")
     ill = [row for row in document.ensembles if row.verdict != "safe"]
     if ill:
@@ -138,6 +137,20 @@ def show_seen(document: FleetDocument, *, own_labs: bool = False) -> None:
         out.print(f"      and {len(ill) - MOST_NEXT} more")
 
 
+def _headline(document: FleetDocument, inventory: str) -> Text:
+    """How many ensembles have each verdict, in colour."""
+    from rich.text import Text
+
+    name = printable(inventory) or "labs"
+    line = Text(f"{name}  ", style="bold")
+    counts = Counter(row.verdict for row in document.ensembles)
+    for number, (verdict, count) in enumerate(sorted(counts.items())):
+        separator = ", " if number else ""
+        line.append(f"{separator}{count} {verdict}", style=COLOURS.get(verdict, "red"))
+    line.append(f"; {counted(len(document.ensembles), 'ensemble')}, {document.took_s:.2f} s", style="none")
+    return line
+
+
 def _cells(row: SeenRow) -> list[str]:
     if row.verdict == ERROR:
         return [row.ensemble, ERROR, *["-"] * 5]
@@ -145,7 +158,8 @@ def _cells(row: SeenRow) -> list[str]:
     spare = tolerated(row.spare) if row.spare >= 0 else missing_quorum(row.quorum)
     releases = ", ".join(row.releases) or "-"
     config = row.config_version or "-"
-    members = f"{row.members_answered} of {known}" if (known := row.voters + row.observers) else "unknown"
+    known = row.voters + row.observers
+    members = f"{row.members_answered} of {known}" if known else "unknown"
     return [row.ensemble, row.verdict, leaders, members, spare, releases, config]
 
 

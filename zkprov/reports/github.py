@@ -19,22 +19,26 @@ MOST_GATES = 9
 def annotated(account: Account) -> list[str]:
     """The annotations, as lines for the step's log. Each must be on a line of its own."""
     title = f"{account.command} {account.ensemble}".strip()
-    found = [_command("warning", f"{title}: clients", [text]) for text in _warnings(account)]
-    found += [_command("warning", f"{title}: note", [note]) for note in (account.plan.notes if account.plan else ())]
-    found = found[:MOST_NOTES]
+    annotations = [_command("warning", f"{title}: clients", [text]) for text in _warnings(account)]
+    annotations += [
+        _command("warning", f"{title}: note", [note]) for note in (account.plan.notes if account.plan else ())
+    ]
+    annotations = annotations[:MOST_NOTES]
     if unchecked := _unchecked(account):
-        found.append(_command("notice", f"{title}: not checked", unchecked))
+        annotations.append(_command("notice", f"{title}: not checked", unchecked))
     bad = account.bad_gates
     for gate in bad[:MOST_GATES]:
         level = "error" if gate.verdict is Verdict.FAIL else "warning"
         lines = [*(gate.evidence or [gate.summary]), *([f"next  {gate.remedy}"] if gate.remedy else [])]
-        found.append(_command(level, f"{title}: gate {gate.gate}", lines))
+        annotations.append(_command(level, f"{title}: gate {gate.gate}", lines))
     if (failed := account.failed) is None:
-        found.append(_command("notice", title, [account.headline, *_pause(account)]))
+        annotations.append(_command("notice", title, [account.headline, *_pause(account)]))
     elif not bad:
         meaning = MEANINGS.get(account.code, "failed")
-        found.append(_command("error", f"{title}: {meaning} (exit {account.code})", [failed.headline, *failed.lines]))
-    return found
+        annotations.append(
+            _command("error", f"{title}: {meaning} (exit {account.code})", [failed.headline, *failed.lines])
+        )
+    return annotations
 
 
 def _warnings(account: Account) -> tuple[str, ...]:
@@ -94,16 +98,20 @@ def summary(account: Account) -> str:
 
 def _steps(account: Account, cases: Sequence[Case]) -> str:
     """The table of steps. It has the plan's columns if the plan is known."""
-    known = {s.number: s for s in account.plan.steps} if account.plan else {}
-    tolerates = account.plan is not None and has_tolerance(account.plan)
+    plan = account.plan
+    steps = {step.number: step for step in plan.steps} if plan else {}
+    plan_columns = []
+    if plan and steps:
+        plan_columns = ["members after", "proof"]
+        if has_tolerance(plan):
+            plan_columns.append("tolerates")
+
     rows = []
     for case in cases:
-        step = known.get(case.number)
+        step = steps.get(case.number)
         title = case.name.partition(" ")[2]
-        planned = [str(step.after), step.proof, tolerated(step.spare_after)] if step else [""] * 3
-        planned = planned if tolerates else planned[:2]
+        planned = [str(step.after), step.proof, tolerated(step.spare_after)] if step else ["", "", ""]
         ended = case.failure.kind if case.failure else case.said
         took = f"{case.took_s:.1f} s" if case.took_s else ""
-        rows.append([str(case.number), title, *(planned if known else []), ended, took])
-    of_plan = ("members after", "proof", *(["tolerates"] if tolerates else [])) if known else ()
-    return table(("#", "step", *of_plan, "outcome", "took"), rows)
+        rows.append([str(case.number), title, *planned[: len(plan_columns)], ended, took])
+    return table(("#", "step", *plan_columns, "outcome", "took"), rows)

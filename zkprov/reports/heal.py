@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.reports.text import console, paragraph, table
 
@@ -17,38 +17,46 @@ VOTERS = "servers"
 """The kind of evidence that says how many voters are on a side. The table has the names of the servers below that word."""
 
 
+class _Column(NamedTuple):
+    """One side in the table. `leader`: empty if it has none."""
+
+    side: str
+    title: str
+    servers: Iterable[str]
+    leader: str
+
+
 def show_sides(survey: HealSurvey) -> None:
     """Print the sides, before the operator chooses which one is kept."""
     out = console()
     proposal = survey.proposal
     out.print(f"{len(survey.sides)} sides, which differ in their {survey.told_by}", style="bold")
-    heads = [f"side {s.name}" for s in survey.sides]
-    _table(out, heads, [s.servers for s in survey.sides], [s.leader for s in survey.sides], proposal.evidence)
+    columns = [_Column(side.name, f"side {side.name}", side.servers, side.leader) for side in survey.sides]
+    _print_table(out, columns, proposal.evidence)
     out.print(f"The evidence favours side {proposal.side}." if proposal.side else "The evidence favours no side.")
 
 
 def show_split(out: Console, split: Split) -> None:
     """Print the sides above the steps of a plan."""
-    heads = [f"side {s.name} ({'keep' if s.name == split.keep else 'fence'})" for s in split.sides]
-    servers = [[server.name for server in side.servers] for side in split.sides]
-    _table(out, heads, servers, [s.leader for s in split.sides], split.evidence)
+    columns = []
+    for side in split.sides:
+        fate = "keep" if side.name == split.keep else "fence"
+        servers = [server.name for server in side.servers]
+        columns.append(_Column(side.name, f"side {side.name} ({fate})", servers, side.leader))
+    _print_table(out, columns, split.evidence)
     if split.proposed != split.keep:
         favoured = f"side {split.proposed}" if split.proposed else "no side"
         text = f"The evidence favours {favoured}. Side {split.keep} is kept because you chose it."
         paragraph(out, text)
 
 
-def _table(
-    out: Console,
-    heads: Sequence[str],
-    servers: Sequence[Iterable[str]],
-    leaders: Sequence[str],
-    evidence: Iterable[Weighed],
-) -> None:
-    names = [head.split()[1] for head in heads]
-    rows = [["servers", *(" ".join(each) for each in servers), ""], ["leader", *(x or "none" for x in leaders), ""]]
-    rows += [
-        ["voters" if e.what == VOTERS else e.what, *(e.each.get(name, "") for name in names), e.favours]
-        for e in evidence
+def _print_table(out: Console, columns: Sequence[_Column], evidence: Iterable[Weighed]) -> None:
+    rows = [
+        ["servers", *(" ".join(column.servers) for column in columns), ""],
+        ["leader", *(column.leader or "none" for column in columns), ""],
     ]
-    table(out, ["", *heads, "favours"], rows, right=())
+    for weighed in evidence:
+        label = "voters" if weighed.what == VOTERS else weighed.what
+        cells = [weighed.each.get(column.side, "") for column in columns]
+        rows.append([label, *cells, weighed.favours])
+    table(out, ["", *(column.title for column in columns), "favours"], rows, right=())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from xml.etree import ElementTree as ET
 
 from zkprov.reports.ci_account import Account, Case, Outcome, Suite
@@ -24,8 +25,8 @@ def junit(account: Account, *, at: str) -> bytes:
 
 def _suite(account: Account, suite: Suite, at: str, *, took_s: float) -> ET.Element:
     of_steps = sum(c.took_s for c in suite.cases)
-    found = ET.Element("testsuite", name=_text(suite.name), timestamp=at.removesuffix("Z"))
-    _count(found, suite.cases, of_steps or took_s)
+    element = ET.Element("testsuite", name=_text(suite.name), timestamp=at.removesuffix("Z"))
+    _count(element, suite.cases, of_steps or took_s)
     properties = {
         "ensemble": account.ensemble,
         "run": suite.run,
@@ -33,33 +34,33 @@ def _suite(account: Account, suite: Suite, at: str, *, took_s: float) -> ET.Elem
         "result": account.headline,
         "stands": account.result.stands if account.result else "",
     }
-    held = ET.SubElement(found, "properties")
+    container = ET.SubElement(element, "properties")
     for name, value in properties.items():
         if value:
-            ET.SubElement(held, "property", name=name, value=_text(value))
+            ET.SubElement(container, "property", name=name, value=_text(value))
     for case in suite.cases:
-        found.append(_case(account, case))
+        element.append(_case(account, case))
     if suite.lines:
-        ET.SubElement(found, "system-out").text = _text("\n".join(suite.lines))
-    return found
+        ET.SubElement(element, "system-out").text = _text("\n".join(suite.lines))
+    return element
 
 
 def _case(account: Account, case: Case) -> ET.Element:
     group = f"zkprov.{account.ensemble}" if account.ensemble else "zkprov"
-    found = ET.Element("testcase", classname=_text(group), name=_text(case.name), time=f"{case.took_s:.3f}")
+    element = ET.Element("testcase", classname=_text(group), name=_text(case.name), time=f"{case.took_s:.3f}")
     if case.outcome is Outcome.SKIPPED:
-        ET.SubElement(found, "skipped", message=_text(case.said))
+        ET.SubElement(element, "skipped", message=_text(case.said))
     elif case.failure is not None:
         headline = _text(case.failure.headline)
-        failure = ET.SubElement(found, "failure", type=_text(case.failure.kind), message=headline)
+        failure = ET.SubElement(element, "failure", type=_text(case.failure.kind), message=headline)
         failure.text = "\n".join((headline, *(_text(line) for line in case.failure.lines)))
     elif case.said:
         paused = f"; longest write pause {case.pause_s * 1000:.0f} ms" if case.pause_s else ""
-        ET.SubElement(found, "system-out").text = _text(case.said + paused)
-    return found
+        ET.SubElement(element, "system-out").text = _text(case.said + paused)
+    return element
 
 
-def _count(element: ET.Element, cases: tuple[Case, ...] | list[Case], took_s: float) -> None:
+def _count(element: ET.Element, cases: Sequence[Case], took_s: float) -> None:
     element.set("tests", str(len(cases)))
     element.set("failures", str(sum(c.outcome is Outcome.FAILED for c in cases)))
     element.set("errors", "0")

@@ -63,7 +63,9 @@ class Changes:
 
     def __init__(self) -> None:
         self._last_sent: _State | None = None
-        self._since: tuple[_State, float] | None = None
+        self._pending: _State | None = None
+        """A new state that has not lasted long enough to be reported."""
+        self._pending_since_s = 0.0
 
     def seen(self, document: StatusDocument, now_s: float) -> Notification | None:
         """The notification for this survey, if one is due. `now_s`: by a monotonic clock."""
@@ -72,16 +74,17 @@ class Changes:
         before = self._last_sent
         if state == (before or ALL_WELL):
             self._last_sent = state
-            self._since = None
+            self._pending = None
             return None
         # during an outage, the state may alternate, such as between a lost and an unreachable quorum
-        if self._since is None or not state.is_like(self._since[0]):
-            self._since = state, now_s
+        if self._pending is None or not state.is_like(self._pending):
+            self._pending = state
+            self._pending_since_s = now_s
         is_new_danger = head.verdict is Condition.UNSAFE and (before is None or not state.is_like(before))
-        if not is_new_danger and now_s - self._since[1] < SHAKY_S:
+        if not is_new_danger and now_s - self._pending_since_s < SHAKY_S:
             return None
         self._last_sent = state
-        self._since = None
+        self._pending = None
         return Notification(
             why="verdict",
             ensemble=head.name,
@@ -109,10 +112,11 @@ def nagios(document: StatusDocument) -> tuple[str, int]:
         "took": f"{head.took_s:.3f}s",
     }
     summary = f"ZOOKEEPER {severity.upper()} - {_plain(head.name)}: {head.verdict!s}, {_plain(head.headline)}"
-    lines = [f"{summary}|{' '.join(f'{name}={value}' for name, value in figures.items())}"]
+    performance_data = " ".join(f"{name}={value}" for name, value in figures.items())
+    lines = [f"{summary}|{performance_data}"]
     if document.trees is not None:
         lines.append(_plain(f"data: {equal_trees(document.trees).summary}"))
-    lines += [_plain(e) for i in document.incidents for e in i.evidence]
+    lines += [_plain(line) for incident in document.incidents for line in incident.evidence]
     lines += [_plain(f"next: {step}") for step in document.next]
     return "\n".join(lines[: MOST_LINES + 1]), severity.plugin_code
 
@@ -138,14 +142,13 @@ def metrics(document: StatusDocument, time_s: float) -> bytes:
     head = document.ensemble
     registry = CollectorRegistry()
 
-    def gauge(name: str, what: str, value: float, **labels: str) -> None:
-        known = gauges.get(name)
-        if known is None:
-            names = ["ensemble", *labels]
-            known = gauges[name] = Gauge(f"zkprov_{name}", what, names, registry=registry)
-        known.labels(ensemble=head.name, **labels).set(value)
-
     gauges: dict[str, Gauge] = {}
+
+    def gauge(name: str, what: str, value: float, **labels: str) -> None:
+        if name not in gauges:
+            gauges[name] = Gauge(f"zkprov_{name}", what, ["ensemble", *labels], registry=registry)
+        gauges[name].labels(ensemble=head.name, **labels).set(value)
+
     for condition in Condition:
         present = head.verdict == condition
         gauge("verdict", "1 for the present verdict, 0 for the others.", present, verdict=str(condition))
@@ -173,5 +176,5 @@ def metrics(document: StatusDocument, time_s: float) -> bytes:
             gauge("server_zxid", what, int(server.zxid, 16), **labels)
     gauge("look_timestamp_seconds", "When the survey began, in seconds since 1970.", time_s)
     gauge("look_took_seconds", "Duration of the survey.", head.took_s)
-    found: bytes = generate_latest(registry)
-    return found
+    text: bytes = generate_latest(registry)
+    return text

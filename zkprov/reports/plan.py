@@ -13,57 +13,75 @@ from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import CONVERSION, RENEWAL, REPAIR, SET_ADDRESS, SET_ROLE, Plan
 from zkprov.plan.step import Step, StepKind
 from zkprov.reports.heal import show_split
-from zkprov.reports.text import console, labelled, paragraph, print_lines, table
-from zkprov.reports.words import counted, tolerated, wrapped
+from zkprov.reports.text import console, labelled, paragraph, table
+from zkprov.reports.words import counted, tolerated
 
 CHANGES = {RENEWAL: "new disk for", SET_ROLE: "change the role of", SET_ADDRESS: "change the address of"}
 """What a plan does, if the name of its kind is not enough."""
 NOTICEABLE_S = 0.5
 
 
-def show_plan(made: Plan) -> None:
+def show_plan(plan: Plan) -> None:
     """Print what a plan is about, its steps, and what was proved."""
     out = console()
-    # a split has several leaders, and each side is named with its own
-    base = "" if made.split is not None else f" ({leader_text(made)}, config {made.base.version_hex})"
-    if made.kind == CONVERSION:
-        base = " from a standalone server into an ensemble of one"
-    paragraph(out, f"Plan {made.id} on {made.ensemble}: {_change(made)}{base}", "", "  ")
-    if made.split is not None:
+    paragraph(out, f"Plan {plan.id} on {plan.ensemble}: {_change(plan)}{_starting_point(plan)}", "", "  ")
+    if plan.split is not None:
         out.print()
-        show_split(out, made.split)
+        show_split(out, plan.split)
         out.print()
-        table(out, ["#", "step"], _grouped(made), right=())
+        table(out, ["#", "step"], _grouped(plan), right=())
     else:
-        # restarts change no membership, so nothing is proved for them
-        columns: list[tuple[str, Callable[[Step], str]]] = [
-            ("#", lambda s: str(s.number)), ("step", made.title_of), ("members after", lambda s: str(s.after)),
-            *([("proof", lambda s: s.proof)] if any(s.proof for s in made.steps) else []),
-            *([("tolerates", lambda s: tolerated(s.spare_after))] if has_tolerance(made) else []),
-        ]  # fmt: skip
-        table(out, [head for head, _ in columns], ([cell(s) for _, cell in columns] for s in made.steps))
-    print_lines(out, (line for text in _proved(made) for line in wrapped(text, out.width, "", "  ")))
-    brokers = [("brokers", text) for text in brokers_know(made)]
-    missing = [("missing", lacking) for lacking in made.missing]
-    data = [("data", data_text(made.data))] if made.data is not None else []
-    changes = [("changes", text) for text in host_changes_text(made)]
-    notes = [("note", note) for note in made.notes]
-    labelled(out, [*data, *brokers, *missing, *changes, *watching_lines(made), *notes])
+        columns = _step_columns(plan)
+        rows = [[cell_of(step) for cell_of in columns.values()] for step in plan.steps]
+        table(out, list(columns), rows)
+    for sentence in _proved(plan):
+        paragraph(out, sentence, "", "  ")
+
+    brokers = [("brokers", text) for text in brokers_know(plan)]
+    missing = [("missing", lacking) for lacking in plan.missing]
+    data = [("data", data_text(plan.data))] if plan.data is not None else []
+    changes = [("changes", text) for text in host_changes_text(plan)]
+    notes = [("note", note) for note in plan.notes]
+    labelled(out, [*data, *brokers, *missing, *changes, *watching_lines(plan), *notes])
 
 
-def watching_lines(made: Plan) -> list[tuple[str, str]]:
+def _starting_point(plan: Plan) -> str:
+    """The end of a plan's first line."""
+    if plan.kind == CONVERSION:
+        return " from a standalone server into an ensemble of one"
+    if plan.split is not None:
+        return ""  # a split has several leaders, and each side is named with its own
+    return f" ({leader_text(plan)}, config {plan.base.version_hex})"
+
+
+def _step_columns(plan: Plan) -> dict[str, Callable[[Step], str]]:
+    """Title of a column → the function that returns a step's cell."""
+    columns: dict[str, Callable[[Step], str]] = {
+        "#": lambda step: str(step.number),
+        "step": plan.title_of,
+        "members after": lambda step: str(step.after),
+    }
+    # restarts change no membership, so nothing is proved for them
+    if any(step.proof for step in plan.steps):
+        columns["proof"] = lambda step: step.proof
+    if has_tolerance(plan):
+        columns["tolerates"] = lambda step: tolerated(step.spare_after)
+    return columns
+
+
+def watching_lines(plan: Plan) -> list[tuple[str, str]]:
     """(label, text) for the systems that the run watches, its waits, and what it cannot check."""
     return [
-        *(("watches", text) for text in made.watched),
-        *(("waits", str(wait)) for wait in made.waits),
-        *(("unknown", text) for text in made.unchecked),
+        *(("watches", text) for text in plan.watched),
+        *(("waits", str(wait)) for wait in plan.waits),
+        *(("unknown", text) for text in plan.unchecked),
     ]
 
 
-def host_changes_text(made: Plan) -> Iterator[str]:
+def host_changes_text(plan: Plan) -> Iterator[str]:
     """A line that names some hosts, then a line for each change on them."""
     on_same_hosts = defaultdict[tuple[str, ...], list[str]](list)
-    for change in made.on_hosts:
+    for change in plan.on_hosts:
         on_same_hosts[change.hosts].append(f"- {change.place} {change.what}")
     for hosts, lines in on_same_hosts.items():
         yield f"on {', '.join(hosts)}:"
@@ -79,69 +97,75 @@ def data_text(size: DataSize) -> str:
     return f"{size}; a snapshot takes about {write} to write, and {sync} to copy to another server"
 
 
-def leader_text(made: Plan) -> str:
-    """Who led when the plan was made. A plan of `heal` may begin without a leader."""
-    return f"leader {made.name_of(made.leader)}" if made.leader >= 0 else "no leader"
+def leader_text(plan: Plan) -> str:
+    """The leader when the plan was made. A plan of `heal` may begin without a leader."""
+    return f"leader {plan.name_of(plan.leader)}" if plan.leader >= 0 else "no leader"
 
 
-def has_tolerance(made: Plan) -> bool:
+def has_tolerance(plan: Plan) -> bool:
     """Whether the table of steps has how many failures are tolerated after each.
 
     If voters restart, fewer are tolerated during the steps, and a note of the plan says how many.
     """
-    return made.kind != REPAIR and not (made.rolls and any(x.server.votes and x.up for x in made.restarted))
+    restarts_voters = plan.rolls and any(member.server.votes and member.up for member in plan.restarted)
+    return plan.kind != REPAIR and not restarts_voters
 
 
 def _side(side: SideSeen) -> str:
-    return f"side {side.name} ({f'leader {side.leader}' if side.leader else 'no leader'})"
+    leader = f"leader {side.leader}" if side.leader else "no leader"
+    return f"side {side.name} ({leader})"
 
 
-def _change(made: Plan) -> str:
+def _change(plan: Plan) -> str:
     """What a plan does, and to which servers: `add zk4, zk5`."""
-    if made.split is not None:
-        return f"keep {_side(made.split.kept)}, fence {', '.join(map(_side, made.split.lost))}"
-    new = ", ".join(x.host or str(x.server.id) for x in made.joiners)
-    old = ", ".join(x.host or str(x.server.id) for x in made.leavers)
-    if new and old and made.kind != SET_ROLE:
-        return f"{made.kind} {old} by {new}"
-    others = [x.host or str(x.server.id) for x in made.restarted] + [x.host or str(x.server.id) for x in made.moved]
+    if plan.split is not None:
+        return f"keep {_side(plan.split.kept)}, fence {', '.join(map(_side, plan.split.lost))}"
+    new = ", ".join(joiner.host or str(joiner.server.id) for joiner in plan.joiners)
+    old = ", ".join(leaver.host or str(leaver.server.id) for leaver in plan.leavers)
+    if new and old and plan.kind != SET_ROLE:
+        return f"{plan.kind} {old} by {new}"
+    others = [member.host or str(member.server.id) for member in plan.restarted]
+    others += [member.host or str(member.server.id) for member in plan.moved]
     names = ", ".join(filter(None, (new, old, *others)))
-    return f"{CHANGES.get(made.kind, made.kind)} {names}".strip()
+    return f"{CHANGES.get(plan.kind, plan.kind)} {names}".strip()
 
 
-def _grouped(made: Plan) -> list[tuple[str, str]]:
+def _grouped(plan: Plan) -> list[tuple[str, str]]:
     """(numbers, title) of the steps. Servers that are fenced one after the other share a row."""
     rows: list[tuple[str, str]] = []
-    for _, group in groupby(
-        made.steps, key=lambda s: s.title.replace(s.host, "") if s.kind is StepKind.FENCE else s.number
-    ):
-        alike = list(group)
-        first = alike[0]
-        last = alike[-1]
-        numbers = str(first.number) if first is last else f"{first.number}-{last.number}"
-        hosts = ", ".join(s.host for s in alike)
-        rows.append((numbers, made.title_of(first) if first is last else first.title.replace(first.host, hosts, 1)))
+    for _, group in groupby(plan.steps, key=_row_key):
+        first, *others = group
+        if not others:
+            rows.append((str(first.number), plan.title_of(first)))
+            continue
+        hosts = ", ".join(step.host for step in (first, *others))
+        rows.append((f"{first.number}-{others[-1].number}", first.title.replace(first.host, hosts, 1)))
     return rows
 
 
-def _proved(made: Plan) -> Iterator[str]:
-    joiners = {j.server.id: j.host for j in made.joiners if j.server.votes}
+def _row_key(step: Step) -> str | int:
+    """The same for fences that differ only in their host."""
+    return step.title.replace(step.host, "") if step.kind is StepKind.FENCE else step.number
+
+
+def _proved(plan: Plan) -> Iterator[str]:
+    joiners = {j.server.id: j.host for j in plan.joiners if j.server.votes}
     if joiners:
-        new = sorted(joiners.keys() | set(made.unseasoned))
-        names = ", ".join(made.name_of(i) for i in new)
-        if any(s.kind is StepKind.SEASON for s in made.steps):
+        new = sorted(joiners.keys() | set(plan.unseasoned))
+        names = ", ".join(plan.name_of(i) for i in new)
+        if any(s.kind is StepKind.SEASON for s in plan.steps):
             yield f"The plan waits between steps, so that newcomers ({names}) are never a quorum."
         else:
             own = "its own" if len(new) == 1 else "their own"
-            yield f"{names} cannot elect a leader on {own}: {made.final.quorums.describe()}."
-    if made.split is not None:
+            yield f"{names} cannot elect a leader on {own}: {plan.final.quorums.describe()}."
+    if plan.split is not None:
         yield "Nothing is deleted: every disk is copied first."
         yield "Afterwards, zkprov salvage finds the writes that only another side accepted."
-    elif made.kind == CONVERSION:
-        yield f"There is one short outage: no client is served while {made.hosts[0]} restarts."
+    elif plan.kind == CONVERSION:
+        yield f"There is one short outage: no client is served while {plan.hosts[0]} restarts."
         yield "All data remains, and so do sessions whose timeout is longer than the outage."
-    elif made.states_proved:
-        yield f"If a step is interrupted, there is still only one quorum ({counted(made.states_proved, 'state')} checked)."
+    elif plan.states_proved:
+        yield f"If a step is interrupted, there is still only one quorum ({counted(plan.states_proved, 'state')} checked)."
     else:
         yield "The members stay the same, so there is still only one quorum."
 
@@ -156,5 +180,5 @@ def brokers_know(plan: Plan) -> Iterator[str]:
             if count != before
         ]
         verb = "knows" if len(names) == 1 else "know"
-        members = "member" if now == 1 else "members"
-        yield f"{', '.join(names)} {verb} {now} {members}; " + (", ".join(changes) or "no step changes that")
+        later = ", ".join(changes) or "no step changes that"
+        yield f"{', '.join(names)} {verb} {counted(now, 'member')}; {later}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -17,6 +18,9 @@ from zkprov.storage.acls import acl_of
 from zkprov.storage.data_tree import Znode
 from zkprov.storage.transactions import CONTAINER, is_ttl, ttl_ms
 from zkprov.storage.tree_diff import Difference, Side
+
+UNSIGNED_64 = (1 << 64) - 1
+"""The mask that turns a signed session id into the form that ZooKeeper prints."""
 
 
 class LetterRow(msgspec.Struct, frozen=True):
@@ -101,7 +105,7 @@ def row(letter: DeadLetter, outcome: Outcome, *, data: bool = False) -> LetterRo
         zxid=f"{letter.zxid:#x}",
         part=letter.part,
         time=rfc3339(letter.time / 1000),
-        session=f"{letter.session & (1 << 64) - 1:#x}",
+        session=f"{letter.session & UNSIGNED_64:#x}",
         kind=letter.kind.value,
         path=letter.path,
         size=None if letter.data is None else len(letter.data),
@@ -125,25 +129,66 @@ def _lifetime(letter: DeadLetter) -> str:
     return f"lives {ttl_ms(letter.owner)} ms" if is_ttl(letter.owner) else "permanent"
 
 
-def differences_document(
+class ComparedTree(NamedTuple):
+    """One of the two trees of `salvage compare`. `zxid`: its last transaction."""
+
+    name: str
+    znodes: int
+    zxid: int
+
+
+# TRANSITION: use comparison_document
+def differences_document(  # noqa: PLR0913, PLR0917
     names: tuple[str, str], sizes: tuple[int, int], zxids: tuple[int, int], found: Iterable[Difference], limit: int,
     flaws: Sequence[str],
 ) -> DifferencesDocument:  # fmt: skip
+    here, there = map(ComparedTree, names, sizes, zxids)
+    return comparison_document(here, there, found, limit=limit, flaws=flaws)
+
+
+def comparison_document(
+    here: ComparedTree, there: ComparedTree, differences: Iterable[Difference], *, limit: int, flaws: Sequence[str]
+) -> DifferencesDocument:
+    """`limit`: how many differences are listed; 0 for all. All of them are counted."""
     counts: Counter[str] = Counter()
     rows: list[DifferenceRow] = []
-    for one in found:
-        counts[one.side.value] += 1
+    for difference in differences:
+        counts[difference.side.value] += 1
         if not limit or len(rows) < limit:
-            path = one.path.decode(errors="backslashreplace")
-            stats = (*_stat(one.here), *_stat(one.there))
-            rows.append(DifferenceRow(path, one.side, list(one.what), *stats))
-    total, (here, there) = counts.total(), (f"{zxid:#x}" for zxid in zxids)
-    more = total - len(rows)
-    return DifferencesDocument(*names, *sizes, here, there, not total, dict(counts), rows, more, list(flaws))
+            rows.append(_difference_row(difference))
+    return DifferencesDocument(
+        here=here.name,
+        there=there.name,
+        here_znodes=here.znodes,
+        there_znodes=there.znodes,
+        here_zxid=f"{here.zxid:#x}",
+        there_zxid=f"{there.zxid:#x}",
+        same=not counts,
+        counts=dict(counts),
+        differences=rows,
+        more=counts.total() - len(rows),
+        flaws=list(flaws),
+    )
 
 
-def _stat(node: Znode | None) -> tuple[str | None, str | None]:
-    return (None, None) if node is None else (f"{node.mzxid:#x}", rfc3339(max(node.mtime, 0) / 1000))
+def _difference_row(difference: Difference) -> DifferenceRow:
+    return DifferenceRow(
+        path=difference.path.decode(errors="backslashreplace"),
+        side=difference.side,
+        what=list(difference.what),
+        here_mzxid=_mzxid(difference.here),
+        here_mtime=_mtime(difference.here),
+        there_mzxid=_mzxid(difference.there),
+        there_mtime=_mtime(difference.there),
+    )
+
+
+def _mzxid(node: Znode | None) -> str | None:
+    return None if node is None else f"{node.mzxid:#x}"
+
+
+def _mtime(node: Znode | None) -> str | None:
+    return None if node is None else rfc3339(max(node.mtime, 0) / 1000)
 
 
 # -- as text
@@ -164,28 +209,30 @@ def show_differences(document: DifferencesDocument) -> None:
     ]
     if rows:
         table_of_names(out, ["side", "written (UTC)", "differs in", "znode"], rows, right=())
-    _rest(document.more, document.flaws)
+    _print_omissions(document.more, document.flaws)
 
 
 def show_made(document: SalvageDocument, target: str = "") -> None:
     """`target`: the options that select the ensemble, for suggested commands."""
-    o = document.origin
-    parted = f"equal up to {o.parted:#x}" if o.parted else "no common history"
-    lines([f"{counted(o.letters, 'stranded write')} in {document.file}"])
+    origin = document.origin
+    parted = f"equal up to {origin.parted:#x}" if origin.parted else "no common history"
+    lines([f"{counted(origin.letters, 'stranded write')} in {document.file}"])
     out = console()
-    since = f"; then {counted(o.transactions, 'transaction')}, {o.first:#x} to {o.last:#x}" if o.transactions else ""
-    print_lines(out, (f"  from {source}" for source in o.sources))
+    since = ""
+    if origin.transactions:
+        since = f"; then {counted(origin.transactions, 'transaction')}, {origin.first:#x} to {origin.last:#x}"
+    print_lines(out, (f"  from {source}" for source in origin.sources))
     for line in (
-        f"compared with {o.kept}: {parted} ({o.how}){since}",
-        f"{o.conflicts} conflict with the kept side, {o.ephemeral} concern ephemeral znodes",
-        f"left out: {o.same} that the kept side has too, {o.left_out} below /zookeeper and /zkprov",
+        f"compared with {origin.kept}: {parted} ({origin.how}){since}",
+        f"{origin.conflicts} conflict with the kept side, {origin.ephemeral} concern ephemeral znodes",
+        f"left out: {origin.same} that the kept side has too, {origin.left_out} below /zookeeper and /zkprov",
     ):
         paragraph(console(), line, "  ")
-    _print_missing(o)
-    for note in o.notes:
+    _print_missing(origin)
+    for note in origin.notes:
         paragraph(console(), note, "note    ")
-    _rest(0, o.flaws)
-    if o.letters:
+    _print_omissions(0, origin.flaws)
+    if origin.letters:
         show = shell_command("zkprov salvage show {}", document.file)
         replay = shell_command("zkprov salvage apply {} --only / --dry-run", document.file)
         out.print(f"next    {show}", soft_wrap=True)
@@ -195,12 +242,12 @@ def show_made(document: SalvageDocument, target: str = "") -> None:
 def _print_missing(origin: Origin) -> None:
     """Print what cannot be salvaged, because it was truncated from a disk's log."""
     for cut in origin.cut_off:
-        whose = " (of the kept side)" * cut.kept
+        whose = " (of the kept side)" if cut.kept else ""
         how = "was cut off" if cut.sure else "was cut off, or copied without its end,"
         beyond = f"{cut.after + 1:#x}"
         much = f"The disk no longer has what followed from {beyond} on. How much that was is unknown."
         if cut.last:
-            most = f": at most {counted(cut.most, 'transaction')}" * bool(cut.most)
+            most = f": at most {counted(cut.most, 'transaction')}" if cut.most else ""
             much = f"The disk no longer has {beyond} to {cut.last:#x}{most}."
         why = "That happens when a server joins a leader with another history."
         paragraph(console(), f"{cut.disk}{whose}: its log {how} after {cut.after:#x}. {much} {why}", "gone    ")
@@ -215,7 +262,7 @@ def show_letters(document: SalvageDocument) -> None:
         out.print("no such writes")
     if document.act == "show":
         _print_missing(document.origin)
-    _rest(document.more, document.origin.flaws if document.act == "show" else ())
+    _print_omissions(document.more, document.origin.flaws if document.act == "show" else ())
 
 
 def _state(row: LetterRow) -> str:
@@ -241,13 +288,7 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
     if aside:
         rows = [[r.number, _time(r.time), r.kind, r.said, r.path] for r in aside]
         table_of_names(out, ["#", "time (UTC)", "kind", "conflict, not replayed", "znode"], rows)
-    would = "would be " if document.dry_run else ""
-    said = {Fate.REPLAYED: f"{would}replayed", Fate.THERE: "there already", Fate.CONFLICT: "in conflict, not replayed"}
-    said |= {Fate.NEVER: "ephemeral, not replayed"}
-    counts = ", ".join(f"{document.fates[f.value]} {t}" for f, t in said.items() if document.fates.get(f.value))
-    earlier = document.fates.get("earlier", 0)
-    parts = [counts or "nothing to replay", *([f"{earlier} done earlier"] if earlier else [])]
-    lines([f"{document.origin.ensemble}: {'; '.join(parts)}"])
+    lines([f"{document.origin.ensemble}: {_fates_text(document)}"])
     if document.stopped:
         paragraph(console(), document.stopped, "stopped  ")
     file = document.file
@@ -261,7 +302,23 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
     labelled(out, [("next", text) for text in following])
 
 
-def _rest(more: int, flaws: Sequence[str]) -> None:
+def _fates_text(document: SalvageDocument) -> str:
+    """`3 replayed, 1 there already; 2 done earlier`."""
+    labels = {
+        Fate.REPLAYED.value: "would be replayed" if document.dry_run else "replayed",
+        Fate.THERE.value: "there already",
+        Fate.CONFLICT.value: "in conflict, not replayed",
+        Fate.NEVER.value: "ephemeral, not replayed",
+    }
+    counts = [f"{document.fates[fate]} {label}" for fate, label in labels.items() if document.fates.get(fate)]
+    text = ", ".join(counts) or "nothing to replay"
+    if earlier := document.fates.get("earlier"):
+        text += f"; {earlier} done earlier"
+    return text
+
+
+def _print_omissions(more: int, flaws: Sequence[str]) -> None:
+    """Print how many entries are not shown, and what could not be read."""
     out = console()
     if more:
         out.print(f"… and {more} more (--max-entries)")

@@ -45,47 +45,77 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     srvr = facts.srvr.value
     zab = facts.zabstate.value
     member_id = topology.member_id(facts)
-    mode = str(srvr.mode) if srvr else None
-    if mode is None and facts.mntr.value:
-        mode = facts.mntr.value.get("zk_server_state", "")[:20] or None
     leader = member_id if leads(facts) else leader_followed(facts, topology.survey)
-    zxid = srvr.zxid if srvr else (zab.zxid if zab else None)
+    zxid = _zxid(facts)
     words = facts.srvr, facts.mntr, facts.conf, facts.cons
     asked = (*words, facts.zabstate, facts.leader, facts.hash, facts.config, facts.identity, facts.disk)
-    latest = max(f.at for f in asked)
-    history = "none" if facts.identity.outcome is Outcome.ABSENT else None
+    latest = max(fact.at for fact in asked)
+    unseen = []
+    for fact in asked:
+        if fact.outcome not in KNOWN:
+            question = fact.source.partition("@")[0]
+            unseen.append(f"{question}: {fact.detail or fact.outcome}")
+    epoch_source = zab or srvr
     return ServerRow(
         id=member_id if member_id >= 0 else facts.id,
         name=facts.name,
         client=str(facts.client) if facts.client else None,
         role=_role(facts, health, member_id),
-        mode=mode,
+        mode=_mode(facts),
         leader=leader if leader is not None and leader >= 0 else None,
-        epoch=zab.epoch if zab else (srvr.epoch if srvr else None),
+        epoch=epoch_source.epoch if epoch_source else None,
         zxid=None if zxid is None else f"{zxid:#x}",
         config_version=facts.config.value.version_hex if facts.config.value else None,
         voting=zab.voting if zab else None,
         release=srvr.release if srvr else None,
-        history=facts.identity.value.tag if facts.identity.value else history,
+        history=_history(facts),
         clients=len(facts.cons.value) if facts.cons.value is not None else None,
         age_s=round(max(0.0, topology.survey.took - latest), 3),
         note=_note(facts, health, member_id),
-        unseen=[f"{f.source.split('@')[0]}: {f.detail or f.outcome}" for f in asked if f.outcome not in KNOWN],
+        unseen=unseen,
         observer_master=observer_master(facts, topology.survey),
     )
 
 
+def _mode(facts: ServerFacts) -> str | None:
+    if srvr := facts.srvr.value:
+        return str(srvr.mode)
+    if mntr := facts.mntr.value:
+        return mntr.get("zk_server_state", "")[:20] or None
+    return None
+
+
+def _zxid(facts: ServerFacts) -> int | None:
+    source = facts.srvr.value or facts.zabstate.value
+    return source.zxid if source else None
+
+
+def _history(facts: ServerFacts) -> str | None:
+    if facts.identity.value:
+        return facts.identity.value.tag
+    return "none" if facts.identity.outcome is Outcome.ABSENT else None
+
+
 def unasked_row(server: Server) -> ServerRow:
     """A member of which only its line in the configuration is known."""
-    known = {
-        "id": server.id,
-        "name": str(client_of(server) or server.address),
-        "role": "voter" if server.votes else "observer",
-        "age_s": 0.0,
-        "note": "not asked",
-        "unseen": [],
-    }
-    return msgspec.convert(dict.fromkeys(ServerRow.__struct_fields__) | known, ServerRow)
+    return ServerRow(
+        id=server.id,
+        name=str(client_of(server) or server.address),
+        client=None,
+        role="voter" if server.votes else "observer",
+        mode=None,
+        leader=None,
+        epoch=None,
+        zxid=None,
+        config_version=None,
+        voting=None,
+        release=None,
+        history=None,
+        clients=None,
+        age_s=0.0,
+        note="not asked",
+        unseen=[],
+    )
 
 
 def is_rogue(facts: ServerFacts, health: Health) -> bool:
@@ -95,10 +125,9 @@ def is_rogue(facts: ServerFacts, health: Health) -> bool:
     look for this ensemble find it.
     """
     standing = health.topology.standing[facts.name]
-    sides = (s for i in health.incidents for s in i.sides)
-    return standing is ServerStanding.ROGUE or (
-        standing is ServerStanding.STRANGER and any(facts.name in s.servers for s in sides)
-    )
+    if standing is ServerStanding.STRANGER:
+        return any(facts.name in side.servers for incident in health.incidents for side in incident.sides)
+    return standing is ServerStanding.ROGUE
 
 
 def _role(facts: ServerFacts, health: Health, member_id: int) -> str:

@@ -13,16 +13,16 @@ from zkprov.model.text.printable import harmless, printable, uncommanding
 
 
 class Guarded:
-    """A text stream that passes each text through `made` on its way to `original`. In
+    """A text stream that passes each text through `clean` on its way to `original`. In
     everything else it is like `original`.
     """
 
     wrote = False
     """Whether anything was written."""
 
-    def __init__(self, original: TextIO, made: Callable[[str], str] = harmless) -> None:
+    def __init__(self, original: TextIO, clean: Callable[[str], str] = harmless) -> None:
         self.original = original
-        self._made = made
+        self._clean = clean
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.original, name)
@@ -31,14 +31,14 @@ class Guarded:
         self.wrote = True
         drain_before_output()
         with _above_live_area(self.original, text):
-            self.original.write(self._made(text))
+            self.original.write(self._clean(text))
         return len(text)
 
     @property
     def buffer(self) -> GuardedBytes:
         """The stream of bytes below this one. Events are written to it."""
         self.wrote = True
-        return GuardedBytes(self.original, self._made)
+        return GuardedBytes(self.original, self._clean)
 
     def writelines(self, lines: Iterable[str]) -> None:
         for line in lines:
@@ -48,16 +48,16 @@ class Guarded:
 class GuardedBytes:
     """Like `Guarded`, for the stream of bytes below `original`."""
 
-    def __init__(self, original: TextIO, made: Callable[[str], str]) -> None:
+    def __init__(self, original: TextIO, clean: Callable[[str], str]) -> None:
         self._buffer = original.buffer
         self._encoding = original.encoding or "utf-8"
-        self._made = made
+        self._clean = clean
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._buffer, name)
 
     def write(self, data: bytes) -> int:
-        text = self._made(bytes(data).decode(self._encoding, "surrogateescape"))
+        text = self._clean(bytes(data).decode(self._encoding, "surrogateescape"))
         drain_before_output()
         with _above_live_area(self._buffer, text):
             self._buffer.write(text.encode(self._encoding, "surrogateescape"))
@@ -77,8 +77,8 @@ def _above_live_area(stream: IO[Any], text: str) -> Iterator[None]:
 
 def original(stream: Any) -> TextIO:
     """The stream without a filter, for zkprov's own commands to a CI runner."""
-    found: TextIO = stream.original if isinstance(stream, Guarded) else stream
-    return found
+    unfiltered: TextIO = stream.original if isinstance(stream, Guarded) else stream
+    return unfiltered
 
 
 def coloured(stream: Any) -> Guarded:

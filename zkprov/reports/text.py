@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import sys
 import textwrap
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import zip_longest
 from typing import IO, TYPE_CHECKING, Any, cast
 
 from zkprov.model.errors import BadInputs
@@ -34,6 +35,7 @@ GAP = 2
 """Blanks between columns."""
 SHORT = 16
 """Columns up to this width are not wrapped, if possible."""
+TIME_WIDTH = len("2026-11-24 22:00:00")
 LOG_WIDTH = 100
 """Columns of text that goes to a file or a log."""
 ENDLESS = 10**6
@@ -79,7 +81,7 @@ def table(out: Console, head: Sequence[str], rows: Iterable[Sequence[Any]], righ
     from rich.table import Table
     from rich.text import Text
 
-    cells = [["" if cell is None else printable(str(cell)) for cell in row] for row in rows]
+    cells = _cell_texts(rows)
     widths = _widths([list(head), *cells], out.width)
     shown = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), show_edge=False, header_style="bold")
     for number, name in enumerate(head):
@@ -103,21 +105,32 @@ def table_of_names(
 
     Neither are short columns such as times.
     """
-    from rich.cells import cell_len, set_cell_size
+    from rich.cells import cell_len
 
-    cells = [["" if cell is None else printable(str(cell)) for cell in row] for row in (head, *rows)]
-    whole = [min(max(map(cell_len, column)), len("2026-11-24 22:00:00")) for column in zip(*cells, strict=True)]
-    widths = list(map(max, _widths([row[:-1] for row in cells], out.width - GAP - SHORT), whole))
-    for number, (*columns, name) in enumerate(cells):
-        folded = [textwrap.wrap(cell, width) or [""] for cell, width in zip(columns, widths, strict=True)]
-        for line in range(max(map(len, folded))):
-            texts = [column[line] if line < len(column) else "" for column in folded]
-            padded = [
-                text.rjust(width) if n in right else set_cell_size(text, width)
-                for n, (text, width) in enumerate(zip(texts, widths, strict=True))
-            ]
-            found = (" " * GAP).join((*padded, name if line == 0 else "")).rstrip()
-            out.print(found, style="bold" if number == 0 else "", soft_wrap=True)
+    cells = _cell_texts([head, *rows])
+    unwrapped = [min(max(map(cell_len, column)), TIME_WIDTH) for column in zip(*cells, strict=True)]
+    fitting = _widths([row[:-1] for row in cells], out.width - GAP - SHORT)
+    widths = list(map(max, fitting, unwrapped))
+    for number, row in enumerate(cells):
+        print_lines(out, _row_lines(row, widths, right), style="bold" if number == 0 else "")
+
+
+def _cell_texts(rows: Iterable[Sequence[Any]]) -> list[list[str]]:
+    return [["" if cell is None else printable(str(cell)) for cell in row] for row in rows]
+
+
+def _row_lines(row: Sequence[str], widths: Sequence[int], right: Sequence[int]) -> Iterator[str]:
+    """The lines of one row of `table_of_names`. `widths`: of all columns but the last."""
+    from rich.cells import set_cell_size
+
+    *cells, name = row
+    folded = [textwrap.wrap(cell, width) or [""] for cell, width in zip(cells, widths, strict=True)]
+    for texts in zip_longest(*folded, [name], fillvalue=""):
+        padded = [
+            texts[column].rjust(width) if column in right else set_cell_size(texts[column], width)
+            for column, width in enumerate(widths)
+        ]
+        yield (" " * GAP).join((*padded, texts[-1])).rstrip()
 
 
 def _widths(rows: Sequence[Sequence[str]], width: int) -> list[int]:
@@ -129,16 +142,18 @@ def _widths(rows: Sequence[Sequence[str]], width: int) -> list[int]:
 
     columns = list(zip(*rows, strict=True))
     widths = [max(map(cell_len, column)) for column in columns]
-    words = [max(cell_len(word) for cell in column for word in (cell.split() or [""])) for column in columns]
+    longest_words = [max(map(cell_len, " ".join(column).split()), default=0) for column in columns]
     last = len(columns) - 1
     every = range(len(columns))
     long = [n for n in every if n == last or widths[n] > SHORT]
-    for lowest, numbers in (
-        ([max(LEAST, word) for word in words], [last]),
-        ([max(SHORT, word) for word in words], long),
-        ([SHORT] * len(words), long),
-        ([4] * len(words), every),
-    ):
+    # each round has the lowest width of each column, and the columns that may shrink to it
+    rounds: list[tuple[list[int], Sequence[int]]] = [
+        ([max(LEAST, word) for word in longest_words], [last]),
+        ([max(SHORT, word) for word in longest_words], long),
+        ([SHORT] * len(columns), long),
+        ([4] * len(columns), every),
+    ]
+    for lowest, numbers in rounds:
         while sum(widths) > width - GAP * last:
             widest = max(numbers, key=lambda n: widths[n] - lowest[n])
             if widths[widest] <= lowest[widest]:
@@ -206,27 +221,31 @@ def show_error(wrong: ZkprovError) -> None:
         print_lines(out, command_lines(command, what.strip(), width, label) if what else wrapped(line, width, label))
 
 
-def show_unconfirmed(found: RunDocument, why: str) -> None:
-    """Print a run from the ledger, with everything that it would do, before the
-    operator is asked to confirm it.
-    """
+def show_unconfirmed(run: RunDocument, why: str) -> None:
+    """Print a run from the ledger, with everything that it would do, before the operator is asked to confirm it."""
     out = console(err=True)
-    plan = found.plan
-    lines = [
-        f"Run {found.run} {why}. Any client of the ensemble may have written it.",
-        f"  {plan.kind} on {plan.ensemble}, by {found.who}, at step {found.head} of {len(plan.steps)}",
-        *(f"  {s.number:>2} {s.title}{f' on {s.host}' if s.host else ''}" for s in plan.steps),
-        *(f"  ignores rule {rule}: {reason}" for rule, reason in plan.options.overrides.items()),
+    plan = run.plan
+    texts = [
+        f"Run {run.run} {why}. Any client of the ensemble may have written it.",
+        f"  {plan.kind} on {plan.ensemble}, by {run.who}, at step {run.head} of {len(plan.steps)}",
     ]
-    for line in lines:
-        paragraph(out, line, " " * (len(line) - len(line.lstrip())), " " * 5)
+    for step in plan.steps:
+        on_host = f" on {step.host}" if step.host else ""
+        texts.append(f"  {step.number:>2} {step.title}{on_host}")
+    texts += [f"  ignores rule {rule}: {reason}" for rule, reason in plan.options.overrides.items()]
+    for text in texts:
+        paragraph(out, text, _indent_of(text), " " * 5)
+
+
+def _indent_of(line: str) -> str:
+    return " " * (len(line) - len(line.lstrip()))
 
 
 def lines(text: Iterable[str]) -> None:
     """Print each line, the first one in bold. A line that is too long continues below, indented."""
     out = console()
     for number, line in enumerate(text):
-        indent = " " * (len(line) - len(line.lstrip()))
+        indent = _indent_of(line)
         paragraph(out, line, indent, f"{indent}  ", style="bold" if number == 0 else "")
 
 

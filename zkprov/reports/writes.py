@@ -14,7 +14,13 @@ def account_text(writes: Account, *, reasons: bool = True) -> str:
     """
     delayed = f"{writes.delayed} delayed"
     if writes.verdict is Verdict.UNKNOWN:
-        return f"{delayed}, unknown whether any is lost" + f": {'; '.join(writes.reasons)}" * reasons
-    least = "at least " * bool(writes.unverified or writes.unsettled)
-    back = f", reads went backwards on {counted(writes.backwards, 'member')}" * bool(writes.backwards)
-    return f"{delayed}, {least}{writes.lost} lost, {least}{writes.duplicated} duplicated{back}"
+        text = f"{delayed}, unknown whether any is lost"
+        if reasons:
+            text += ": " + "; ".join(writes.reasons)
+        return text
+
+    at_least = "at least " if writes.unverified or writes.unsettled else ""
+    text = f"{delayed}, {at_least}{writes.lost} lost, {at_least}{writes.duplicated} duplicated"
+    if writes.backwards:
+        text += f", reads went backwards on {counted(writes.backwards, 'member')}"
+    return text

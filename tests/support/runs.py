@@ -1,4 +1,4 @@
-"""A run's record and its events, for tests of what reads them: whole, of an older release, cut off, or as hostile as can be."""
+"""Builds the record and the events of a run for tests: complete, from an older release, interrupted, or with hostile texts."""
 
 from __future__ import annotations
 

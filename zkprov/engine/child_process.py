@@ -8,6 +8,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from pathlib import Path
 
 import msgspec
@@ -19,13 +20,17 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
+from zkprov.model.suggestion import NARROW_GAP
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.system.environment import for_zkprov
 from zkprov.system.this_zkprov import this_zkprov
+from zkprov.system.waiting import Deadline, wait_until
 
 GIVE_UP_S = 4.5
 """After SIGTERM, a zkprov ends sooner than this. If not, it is killed, and `resume` can continue its run."""
+LONGEST_MESSAGE = 2000
 
 
 class ChangeOutput(msgspec.Struct, frozen=True):
@@ -71,7 +76,7 @@ class Child:
 
     @property
     def code(self) -> int | None:
-        """Its exit code; None while it runs, 7 if a signal ended it."""
+        """Its exit code; None while it runs, `INTERRUPTED` if a signal ended it."""
         code = self._process.poll()
         if code is None:
             return None
@@ -80,7 +85,7 @@ class Child:
             self._log.wait_for_last_lines()
             self._logged.answer(debug_log.exit_text(code))
             self._logged.end()
-        return code if code >= 0 else 7
+        return code if code >= 0 else int(ExitCode.INTERRUPTED)
 
     @property
     def killed_by(self) -> int:
@@ -96,6 +101,7 @@ class Child:
             self._process.kill()
 
     def said(self) -> ChangeOutput:
+        """The document that it printed; an empty one if there is none."""
         with contextlib.suppress(msgspec.MsgspecError):
             return msgspec.json.decode(self.output, type=ChangeOutput)
         return ChangeOutput()
@@ -115,12 +121,9 @@ class Child:
         for word in ("error: ", "Error: "):
             for number, line in enumerate(lines):
                 if line.startswith(word):
-                    rest = lines[number + 1 :]
-                    at = next((n for n, x in enumerate(rest) if x.startswith("next ")), len(rest))
-                    more = [x.strip() for x in rest[:at] if x.startswith("  ")]
-                    steps = [x.removeprefix("next").strip() for x in rest[at:] if x.startswith(("next ", "  "))]
-                    return "; ".join([line.removeprefix(word), *more])[:2000], _suggestions(steps)
-        return (lines[-1][:2000] if lines else "it printed no message"), ()
+                    return _parse_error(line.removeprefix(word), lines[number + 1 :])
+        message = lines[-1][:LONGEST_MESSAGE] if lines else "it printed no message"
+        return message, ()
 
     def events(self) -> list[Event]:
         """Its events since the last call."""
@@ -131,20 +134,29 @@ def end_all(children: Sequence[Child]) -> None:
     """Stops all processes, and kills those that do not end within `GIVE_UP_S`."""
     for child in children:
         child.stop()
-    until = time.monotonic() + GIVE_UP_S
-    while any(child.code is None for child in children) and time.monotonic() < until:
-        time.sleep(0.02)
+    wait_until(lambda: all(child.code is not None for child in children), Deadline(GIVE_UP_S), every_s=0.02)
     for child in children:
         if child.code is None:
             child.kill()
 
 
+def _parse_error(first_line: str, rest: Sequence[str]) -> tuple[str, tuple[str, ...]]:
+    """The message and the suggestions of an error as `show_error` prints it. Indented lines continue the line before."""
+    before_next = list(takewhile(lambda line: not line.startswith("next "), rest))
+    details = [line.strip() for line in before_next if line.startswith("  ")]
+    message = "; ".join([first_line, *details])
+
+    from_next = rest[len(before_next) :]
+    steps = [line.removeprefix("next").strip() for line in from_next if line.startswith(("next ", "  "))]
+    return message[:LONGEST_MESSAGE], _suggestions(steps)
+
+
 def _suggestions(steps: Iterable[str]) -> tuple[str, ...]:
     """Commands with their purposes after two blanks. On the screen a purpose is a comment, perhaps on a line of its own."""
-    found: list[str] = []
+    lines: list[str] = []
     for step in steps:
-        if found and step.startswith("# "):
-            found[-1] += f"  {step[2:]}"
+        if lines and step.startswith("# "):
+            lines[-1] += NARROW_GAP + step.removeprefix("# ")
         else:
-            found.append(step.replace("  # ", "  ", 1))
-    return tuple(found)
+            lines.append(step.replace("  # ", NARROW_GAP, 1))
+    return tuple(lines)

@@ -13,6 +13,7 @@ from zkprov.model.repair.backup import Backup
 from zkprov.operations.backup.manage import FoundBackups, VerifiedBackup
 from zkprov.operations.backup.result import MadeBackup, mb
 from zkprov.reports.text import console, labelled, lines, table
+from zkprov.reports.words import next_line
 
 
 class BackupRow(msgspec.Struct, frozen=True):
@@ -120,7 +121,9 @@ def show(document: BackupDocument, target: str = "") -> None:
         out.print(f"{label}  {unread.host}: {unread.why}")
     if document.act == "create" and not document.ok:
         out.print("INCOMPLETE: configs and epochs are saved, but no data is: no server serves clients", style="bold")
-        labelled(out, [("next", f"zkprov backup create --data-of SERVER{target}  saves the data of SERVER")])
+        labelled(
+            out, [("next", next_line(f"zkprov backup create --data-of SERVER{target}", "saves the data of SERVER"))]
+        )
 
 
 def _show_checks(document: BackupDocument, target: str) -> None:
@@ -135,4 +138,4 @@ def _show_checks(document: BackupDocument, target: str) -> None:
     bad = sorted({b.host for b in document.backups if not passed(tuple(b.checks))})
     if bad:
         out.print(f"NOT SOUND on {', '.join(bad)}: do not restore this backup", style="bold")
-        labelled(out, [("next", f"zkprov backup create{target}  makes a new backup; verify that one too")])
+        labelled(out, [("next", next_line(f"zkprov backup create{target}", "makes a new backup; verify that one too"))])

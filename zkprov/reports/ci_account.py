@@ -16,25 +16,28 @@ from zkprov.engine.journal.event_kinds import Fixing, ProgressMade, Undoing
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.events import RESUMED, RunReader, seconds_between
-from zkprov.reports.words import commented
+from zkprov.reports.words import commented, next_lines
 
-MEANINGS = {
-    0: "done",
-    1: "failed",
-    2: "wrong usage",
-    3: "refused",
-    4: "not healthy",
-    5: "busy or paused",
-    6: "stale",
-    7: "interrupted",
-    10: "changes are pending",
+CHANGES_PENDING = 10
+"""The exit code of a plan that has steps. It is no failure."""
+MEANINGS: dict[int, str] = {
+    ExitCode.DONE: "done",
+    ExitCode.FAILED: "failed",
+    ExitCode.WRONG_USAGE: "wrong usage",
+    ExitCode.UNSAFE: "refused",
+    ExitCode.NOT_HEALTHY: "not healthy",
+    ExitCode.BUSY: "busy or paused",
+    ExitCode.STALE_PLAN: "stale",
+    ExitCode.INTERRUPTED: "interrupted",
+    CHANGES_PENDING: "changes are pending",
 }
 """Exit codes in a word or two."""
-FAILING = frozenset(range(1, 8))
+FAILING = frozenset(range(ExitCode.FAILED, ExitCode.INTERRUPTED + 1))
 CORRECTIONS = (Undoing.kind(), Fixing.kind())
 """Kinds of events that a suite lists besides its steps."""
 
@@ -151,16 +154,16 @@ class Account:
         self.ensemble = plan.ensemble
 
     def refused(self, refused: Refusal) -> None:
-        following = tuple(f"{command}  {what}".strip() for command, what in refused.next)
+        following = tuple(next_lines(refused.next))
         kind = refused.rule or MEANINGS.get(refused.exit_code, "refused")
-        self.failure = Failure(kind, str(refused), refused.evidence, following)
+        self.failure = Failure(kind, str(refused), evidence=refused.evidence, next=following)
 
     def judged(self, document: StatusDocument) -> None:
         head = document.ensemble
         self.ensemble = head.name
         self.gates = tuple(document.gates)
         self._verdict = f"{head.verdict}: {head.headline}"
-        self.failure = Failure(str(head.verdict), self._verdict, (), tuple(document.next))
+        self.failure = Failure(str(head.verdict), self._verdict, next=tuple(document.next))
 
     def fleet(self, inventory: str, ends: Sequence[tuple[str, int, str, tuple[str, ...]]]) -> None:
         """Record the results of many ensembles.
@@ -168,31 +171,38 @@ class Account:
         `ends`: name, exit code (−1: not begun), how it ended, and what to do next.
         """
         self.ensemble = inventory
-        for name, code, said, following in ends:
-            outcome = Outcome.SKIPPED if code < 0 else Outcome.FAILED if code else Outcome.PASSED
-            failed = Failure(MEANINGS.get(code, "failed"), f"{name}: {said}", (), following) if code > 0 else None
-            self._ensembles.append(Case(name, outcome, said, failure=failed))
-            self.failure = self.failure or failed
+        for name, code, ending, following in ends:
+            if code > 0:
+                failure = Failure(MEANINGS.get(code, "failed"), f"{name}: {ending}", next=following)
+                self.failure = self.failure or failure
+                self._ensembles.append(Case(name, Outcome.FAILED, said=ending, failure=failure))
+            else:
+                outcome = Outcome.SKIPPED if code < 0 else Outcome.PASSED
+                self._ensembles.append(Case(name, outcome, said=ending))
 
     def ended(self, result: Result) -> None:
         self.result = result
-        if result.exit_code:
-            evidence = list(result.evidence)
-            evidence += [f"undone  {result.undone}"] if result.undone else []
-            evidence += [f"now     {result.stands}"] if result.stands else []
-            kind = MEANINGS.get(result.exit_code, "failed")
-            self.failure = Failure(kind, result.headline, tuple(evidence), result.next)
+        if not result.exit_code:
+            return
+        evidence = list(result.evidence)
+        if result.undone:
+            evidence.append(f"undone  {result.undone}")
+        if result.stands:
+            evidence.append(f"now     {result.stands}")
+        kind = MEANINGS.get(result.exit_code, "failed")
+        self.failure = Failure(kind, result.headline, evidence=tuple(evidence), next=result.next)
 
-    def stopped(self, code: int, wrong: BaseException) -> None:
+    def stopped(self, code: int, error: BaseException) -> None:
         """Record the exception that ended the command, with the text that is on the screen."""
         kind = MEANINGS.get(code, "failed")
-        if isinstance(wrong, BadInputs):
-            each = tuple(f"{one}; {one.remedy}" if one.remedy else str(one) for one in wrong.each)
-            self.failure = Failure(kind, wrong.problem, each, (wrong.remedy,))
-        elif isinstance(wrong, ZkprovError):
-            self.failure = Failure(kind, str(wrong), (), (wrong.remedy,) if wrong.remedy else ())
+        if isinstance(error, BadInputs):
+            each = tuple(f"{one}; {one.remedy}" if one.remedy else str(one) for one in error.each)
+            self.failure = Failure(kind, error.problem, evidence=each, next=(error.remedy,))
+        elif isinstance(error, ZkprovError):
+            self.failure = Failure(kind, str(error), next=(error.remedy,) if error.remedy else ())
         else:
-            self.failure = Failure(kind, str(getattr(wrong, "message", "") or wrong) or type(wrong).__name__)
+            message = str(getattr(error, "message", "") or error)
+            self.failure = Failure(kind, message or type(error).__name__)
 
     @property
     def failed(self) -> Failure | None:
@@ -273,4 +283,4 @@ def _gate_case(gate: GateRow) -> Case:
 def _of_gate(gate: GateRow) -> Failure:
     kind = "unsafe" if gate.unsafe and gate.verdict is Verdict.FAIL else str(gate.verdict)
     remedies = (gate.remedy,) if gate.remedy else ()
-    return Failure(kind, f"gate `{gate.gate}`: {gate.summary}", tuple(gate.evidence), remedies)
+    return Failure(kind, f"gate `{gate.gate}`: {gate.summary}", evidence=tuple(gate.evidence), next=remedies)

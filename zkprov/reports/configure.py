@@ -13,6 +13,7 @@ from zkprov.operations.configure.diff import RELEASE
 from zkprov.operations.configure.plan import Drift, HostDrift, Place
 from zkprov.reports.plan import data_text
 from zkprov.reports.text import console, labelled, paragraph, table
+from zkprov.reports.words import next_line
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -104,7 +105,8 @@ def _next(drift: Drift) -> Iterator[str]:
     if helped:
         last = ", the leader last" if helped[-1].place is Place.LEADER else ""
         writes = "writes the files and restarts" if any(h.laid for h in helped) else "restarts"
-        yield f"zkprov restart --config  {writes}, one at a time{last}: {', '.join(h.host for h in helped)}"
+        hosts = ", ".join(host.host for host in helped)
+        yield next_line("zkprov restart --config", f"{writes}, one at a time{last}: {hosts}")
     releases = [h.host for h in drift.restarts if any(f.file == RELEASE for f in h.remaining)]
     if releases:
         yield f"a restart does not change the release on {', '.join(releases)}"

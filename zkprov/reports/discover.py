@@ -11,7 +11,7 @@ from zkprov.checks.cluster.server_reports import is_standalone
 from zkprov.operations.discover.plan import Draft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
-from zkprov.reports.words import counted
+from zkprov.reports.words import counted, next_line
 
 EVERY = "all"
 SUPERVISOR = "supervisord"
@@ -88,15 +88,25 @@ def new_document(
     draft: Draft, members: Sequence[Member], text: str, file: str | None, replaced: tuple[WrongValue, ...]
 ) -> DiscoverDocument:
     """`replaced`: values that other files beside the inventory replace by wrong ones."""
-    named = shlex.quote(file or "")
-    following = [f"zkprov status -i {named}"] if file else []
-    if file and len(members) == 1 and members[0].facts is not None and is_standalone(members[0].facts):
-        following.append(f"zkprov adopt -i {named}  converts the standalone server into an ensemble of one")
-    if file and any(gap.blind for gap in draft.gaps):
-        following.append(f"zkprov discover -i {named}  checks the assumed values, once the hosts can be read")
     return DiscoverDocument(
-        draft.group, file, found_servers(members), text, draft.gaps, draft.secrets, replaced, next=tuple(following)
+        ensemble=draft.group,
+        file=file,
+        servers=found_servers(members),
+        inventory=text,
+        missing=draft.gaps,
+        secrets=draft.secrets,
+        wrong=replaced,
+        next=tuple(_next_steps(draft, members, file)) if file else (),
     )
+
+
+def _next_steps(draft: Draft, members: Sequence[Member], file: str) -> Iterator[str]:
+    option = f"-i {shlex.quote(file)}"
+    yield f"zkprov status {option}"
+    if len(members) == 1 and members[0].facts is not None and is_standalone(members[0].facts):
+        yield next_line(f"zkprov adopt {option}", "converts the standalone server into an ensemble of one")
+    if any(gap.blind for gap in draft.gaps):
+        yield next_line(f"zkprov discover {option}", "checks the assumed values, once the hosts can be read")
 
 
 def show(document: DiscoverDocument, *, err: bool = False) -> None:
@@ -112,7 +122,7 @@ def show(document: DiscoverDocument, *, err: bool = False) -> None:
         table(out, ["id", "server", "port", "configuration", "started by", "user", "release"], map(_cells, servers))
         out.print()
     elif document.wrong or document.unlisted:
-        _show_wrong(document, err=err)
+        _show_wrong_values(document, err=err)
     else:
         ends = "; some were not compared" if document.missing else ""
         out.print(f"{head} compared, no wrong value in {document.file}{ends}", soft_wrap=True)
@@ -133,7 +143,7 @@ def _cells(server: FoundServer) -> list[object]:
     return [server.id, server.host, *(detail or "?" for detail in details)]
 
 
-def _show_wrong(document: DiscoverDocument, *, err: bool) -> None:
+def _show_wrong_values(document: DiscoverDocument, *, err: bool) -> None:
     out = console(err=err)
     rows = list(_merged(document))
     count = len(rows) + len(document.unlisted)

@@ -8,32 +8,24 @@ import re
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.changes.removed_servers import can_finish_removal
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.overwritten import REPAIR
 from zkprov.checks.cluster.quorum_state import QuorumState
-from zkprov.checks.cluster.server_reports import is_at
-from zkprov.checks.cluster.standalone import how_to_convert, lone_standalone, stopped_standalone
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.checks.gates.next_start import GATE as NEXT_START
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.incidents.recognize import BESIDE_US, Incident, Shape
+from zkprov.checks.incidents.recognize import Incident, Shape
 from zkprov.checks.incidents.sides import Side
 from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
 from zkprov.model.survey.facts import Outcome, ServerFacts
-from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.znode_stats import Compared
-from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.refusals import start_members
 from zkprov.reports.dependent_rows import DependentRow, dependent_rows
-from zkprov.reports.repair_advice import about_repair
-from zkprov.reports.run_advice import RunsHere, about_fences, about_unfinished_run
+from zkprov.reports.run_advice import RunsHere
 from zkprov.reports.server_rows import ServerRow, is_rogue, server_row, unasked_row
+from zkprov.reports.status_advice import status_advice
 
 ANY_RUN = re.compile(r'(\{"run":"[\w-]{1,40}","state":"[a-z]{1,20}","head":\d{1,4}),')
 
@@ -175,7 +167,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         servers=sorted(rows, key=lambda r: (r.id is None, r.id or 0, r.name)),
         gates=[gate_row(g) for g in health.gates],
         retired=[_retired_row(entry) for entry in retired],
-        next=_next(health, here or RunsHere()),
+        next=status_advice(health, here or RunsHere()),
         incidents=[_incident(i) for i in health.incidents],
         time=rfc3339(survey.began),
         trees=trees,
@@ -235,10 +227,16 @@ def _retired_row(entry: Retired) -> RetiredRow:
     return RetiredRow(id=entry.id, host=entry.host, since_ms=entry.since_ms, where=entry.where, fate=entry.fate)
 
 
-def _incident(found: Incident) -> IncidentRow:
-    sides = [_side(s) for s in found.sides]
-    evidence = [str(e) for e in found.evidence]
-    return IncidentRow(found.shape, found.sentence, sides, evidence, list(found.next), found.foreign, found.weak)
+def _incident(incident: Incident) -> IncidentRow:
+    return IncidentRow(
+        shape=incident.shape,
+        sentence=incident.sentence,
+        sides=[_side(side) for side in incident.sides],
+        evidence=[str(line) for line in incident.evidence],
+        next=list(incident.next),
+        foreign=incident.foreign,
+        weak=incident.weak,
+    )
 
 
 def _side(side: Side) -> SideRow:
@@ -308,65 +306,3 @@ def _run(text: str) -> str | None:
     if beginning := ANY_RUN.match(text):
         return beginning[1] + "}"
     return text or None
-
-
-def _open_work(left: Retired, topology: Topology) -> list[str]:
-    """What is left to do about a server that was removed, but neither stopped nor moved aside."""
-    retire = ": " + shell_command("zkprov remove-node {}", left.host) if can_finish_removal(topology, left) else ""
-    return [
-        f"{left.host} was removed, but its disk can still vote{retire}",
-        f"if that disk was destroyed: zkprov retired attest {left.id} --destroyed --reason …",
-        f"if it was wiped: zkprov retired attest {left.id} --wiped --reason …",
-    ]
-
-
-def _address_changes(topology: Topology) -> list[str]:
-    """For each member that was also asked at another host than its line has. A copy of its disk looks the same."""
-    steps = []
-    for facts in topology.members:
-        line = topology.live.get(topology.member_id(facts)) if topology.live else None
-        if line is None or facts.client is None or "inventory" not in facts.known_as or is_at(facts, line):
-            continue
-        other = next((f for f in topology.members if is_at(f, line)), None)
-        if other is not None and other.client is not None and other.client.host != facts.client.host:
-            command = shell_command("zkprov set-address {}", facts.name)
-            steps.append(f"if {facts.name} is the server from {other.client.host}, with a new address: {command}")
-    return steps
-
-
-def _next(health: Health, here: RunsHere) -> list[str]:
-    unfinished = about_repair(health, here.repair) if here.repair else []
-    if health.incidents:
-        steps = [step for i in health.incidents for step in i.next]
-        beside = any(len(i.sides) > 1 for i in health.incidents)
-        return list(dict.fromkeys([*([BESIDE_US] if beside else []), *unfinished, *steps]))
-    if unfinished:
-        return unfinished
-    if lone := lone_standalone(health.topology.survey):
-        return [how_to_convert(lone)]
-    if stopped := stopped_standalone(health.topology.survey):
-        return [f"start the standalone server on {stopped.name} manually"]
-    known = ledger_of(health.topology.survey)
-    if health.condition is not Condition.UNSAFE and (first := about_unfinished_run(health, here)):
-        return first  # until that run ends, every other change is refused
-    remedies = [g.remedy for g in health.gates if g.verdict is not Verdict.PASS and g.remedy and (g.stops or g.unsafe)]
-    if REPAIR in remedies:
-        return [REPAIR]  # other advice would start servers with the wrong zoo.cfg
-    if health.condition is not Condition.UNSAFE and (ways := ways_to_quorum(health.topology)):
-        return [f"{command}  {what}".strip() for command, what in ways]
-    following = [r for r in dict.fromkeys(remedies) if not any(r != other and r in other for other in remedies)][:3]
-    if health.leaders and health.spare >= 0:
-        following += [f"{command}  {what}".strip() for command, what in start_members(health)]
-    following += [str(w) for g in health.gates for w in g.warnings][:3]
-    following += [g.remedy for g in health.gates if g.gate == NEXT_START and g.warnings and g.remedy]
-    if health.condition is Condition.UNSAFE:
-        return ["keep clients away from the other side", *following, *_address_changes(health.topology)]
-    seen = health.topology.survey.servers
-    following += [str(f.disk) for f in seen if f.disk.outcome is Outcome.ANOTHERS and not f.up][:3]
-    following += _address_changes(health.topology)
-    following += about_fences(health, here)
-    owed = [r for r in (known.retired if known else ()) if r.fate == LEFT_BEHIND]
-    following += [step for r in owed[:3] for step in _open_work(r, health.topology)]
-    if seen and all(not f.up and f.disk.outcome is Outcome.ABSENT for f in seen):
-        return ["these hosts are empty, and no server answers; to create an ensemble on them: zkprov bootstrap"]
-    return following

@@ -14,18 +14,20 @@ import msgspec
 from zkprov.engine.journal.event_kinds import Fixing, RunEnded, StepBegun, StepDone, StepFailed, Undoing
 from zkprov.live.line import LiveLine
 from zkprov.model.inventory.sources import ensemble_options
+from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.survey.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, EnsembleResult, Planned
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.activities import RunActivity
 from zkprov.reports.ci_account import MEANINGS
 from zkprov.reports.text import console, labelled, table
-from zkprov.reports.words import counted, step_label, wrapped
+from zkprov.reports.words import counted, next_line, step_label, wrapped
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.events import Event
 
 NOT_BEGUN_WORD = "not begun"
+NOTHING_TO_DO = "nothing to do"
 
 
 class EndRow(msgspec.Struct, frozen=True):
@@ -71,38 +73,61 @@ def rows_of(
     dry: bool = False,
 ) -> list[EndRow]:
     """`ends`: the results of the ensembles that were begun. `dry`: whether only plans were asked for."""
-    rows = []
     begun = {end.ensemble for end in ends}
-    for end in (*ends, *(EnsembleResult(n, NOT_BEGUN) for n in names if n not in begun)):
-        of = planned.get(end.ensemble, Planned(end.ensemble, 0))
-        headline = end.headline or of.headline
-        following = end.next or of.next
-        code: int | None = end.code
-        if end.code == NOT_BEGUN:
-            code = of.code if dry else None
-            word = (
-                ("planned" if of.plan else "nothing to do" if not of.code else _word(of.code))
-                if dry
-                else NOT_BEGUN_WORD
-            )
-        else:
-            word = "nothing to do" if not end.code and headline == "nothing to do" else _word(end.code)
-        commands = [_of_one(text, end.ensemble, inventory) for text in following] if code else []
-        ending = (end.ensemble, word, code, end.took_s, end.run, headline, commands)
-        rows.append(EndRow(*ending, of.plan, of.refusal, end.clients, end.warnings, end.unchecked))
+    not_begun = [EnsembleResult(name, NOT_BEGUN) for name in names if name not in begun]
+    rows = []
+    for end in (*ends, *not_begun):
+        planning = planned.get(end.ensemble, Planned(end.ensemble, 0))
+        rows.append(_end_row(end, planning, inventory, dry=dry))
     return rows
+
+
+def _end_row(end: EnsembleResult, planning: Planned, inventory: str, *, dry: bool) -> EndRow:
+    headline = end.headline or planning.headline
+    code: int | None
+    if end.code != NOT_BEGUN:
+        code = end.code
+        outcome = NOTHING_TO_DO if not code and headline == NOTHING_TO_DO else _word(code)
+    elif dry:
+        code = planning.code
+        outcome = _outcome_of_planning(planning)
+    else:
+        code = None
+        outcome = NOT_BEGUN_WORD
+
+    suggestions = (end.next or planning.next) if code else ()
+    return EndRow(
+        ensemble=end.ensemble,
+        outcome=outcome,
+        exit_code=code,
+        took_s=end.took_s,
+        run=end.run,
+        headline=headline,
+        next=[_for_ensemble(line, end.ensemble, inventory) for line in suggestions],
+        plan=planning.plan,
+        refusal=planning.refusal,
+        clients=end.clients,
+        warnings=end.warnings,
+        unchecked=end.unchecked,
+    )
+
+
+def _outcome_of_planning(planning: Planned) -> str:
+    if planning.plan:
+        return "planned"
+    return _word(planning.code) if planning.code else NOTHING_TO_DO
 
 
 def _word(code: int) -> str:
     return MEANINGS.get(code, "failed")
 
 
-def _of_one(command: str, ensemble: str, inventory: str) -> str:
-    """The command for one ensemble of the inventory. Text that is not a command of zkprov stays as it is."""
-    if not command.startswith("zkprov ") or " -E " in command:
-        return command
-    verb, _, what = command.partition("  ")
-    return f"{verb} {ensemble_options(inventory, ensemble)}" + (f"  {what.strip()}" if what else "")
+def _for_ensemble(line: str, ensemble: str, inventory: str) -> str:
+    """The suggestion for one ensemble of the inventory. Text that is not a command of zkprov stays as it is."""
+    if not line.startswith("zkprov ") or " -E " in line:
+        return line
+    command, purpose = parse_suggestion(line)
+    return next_line(f"{command} {ensemble_options(inventory, ensemble)}", purpose)
 
 
 def show_planned(
@@ -123,11 +148,13 @@ def show_planned(
             out.print()
         elif one.refusal is not None:
             console(err=True).print(f"{one.ensemble}:", style="bold")
-            following = tuple((_of_one(c, one.ensemble, inventory), what) for c, what in one.refusal.next)
+            following = tuple(
+                (_for_ensemble(command, one.ensemble, inventory), purpose) for command, purpose in one.refusal.next
+            )
             show_refusal(msgspec.structs.replace(one.refusal, next=following))
     rows = []
     for number, one in enumerate(planned, 1):
-        what = f"{one.headline}" if not one.code else f"no plan (exit {one.code}): {one.headline}"
+        what = f"no plan (exit {one.code}): {one.headline}" if one.code else one.headline
         turn = "canary ensemble" if one.ensemble in canaries else ""
         if one.ensemble in not_begun:
             turn = "not started"
@@ -144,7 +171,7 @@ def show_ends(document: FleetChangeDocument) -> None:
     for row in document.ensembles:
         code = "-" if row.exit_code is None else row.exit_code
         took = f"{row.took_s:.1f} s" if row.took_s else "-"
-        why = "" if row.outcome in ("done", "nothing to do", NOT_BEGUN_WORD) else row.headline
+        why = "" if row.outcome in ("done", NOTHING_TO_DO, NOT_BEGUN_WORD) else row.headline
         rows.append([row.ensemble, row.outcome, code, took, row.run or "-", why])
     counts = Counter(row.outcome for row in document.ensembles)
     summary = ", ".join(f"{count} {outcome}" for outcome, count in counts.items())

@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.checks.overall import Condition, Severity
 from zkprov.engine.journal.events import rfc3339
+from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.text.printable import printable
 from zkprov.reports.monitoring import Notification
 from zkprov.system.notify.message import Level, Message, Summary
@@ -32,9 +33,8 @@ def watch_message(notification: Notification, complete: Callable[[str], str]) ->
     evidence = [line for incident in status.incidents for line in (incident.sentence, *incident.evidence)]
     lines += evidence[:MOST_EVIDENCE]
     for suggestion in status.next[:MOST_SUGGESTIONS]:
-        # a command gets a line of its own, so that it can be copied
-        command, _, purpose = complete(suggestion).partition("  ")
-        lines += [f"next: {purpose.strip()}".strip(), command]
+        lines += _suggestion_lines(complete(suggestion))
+
     is_clear = notification.severity is Severity.OK
     problem = Condition.UNSAFE if notification.verdict == Condition.UNSAFE else notification.severity
     summary = Summary(
@@ -46,6 +46,14 @@ def watch_message(notification: Notification, complete: Callable[[str], str]) ->
         closes=PROBLEMS if is_clear else (),
     )
     return Message(msgspec.json.encode(notification) + b"\n", summary)
+
+
+def _suggestion_lines(line: str) -> list[str]:
+    """A command gets a line of its own, so that it can be copied."""
+    command, purpose = parse_suggestion(line)
+    if not command:
+        return ["next:", purpose]
+    return [f"next: {purpose}".strip(), command]
 
 
 def trial_message(who: str, now: float) -> Message:

@@ -5,7 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
-from zkprov.reports.words import commented, tolerated
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
+from zkprov.reports.words import commented, next_line, tolerated
 
 
 class LeaveDocument(msgspec.Struct, frozen=True):
@@ -24,41 +26,55 @@ class LeaveDocument(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def leave_document(ensemble: str, act: str, found: Leave) -> LeaveDocument:
+def leave_document(ensemble: str, act: str, leave: Leave) -> LeaveDocument:
     return LeaveDocument(
-        ensemble, act, found.ok, list(found.leavers), list(found.staying), found.list_after,
-        found.spare_before, found.spare_after, list(found.reasons), list(found.notes),
-    )  # fmt: skip
+        ensemble=ensemble,
+        act=act,
+        ok=leave.ok,
+        servers=list(leave.leavers),
+        staying=list(leave.staying),
+        list_after=leave.list_after,
+        spare_before=leave.spare_before,
+        spare_after=leave.spare_after,
+        reasons=list(leave.reasons),
+        notes=list(leave.notes),
+    )
 
 
-def leave_lines(ensemble: str, act: str, found: Leave) -> list[str]:
+def leave_lines(ensemble: str, act: str, leave: Leave) -> list[str]:
     """The answer as text, with the result in the first line."""
-    names = ", ".join(x.name for x in found.leavers)
-    if found.ok:
-        staying = "{" + ",".join(map(str, found.staying)) + "}"
-        stays = f"{staying} of {found.list_after} stay in sync"
-        if found.spare_after > 0:
-            stays += f", and tolerate {tolerated(found.spare_after)}"
-        return [f"{ensemble}  OK to {act} {names}: {stays}", *(f"note  {note}" for note in found.notes)]
-    first, *rest = found.reasons
-    lines = [f"{ensemble}  NOT OK to {act} {names}: {first}", *(f"  {line}" for line in first.evidence)]
-    for reason in rest:
-        lines += [f"and {reason}", *(f"  {line}" for line in reason.evidence)]
-    return [*lines, *(f"note  {note}" for note in found.notes), f"next  {commented(_next(act, found))}"]
+    names = ", ".join(leaver.name for leaver in leave.leavers)
+    notes = [f"note  {note}" for note in leave.notes]
+    if leave.ok:
+        staying = "{" + ",".join(map(str, leave.staying)) + "}"
+        stays = f"{staying} of {leave.list_after} stay in sync"
+        if leave.spare_after > 0:
+            stays += f", and tolerate {tolerated(leave.spare_after)}"
+        return [f"{ensemble}  OK to {act} {names}: {stays}", *notes]
+
+    lines = []
+    for number, reason in enumerate(leave.reasons):
+        lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
+        lines += [f"  {line}" for line in reason.evidence]
+    suggestion = commented(next_line(*_suggestion(act, leave)))
+    return [*lines, *notes, f"next  {suggestion}"]
 
 
-def _next(act: str, found: Leave) -> str:
-    reason = found.reasons[0]
-    if reason.rule == "R2":
-        return "zkprov status  shows how long each server remains a newcomer"
-    if reason.rule == "R1" and not reason.is_danger:
-        return "zkprov prove  shows which servers could elect a second leader"
-    if reason.rule == "R13":
-        return f"zkprov plan remove-node {' '.join(x.name for x in found.leavers)}  shows which brokers to restart"
-    if reason.rule == "R12":
-        return "zkprov adopt  makes the configuration dynamic"
-    if reason.rule == "R4" and act == "remove":
-        return "zkprov add-node HOST  adds another voter first"
-    if reason.rule == "R4" and len(found.leavers) > 1:
-        return f"zkprov ok-to-stop {found.leavers[0].name}  checks this server alone"
-    return "zkprov status  shows all servers, and what to do"
+def _suggestion(act: str, leave: Leave) -> Suggestion:  # noqa: PLR0911 - a table with one case for each rule
+    """What to do about the first reason."""
+    reason = leave.reasons[0]
+    names = [leaver.name for leaver in leave.leavers]
+    match reason.rule:
+        case Rule.NEWCOMERS:
+            return Suggestion("zkprov status", "shows how long each server remains a newcomer")
+        case Rule.ONE_QUORUM if not reason.is_danger:
+            return Suggestion("zkprov prove", "shows which servers could elect a second leader")
+        case Rule.BROKERS:
+            return Suggestion(f"zkprov plan remove-node {' '.join(names)}", "shows which brokers to restart")
+        case Rule.DYNAMIC_CONFIG:
+            return Suggestion("zkprov adopt", "makes the configuration dynamic")
+        case Rule.SPARE_VOTER if act == "remove":
+            return Suggestion("zkprov add-node HOST", "adds another voter first")
+        case Rule.SPARE_VOTER if len(names) > 1:
+            return Suggestion(f"zkprov ok-to-stop {names[0]}", "checks this server alone")
+    return Suggestion("zkprov status", "shows all servers, and what to do")

@@ -12,7 +12,7 @@ from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.text.printable import printable
 from zkprov.proof.prove import Proof, Verdict
 from zkprov.proof.witness import BY_ORACLE, Witness
-from zkprov.reports.words import commented, counted, wrapped
+from zkprov.reports.words import commented, counted, next_line, wrapped
 
 WIDTH = 80
 
@@ -38,8 +38,19 @@ class ProofDocument(msgspec.Struct, frozen=True):
 
 
 def proof_document(target: str, proof: Proof, *, notes: tuple[str, ...] = (), took_s: float = 0.0) -> ProofDocument:
-    figures = proof.servers, proof.lists, proof.steps, round(took_s, 3)
-    return ProofDocument(target, proof.verdict, proof.witness, proof.reason, proof.fetch, notes, _next(proof), *figures)
+    return ProofDocument(
+        target=target,
+        verdict=proof.verdict,
+        witness=proof.witness,
+        reason=proof.reason,
+        fetch=proof.fetch,
+        notes=notes,
+        next=_next(proof),
+        servers=proof.servers,
+        lists=proof.lists,
+        steps=proof.steps,
+        took_s=round(took_s, 3),
+    )
 
 
 def _next(proof: Proof) -> tuple[str, ...]:
@@ -54,7 +65,7 @@ def _next(proof: Proof) -> tuple[str, ...]:
     if proof.fetch:
         return ("add these files to the others, and run zkprov prove again",)
     if not proof.lists:
-        return ("zkprov status  shows the answer of each server, or why there is none",)
+        return (next_line("zkprov status", "shows the answer of each server, or why there is none"),)
     return ("give the search more time, with --timeout 60",)
 
 
@@ -64,10 +75,10 @@ def text(document: ProofDocument) -> str:
 
 
 def _lines(document: ProofDocument) -> Iterator[str]:
-    of = f"{counted(document.servers, 'server')} and {counted(document.lists, 'configuration')}"
+    scope = f"{counted(document.servers, 'server')} and {counted(document.lists, 'configuration')}"
     if document.verdict is Verdict.SAFE:
         yield "SAFE     two leaders cannot be elected"
-        yield f"         checked for {of}"
+        yield f"         checked for {scope}"
     elif document.verdict is Verdict.UNSAFE:
         yield "UNSAFE   two sets of servers can each elect a leader"
     else:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.topology import how_to_bring_back
 from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
 from zkprov.checks.health import Health
+from zkprov.reports.words import next_line
 
 
 class UnfinishedRepair(NamedTuple):
@@ -32,11 +33,13 @@ class UnfinishedRepair(NamedTuple):
 def about_repair(health: Health, repair: UnfinishedRepair) -> list[str]:
     """What the command needs comes first."""
     if repair.running:
-        return [f"zkprov status  again in 10 s: {repair.name} is running"]
+        return [next_line("zkprov status", f"again in 10 s: {repair.name} is running")]
     first = steps_before(health, repair)
     then = "then " if first else ""
-    abort = ["zkprov abort  ends it instead"] if repair.may_abort else []
-    return [*first, f"{repair.command}  {then}continues {repair.name}, which is unfinished", *abort]
+    steps = [*first, next_line(repair.command, f"{then}continues {repair.name}, which is unfinished")]
+    if repair.may_abort:
+        steps.append(next_line("zkprov abort", "ends it instead"))
+    return steps
 
 
 def steps_before(health: Health, repair: UnfinishedRepair) -> list[str]:

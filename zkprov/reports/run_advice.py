@@ -9,11 +9,13 @@ from zkprov.checks.changes.lost_quorum import not_serving, ways_to_quorum
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import how_to_bring_back
 from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
 from zkprov.reports.repair_advice import UnfinishedRepair, steps_before
+from zkprov.reports.words import next_line, next_lines
 
 REBUILDS = ("zkprov recover", "zkprov backup restore")
 
@@ -53,37 +55,40 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
     if run is None or health.topology.live is None:
         return []
     if run.running:
-        who = ledger.lock_holder.partition(" ")[0] if ledger and ledger.lock_holder else run.who
-        return [
-            f"zkprov status  again in 10 s: run {run.run} of {who} is running (step {run.step}), or was just killed"
-        ]
+        operator = ledger.lock_holder.partition(" ")[0] if ledger and ledger.lock_holder else run.who
+        state = f"run {run.run} of {operator} is running (step {run.step}), or was just killed"
+        return [next_line("zkprov status", f"again in 10 s: {state}")]
     if here.is_aborted and health.leaders:
-        return [
-            shell_command("zkprov abort {} --ledger-only", run.run) + "  ends it in the ledger too; it was aborted here"
-        ]
+        abort = shell_command("zkprov abort {} --ledger-only", run.run)
+        return [next_line(abort, "ends it in the ledger too; it was aborted here")]
 
     first, later = _repairs_around_resume(health, here)
     if any(line.startswith(REBUILDS) for line in first):
         # these end the run
-        return [*first, f"if the quorum returns without that: zkprov resume  continues run {run.run}"]
+        return [*first, next_line("if the quorum returns without that: zkprov resume", f"continues run {run.run}")]
     then = "then " if first else ""
-    resume = f"zkprov resume  {then}continues run {run.run}, which stopped at step {run.step}"
-    return [*first, resume, "zkprov abort  ends that run", *later]
+    resume = next_line("zkprov resume", f"{then}continues run {run.run}, which stopped at step {run.step}")
+    return [*first, resume, next_line("zkprov abort", "ends that run"), *later]
 
 
 def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
     if here.repair is not None:
         return steps_before(health, here.repair)
-    return _repairs_around_resume(health, here)[0] if health.topology.live is not None else []
+    if health.topology.live is None:
+        return []
+    required, _ = _repairs_around_resume(health, here)
+    return required
 
 
 def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], list[str]]:
     """What the operator must repair before `resume`, and what the operator may have to repair."""
     topology = health.topology
-    leader = health.gate("one leader")
+    leader = health.gate(Gate.ONE_LEADER)
     if leader.stops and not here.repairs:
-        ways = [f"{command}  {what}".strip() for command, what in ways_to_quorum(topology)]
-        return ways or list(filter(None, [leader.remedy])), []
+        repairs = next_lines(ways_to_quorum(topology))
+        if not repairs and leader.remedy:
+            repairs = [leader.remedy]
+        return repairs, []
 
     unneeded = here.unneeded or frozenset()
     if not not_serving(topology) - unneeded:
@@ -101,6 +106,6 @@ def about_fences(health: Health, here: RunsHere) -> list[str]:
     is_founding = ledger is not None and ledger.founding
     steps = list(dict.fromkeys(line for remedy in here.fences.values() for line in remedy.splitlines()))
     if is_founding and not steps:
-        steps = ["zkprov bootstrap  continues the bootstrap, which is unfinished"]
+        steps = [next_line("zkprov bootstrap", "continues the bootstrap, which is unfinished")]
     needed = [facts.name for facts in survey.servers] if is_founding or here.needs_all_hosts else []
     return [*how_to_reach(unread_hosts(survey, needed)), *steps]

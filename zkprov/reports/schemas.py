@@ -84,8 +84,10 @@ def _with_plain_types(part: Any) -> Any:
 
 def schema(name: str, kind: type[Any] | None = None) -> str:
     """The schema of one document, as indented JSON. `kind`: its type, if it is not in `DOCUMENTS`."""
-    found = _with_plain_types(msgspec.json.schema(kind or DOCUMENTS[name]))
-    return schema_text({"$schema": "https://json-schema.org/draft/2020-12/schema", "title": f"zkprov {name}", **found})
+    definitions = _with_plain_types(msgspec.json.schema(kind or DOCUMENTS[name]))
+    return schema_text(
+        {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": f"zkprov {name}", **definitions}
+    )
 
 
 def schema_text(schema: dict[str, Any]) -> str:

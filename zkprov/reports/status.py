@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.verdict import Verdict
 from zkprov.model.repair.recovery import RECOVERED
@@ -109,13 +110,13 @@ def _already_shown(gate: GateRow, document: StatusDocument) -> bool:
     """Whether the lines above the gates already show what this gate says."""
     if document.incidents:
         evidence = {line for incident in document.incidents for line in incident.evidence}
-        if gate.gate == "no incident" or (gate.evidence and evidence.issuperset(gate.evidence)):
+        if gate.gate == Gate.NO_INCIDENT or (gate.evidence and evidence.issuperset(gate.evidence)):
             return True
 
     serious = [incident for incident in document.incidents if not incident.weak and not incident.foreign]
     is_split = any(_sides(incident) for incident in serious)
     # in an incident, a server with another configuration must not be "corrected" before the repair
-    hidden = {"spare", "same config"} if serious else {"spare"}
+    hidden = {Gate.SPARE, Gate.SAME_CONFIG} if serious else {Gate.SPARE}
     return gate.gate in hidden or gate.summary in document.ensemble.headline or (is_split and gate.unsafe)
 
 
@@ -248,7 +249,8 @@ def _config_text(side: SideRow) -> str:
 
 def _print_servers(out: Console, document: StatusDocument) -> None:
     """Print the table of servers. In an incident without notes, the last column has the clients instead."""
-    in_split = [name for incident in document.incidents for side in _sides(incident) for name in side.servers]
+    sides = [side for incident in document.incidents for side in _sides(incident)]
+    in_split = [name for side in sides for name in side.servers]
     notes = {}
     for server in document.servers:
         is_described_above = server.name in in_split and server.mode
@@ -300,7 +302,7 @@ def unknown_facts(document: StatusDocument, gates: Iterable[GateRow]) -> list[st
     In a safe ensemble, what will be known later by itself has the words `nothing to do`.
     """
     gates = list(gates)
-    lacks_digests = any(gate.gate == "digests" and gate.remedy for gate in (*gates, *document.gates))
+    lacks_digests = any(gate.gate == Gate.DIGESTS and gate.remedy for gate in (*gates, *document.gates))
     reassurance = "; nothing to do" if document.ensemble.verdict == "safe" and not lacks_digests else ""
     up = {server.name for server in document.servers if server.mode or server.config_version}
 
@@ -333,7 +335,7 @@ def _unknown_of_gates(gates: Iterable[GateRow], servers: Iterable[ServerRow], re
             label, _, reason = text.partition(": ")
             if label in names:
                 yield _Unknown(gate.gate, names[label], _without_place(reason))
-            elif gate.gate == "digests":
+            elif gate.gate == Gate.DIGESTS:
                 yield _Unknown(gate.gate, server="", reason=text + reassurance)
             else:
                 yield _Unknown(gate.gate, server="", reason=text)

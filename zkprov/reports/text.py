@@ -9,6 +9,7 @@ from itertools import zip_longest
 from typing import IO, TYPE_CHECKING, Any, cast
 
 from zkprov.model.errors import BadInputs
+from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.survey.clients import client_lines
 from zkprov.model.text.printable import printable
 from zkprov.plan.plan import Refusal
@@ -167,18 +168,24 @@ def labelled(out: Console, entries: Iterable[tuple[str, str]]) -> None:
 
     Two blanks in a text separate a command from its purpose.
     """
-    found = [(label, text) for label, text in entries if text]
-    column = max((len(label) for label, _ in found), default=0) + GAP
-    before = ""
-    for label, text in found:
-        first = f"{'' if label == before else label:<{column}}"
-        before = label
-        command, _, what = text.partition("  ")
-        if what or COMMAND.fullmatch(text):
-            lines = command_lines(command, what.strip(), out.width, first)
+    shown = [(label, text) for label, text in entries if text]
+    column = max((len(label) for label, _ in shown), default=0) + GAP
+    last_label = ""
+    for label, text in shown:
+        first = ("" if label == last_label else label).ljust(column)
+        last_label = label
+        if COMMAND.fullmatch(text):
+            print_lines(out, command_lines(text, "", out.width, first))
         else:
-            lines = wrapped(text, out.width, first)
-        print_lines(out, lines)
+            print_lines(out, _suggestion_or_sentence(text, out.width, first))
+
+
+def _suggestion_or_sentence(text: str, width: int, first: str) -> list[str]:
+    """The lines of a command with its purpose, or of any other text."""
+    command, purpose = parse_suggestion(text)
+    if command and purpose:
+        return command_lines(command, purpose, width, first)
+    return wrapped(text, width, first)
 
 
 def paragraph(out: Console, text: str, first: str = "", rest: str | None = None, style: str = "") -> None:
@@ -206,19 +213,17 @@ def show_refusal(refused: Refusal) -> None:
         print_lines(out, command_lines(command, what, out.width, first, column))
 
 
-def show_error(wrong: ZkprovError) -> None:
+def show_error(error: ZkprovError) -> None:
     """Print an error and its remedy. In a log each of them is one line, because zkprov reads it there from its own children."""
     out = console(err=True)
     width = out.width if out.is_terminal else ENDLESS
     # each of several problems has a line of its own, and line breaks within it are removed
-    first, *rest = str(wrong).split("\n") if isinstance(wrong, BadInputs) else [str(wrong)]
+    first, *rest = str(error).split("\n") if isinstance(error, BadInputs) else [str(error)]
     print_lines(out, wrapped(first, width, "error: "))
-    for line in rest:
-        out.print(line, soft_wrap=True)
-    for number, line in enumerate(wrong.remedy.splitlines()):
-        command, _, what = line.partition("  ")
+    print_lines(out, rest)
+    for number, line in enumerate(error.remedy.splitlines()):
         label = "       " if number else "next   "
-        print_lines(out, command_lines(command, what.strip(), width, label) if what else wrapped(line, width, label))
+        print_lines(out, _suggestion_or_sentence(line, width, label))
 
 
 def show_unconfirmed(run: RunDocument, why: str) -> None:
@@ -253,13 +258,16 @@ def show_result(ended: Result) -> None:
     """Print how a run ended, what is in place now, and what to do next."""
     out = console(err=ended.exit_code != 0)
     headline = ended.headline
-    members = ended.stands.partition("{")[2]
     if ended.exit_code == 0 and ended.longest_pause_s:
         headline = f"{headline.rstrip('.')}. Longest write pause: {ended.longest_pause_s * 1000:.0f} ms."
     paragraph(out, headline, "", "  ", style="bold" if ended.exit_code else "green")
     for line in ended.evidence:
         paragraph(out, line, "  ", "    ")
-    now = "" if members and members in headline and not ended.exit_code else ended.stands
+
+    # the headline of a finished change names the members, so the state would repeat it
+    members = ended.stands.partition("{")[2]
+    is_repeated = members and members in headline and not ended.exit_code
+    now = "" if is_repeated else ended.stands
     writes = f"zkprov's own: {account_text(ended.writes)}" if ended.writes else ""
     clients = client_lines(ended.clients) if ended.clients else []
     following = [("next", step) for step in ended.next]

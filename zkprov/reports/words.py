@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 import textwrap
+from collections.abc import Iterable
 
+from zkprov.model.suggestion import NARROW_GAP, Suggestion, parse_suggestion
 from zkprov.model.text.printable import printable
 from zkprov.plan.step import StepKind
 
@@ -38,7 +40,7 @@ WITHOUT_SERVER = frozenset({StepKind.SETTLE, StepKind.SEASON, StepKind.BACKUP, S
 
 def counted(number: int, noun: str) -> str:
     """`1 voter`, `3 voters`."""
-    return f"{number} {noun}{'' if number == 1 else 's'}"
+    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def tolerated(spare: int) -> str:
@@ -52,7 +54,7 @@ def wrapped(text: str, width: int, first: str = "", rest: str | None = None) -> 
     `first` begins the first line, and `rest` the others; by default they are indented as far as the first.
     """
     rest = " " * len(first) if rest is None else rest
-    whole = COMMAND.sub(lambda found: found[0].replace(" ", _JOINED), printable(text).strip())
+    whole = COMMAND.sub(lambda command: command[0].replace(" ", _JOINED), printable(text).strip())
     lines = textwrap.wrap(
         whole,
         max(width, len(rest) + LEAST),
@@ -71,8 +73,10 @@ def command_lines(command: str, what: str, width: int, first: str = "", column: 
 
     `column`: where the purposes of several commands begin, counted from the command.
     """
-    if not command or not what:
-        return [f"{first}{printable(command)}"] if command else wrapped(what, width, first)
+    if not command:
+        return wrapped(what, width, first)
+    if not what:
+        return [f"{first}{printable(command)}"]
     what = what.removeprefix(COMMENT)
     for padded in (column, 0):
         one = printable(f"{first}{command:<{padded}}  {COMMENT}{what}")
@@ -82,10 +86,21 @@ def command_lines(command: str, what: str, width: int, first: str = "", column: 
     return [printable(f"{first}{command}"), *wrapped(what, width, below, below)]
 
 
-def commented(suggestion: str) -> str:
-    """A suggestion on one line, in which the purpose of the command is a comment."""
-    command, _, what = suggestion.partition("  ")
-    return f"{command}  {COMMENT}{what.strip().removeprefix(COMMENT)}" if what.strip() else suggestion
+def commented(line: str) -> str:
+    """The line of a suggestion, with the purpose of the command as a comment."""
+    command, purpose = parse_suggestion(line)
+    if not command or not purpose:
+        return line
+    return f"{command}  {COMMENT}{purpose.removeprefix(COMMENT)}"
+
+
+def next_line(command: str, purpose: str) -> str:
+    """A suggestion as the field `next` of a report has it."""
+    return Suggestion(command, purpose).line(NARROW_GAP)
+
+
+def next_lines(suggestions: Iterable[tuple[str, str]]) -> list[str]:
+    return [next_line(command, purpose) for command, purpose in suggestions]
 
 
 def step_label(name: str, host: str) -> str:

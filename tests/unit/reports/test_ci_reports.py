@@ -1,4 +1,4 @@
-"""What a command leaves for CI: every end has its case, and nothing that a server says breaks a file or becomes a command."""
+"""Reports for CI: every outcome has its case, and no text from a server breaks a file or becomes a command."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def test_a_step_that_failed_has_the_gate_the_evidence_and_the_next_command() -> 
     ]
 
 
-def test_what_was_cut_off() -> None:
+def test_interrupted_run_has_a_failed_case_in_or_between_steps() -> None:
     in_it = account(BEGUN, begun(1), done(1), begun(2), code=7, result=CUT)
     assert outcomes(in_it) == ["passed", "failed", "skipped", "skipped"]
     between = account(BEGUN, begun(1), done(1), code=7, result=CUT)
@@ -116,7 +116,7 @@ def test_what_was_cut_off() -> None:
     assert next(parsed(between).iter("failure")).get("type") == "interrupted"
 
 
-def test_of_a_run_that_is_taken_up_the_rest_is_told() -> None:
+def test_resumed_run_skips_the_steps_that_were_done_before() -> None:
     resumed = event(0, "run.resumed", head=3, attempt=1, first_by="you")
     made = account(resumed, BEGUN, begun(3), done(3), begun(4), done(4), known=False, result=DONE)
     assert [(c.outcome, c.said) for s in made.suites for c in s.cases][:3] == [
@@ -127,7 +127,7 @@ def test_of_a_run_that_is_taken_up_the_rest_is_told() -> None:
     assert "done before" in summary(made)
 
 
-def test_a_command_that_ran_nothing() -> None:
+def test_command_without_a_run_still_has_a_report() -> None:
     assert outcomes(account()) == ["skipped"] * 4  # planned only
     assert outcomes(account(known=False)) == ["passed"]
     nothing = Result("4f1c00", State.DONE, 0, "nothing to do: plan 4f1c00 is carried out")
@@ -138,7 +138,7 @@ def test_a_command_that_ran_nothing() -> None:
     assert "zk1: start 1 as the founder" in junit(lines, at="").decode()
 
 
-def test_a_refusal_and_whatever_was_raised_are_one_case() -> None:
+def test_refusal_or_exception_is_one_failed_case() -> None:
     refused = account(known=False, code=3)
     refused.refused(
         Refusal(
@@ -213,7 +213,7 @@ HOSTILE = st.text(st.one_of(st.characters(), st.sampled_from(string.punctuation 
 
 
 @given(HOSTILE)
-def test_whatever_a_server_says_the_xml_is_whole(said: str) -> None:
+def test_xml_is_valid_with_any_text_from_a_server(said: str) -> None:
     made = account(
         BEGUN,
         begun(1),
@@ -227,7 +227,7 @@ def test_whatever_a_server_says_the_xml_is_whole(said: str) -> None:
 
 
 @given(HOSTILE)
-def test_whatever_a_server_says_an_annotation_is_one_line(said: str) -> None:
+def test_annotation_is_one_line_with_any_text_from_a_server(said: str) -> None:
     made = account(code=4, result=Result("r", State.UNDONE, 4, said, (said, "::error::x"), next=(said,)))
     made.ensemble = said
     for line in annotated(made):
@@ -253,7 +253,7 @@ def test_whatever_a_server_says_an_annotation_is_one_line(said: str) -> None:
         "# x",
     ],
 )
-def test_what_a_server_says_has_no_meaning_in_markdown(said: str) -> None:
+def test_text_from_a_server_is_escaped_in_markdown(said: str) -> None:
     made = account(BEGUN, begun(1), done(1, said), result=Result("r", State.DONE, 0, said, (said,)))
     text = summary(made)
     for row in (line for line in text.splitlines() if line.startswith("| 1 ")):
@@ -290,7 +290,7 @@ def test_a_steps_log_shows_no_commands_but_ours(monkeypatch: pytest.MonkeyPatch,
     assert sorted(p.name for p in tmp_path.iterdir()) == ["j.xml", "summary.md"]
 
 
-def test_a_command_that_is_ended_where_it_is_leaves_its_report(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_command_that_is_cut_off_still_writes_its_report(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("GITHUB_ACTIONS", raising=False)
     reports = Reports("zkprov apply", tmp_path / "j.xml")
     for one in (BEGUN, begun(1)):

@@ -1,4 +1,4 @@
-"""The connect string, read by a client library, and what is said beside it."""
+"""The connect string as a client library reads it, and the notes beside it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from zkprov.reports.connect_string import TLS_SETTINGS, connect_string, connect_
 TWO = (Listed(1, "zk1", "participant", "zk1:2181", True), Listed(2, "zk2", "participant", "[2001:db8::2]:2181", True))
 
 
-def test_kazoo_reads_it() -> None:
+def test_kazoo_parses_the_connect_string() -> None:
     text = connect_string(TWO, "/kafka")
     assert text == "zk1:2181,[2001:db8::2]:2181/kafka"
     assert collect_hosts(text) == ([("zk1", 2181), ("2001:db8::2", 2181)], "/kafka")
@@ -34,7 +34,7 @@ def test_tls_settings_are_beside_the_string(client: str) -> None:
     assert not connect_string_document("kafka_zk", client, Servers(TWO), "", None).client_settings
 
 
-def test_what_is_left_out_and_a_missing_chroot_are_told() -> None:
+def test_notes_name_omitted_servers_and_a_missing_chroot() -> None:
     servers = Servers(TWO, (LeftOut(4, "zk4", "run 4f1c00 removes it"),))
     said = notes(connect_string_document("kafka_zk", "kazoo", servers, "/app", False))
     assert said == [

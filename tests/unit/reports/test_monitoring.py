@@ -1,4 +1,4 @@
-"""What a watch tells others: notifications, a plugin's line, Prometheus' figures; and that their failure fails nothing."""
+"""Notifications, Nagios output and Prometheus metrics of a watch. If they fail, the watch continues."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ def document(made: FakeSurvey) -> StatusDocument:
 
 
 class TestChanges:
-    def test_safety_is_not_news(self) -> None:
+    def test_safe_ensemble_is_not_reported(self) -> None:
         assert Changes().seen(document(healthy(3)), 0.0) is None
 
-    def test_a_danger_is_told_at_once_and_once(self) -> None:
+    def test_danger_is_reported_immediately_and_only_once(self) -> None:
         changes = Changes()
         changes.seen(document(healthy(3)), 0.0)
         told = changes.seen(document(outage()), 1.0)
@@ -42,18 +42,18 @@ class TestChanges:
         back = changes.seen(document(healthy(3)), 3.0 + SHAKY_S)
         assert back is not None and (back.was, back.verdict) == ("unsafe", "safe")
 
-    def test_a_quorum_that_comes_and_goes_in_a_danger_is_not_told_each_time(self) -> None:
+    def test_flapping_quorum_during_a_danger_is_not_reported_each_time(self) -> None:
         changes = Changes()
         held = document(outage())
         lost = msgspec.structs.replace(held, ensemble=msgspec.structs.replace(held.ensemble, quorum=QuorumState.LOST))
         told = [changes.seen((held, lost)[second % 2], second) for second in range(30)]
         assert sum(one is not None for one in told) == 1
 
-    def test_a_watch_that_begins_in_danger(self) -> None:
+    def test_watch_that_begins_in_danger_reports_no_earlier_verdict(self) -> None:
         told = Changes().seen(document(outage()), 0.0)
         assert told is not None and told.was == ""
 
-    def test_an_election_is_not_news(self) -> None:
+    def test_election_is_not_reported(self) -> None:
         changes = Changes()
         for made, at in (
             (healthy(3), 0.0),
@@ -84,7 +84,7 @@ class TestNagios:
             (healthy(3).ledger((1, 2, 3), run=STOPPED_RUN, lock_holder="ann"), "OK", 0),
         ],
     )
-    def test_of_each_verdict(self, made: FakeSurvey, word: str, code: int) -> None:
+    def test_each_verdict_has_its_plugin_status(self, made: FakeSurvey, word: str, code: int) -> None:
         said, got = nagios(document(made))
         first = said.splitlines()[0]
         assert got == code and first.startswith(f"ZOOKEEPER {word} - kafka-zk: ")
@@ -92,12 +92,12 @@ class TestNagios:
         figures = dict(f.split("=") for f in first.split("|")[1].split())
         assert set(figures) == {"leaders", "voters", "may_fail", "answering", "beside", "incidents", "took"}
 
-    def test_an_incident_is_told_whole(self) -> None:
+    def test_incident_is_reported_with_its_details(self) -> None:
         said, _ = nagios(document(outage()))
         assert "second-leader: two leaders" in said.splitlines()[0]
         assert "zkprov heal --plan" in said and "zk7: epoch 1, followed by zk4, zk5, zk6" in said
 
-    def test_what_a_server_says_is_no_figure(self) -> None:
+    def test_text_from_a_server_cannot_become_performance_data(self) -> None:
         row = document(healthy(3))
         hostile = json.loads(json.dumps({"name": "a|b\nc"}))["name"]
         import msgspec
@@ -106,7 +106,7 @@ class TestNagios:
         first = nagios(changed)[0].splitlines()[0]
         assert first.count("|") == 1 and "a/b c" in first
 
-    def test_what_goes_wrong_is_unknown(self, tmp_path: Path) -> None:
+    def test_error_is_reported_as_unknown(self, tmp_path: Path) -> None:
         missing = str(tmp_path / "none.yml")
         done = CliRunner().invoke(zkprov, ["-i", missing, "check", "--output", "nagios"])
         assert done.exit_code == 3 and done.output.startswith("ZOOKEEPER UNKNOWN - "), done.output
@@ -128,7 +128,7 @@ class TestMetrics:
         assert firing(metrics(document(outage()), 1000.0).decode(), 1001.0)["ZooKeeperUnsafe"] == "critical"
         assert firing("") == {"ZkprovMetricsMissing": "warning"}
 
-    def test_of_an_ensemble_that_is_well(self) -> None:
+    def test_metrics_describe_a_healthy_ensemble(self) -> None:
         found = self.figures(healthy(3))
         assert found[("zkprov_verdict", "safe")] == 1 and found[("zkprov_verdict", "unsafe")] == 0
         assert (found[("zkprov_leaders",)], found[("zkprov_sides",)], found[("zkprov_voters_spare",)]) == (1, 1, 1)
@@ -136,20 +136,18 @@ class TestMetrics:
         assert all(found[("zkprov_incident", str(shape))] == 0 for shape in Shape)
         assert found[("zkprov_look_timestamp_seconds",)] == 1000
 
-    def test_of_the_outage(self) -> None:
+    def test_metrics_show_a_second_leader(self) -> None:
         found = self.figures(outage())
         assert found[("zkprov_verdict", "unsafe")] == 1 and found[("zkprov_incident", "second-leader")] == 1
         assert (found[("zkprov_leaders",)], found[("zkprov_sides",)], found[("zkprov_servers_beside",)]) == (2, 2, 4)
 
-    def test_a_file_that_cannot_be_written_is_told_once(
-        self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-    ) -> None:
+    def test_unwritable_file_is_reported_once(self, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
         out = Outlets(tmp_path / "gone" / "zk.prom", None)
         for _ in range(3):
             out.publish(healthy(3).health(), document(healthy(3)))
         assert capsys.readouterr().err.count("cannot write") == 1
 
-    def test_the_file_is_whole_and_alone(self, tmp_path: Path) -> None:
+    def test_metrics_file_is_complete_and_leaves_no_temporary_file(self, tmp_path: Path) -> None:
         out = Outlets(tmp_path / "zk.prom", None)
         out.publish(outage().health(), document(outage()))
         assert [p.name for p in tmp_path.iterdir()] == ["zk.prom"]
@@ -161,20 +159,20 @@ class TestOptions:
         done = CliRunner().invoke(zkprov, [*words])
         return done.exit_code, done.output if done.exit_code == 2 else f"{done.output}{done.exception}"
 
-    def test_notify_goes_with_watch(self) -> None:
+    def test_notify_needs_watch(self) -> None:
         code, said = self.run("status", "--connect", "127.0.0.1:1", "--notify", "true")
         assert code == 2 and "--watch" in said
 
-    def test_a_notification_that_cannot_be(self) -> None:
+    def test_unknown_notification_command_is_refused(self) -> None:
         done = CliRunner().invoke(
             zkprov, ["status", "--connect", "127.0.0.1:1", "--watch", "--notify", "no-such-program"]
         )
         assert isinstance(done.exception, BadInput)
 
-    def test_a_metrics_file_that_cannot_be(self, tmp_path: Path) -> None:
+    def test_unusable_metrics_file_is_refused(self, tmp_path: Path) -> None:
         words = ["check", "--connect", "127.0.0.1:1", "--metrics-file", str(tmp_path / "none" / "x.prom")]
         assert isinstance(CliRunner().invoke(zkprov, words).exception, BadInput)
 
-    def test_of_one_ensemble_alone(self) -> None:
+    def test_nagios_output_refuses_several_ensembles(self) -> None:
         code, said = self.run("check", "--all", "--output", "nagios")
         assert code == 3 and "one ensemble only" in said

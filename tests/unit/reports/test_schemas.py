@@ -17,12 +17,12 @@ FOLDER = Path(__file__).parents[3] / "docs" / "schema"
 
 
 @pytest.mark.parametrize("name", sorted(DOCUMENTS))
-def test_docs_hold_the_schema_of_today(name: str) -> None:
+def test_schema_in_docs_is_current(name: str) -> None:
     """Made anew by `python -m zkprov.reports.schemas docs/schema`."""
     assert (FOLDER / f"{name}.json").read_text() == schema(name)
 
 
-def test_no_other_schema_lies_about() -> None:
+def test_docs_have_no_other_schema_files() -> None:
     assert {p.stem for p in FOLDER.glob("*.json")} == {*DOCUMENTS, *schemas()}
 
 

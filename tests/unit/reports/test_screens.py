@@ -100,7 +100,7 @@ class TestStatus:
             outage(),
         ],
     )
-    def test_it_fits(self, screen: Screen, made: FakeSurvey, gates: bool) -> None:
+    def test_status_fits_80_columns(self, screen: Screen, made: FakeSurvey, gates: bool) -> None:
         screen(lambda: show_status(document(made), gates=gates))
 
     def test_the_sides_of_a_split_have_a_line_each(self, screen: Screen) -> None:
@@ -121,7 +121,7 @@ class TestStatus:
             "disk: denied (zk3)",
         ]
 
-    def test_without_a_session_the_question_does_not_matter(self) -> None:
+    def test_missing_session_is_one_reason_for_all_questions(self) -> None:
         why = "no session: no answer in 3.0 s"
         gates = [
             GateRow(
@@ -138,7 +138,7 @@ class TestStatus:
         ]
         assert unknown_facts(document(healthy(3)), gates)[0] == f"same config, same history: {why} (zk1, zk2)"
 
-    def test_it_says_whether_there_is_anything_to_do(self) -> None:
+    def test_unknown_facts_say_whether_there_is_anything_to_do(self) -> None:
         found = document(healthy(3).having(2, zabstate=Outcome.TIMEOUT, leader=Outcome.TIMEOUT))
         unread = GateRow("room", Verdict.UNKNOWN, False, False, "", ["zk1: disk: not read"], [], "")
         digests = GateRow("digests", Verdict.UNKNOWN, False, False, "not compared yet", [], [], "")
@@ -154,19 +154,19 @@ class TestStatus:
         assert "zk1, zk2 may hang or be cut off: look at their processes" in " ".join(frozen.split())
         assert "3 voters, quorum lost" in screen(lambda: show_status(document(healthy(3).down(1, 2).looking(3))))
 
-    def test_what_was_not_asked_and_who_does_not_answer_is_left_out(self) -> None:
+    def test_unasked_questions_and_silent_servers_are_not_listed_as_unknown(self) -> None:
         found = document(healthy(3).telling(*("srvr", "mntr", "conf", "cons", "config", "identity")).down(2))
         gate = GateRow("x", Verdict.UNKNOWN, False, False, "", ["zk2: refused", "zk1: disk: not asked"], [], "")
         assert unknown_facts(found, [gate]) == []
 
 
 class TestPlan:
-    def test_steps_of_a_change(self, screen: Screen) -> None:
+    def test_plan_lists_the_steps_of_a_change(self, screen: Screen) -> None:
         shown = screen(lambda: show_plan(plan(notes=(LONG,), missing=(LONG,))))
         assert shown.startswith("Plan 4f1c00 on kafka: add zk4 (leader zk3, config 100000000)\n")
         assert all(title in shown for title in ("members after", "proof", "tolerates", "1 failure"))
 
-    def test_a_repair_that_begins_without_a_leader(self, screen: Screen) -> None:
+    def test_plan_of_a_repair_says_that_there_is_no_leader(self, screen: Screen) -> None:
         made = split_plan()
         sides = tuple(msgspec.structs.replace(side, leader="") for side in made.split.sides)
         made = msgspec.structs.replace(made, split=msgspec.structs.replace(made.split, sides=sides))
@@ -188,7 +188,7 @@ class TestPlan:
 
 
 class TestRun:
-    def test_steps_as_they_end(self, screen: Screen) -> None:
+    def test_progress_prints_each_step_as_it_ends(self, screen: Screen) -> None:
         progress = Progress()
         told = whole().step_begun(4).say("step.failed", step="settle 4", gate="members answer", why=LONG)
         told.step_begun(1).say("step.failed", step="start 4", gate="", why=LONG)
@@ -198,7 +198,7 @@ class TestRun:
         assert lines[5].split(maxsplit=3) == ["4", "wait", "FAILED", "gate `members answer`"]
         assert " ".join(" ".join(lines[6:]).split()) == f"1 start zk4 FAILED {LONG}"
 
-    def test_a_result(self, screen: Screen) -> None:
+    def test_result_fits_the_screen(self, screen: Screen) -> None:
         done = Result("r", State.DONE, 0, "Done: {1,2,3}.", stands="members {1,2,3}", longest_pause_s=0.378)
         assert screen(lambda: text.show_result(done)) == "Done: {1,2,3}. Longest write pause: 378 ms.\n"
         failed = Result("r", State.UNDONE, 4, LONG, (LONG,), LONG, "members {1,2,3}", (COMMAND, "zkprov status"))
@@ -216,7 +216,7 @@ class TestRun:
         shown = screen(lambda: show_report(run_report(told.record(State.STOPPED, 2), told.events, "/var/journal.db")))
         assert f"{path}\n" in shown and "see below\n" in shown and "  short\n" in shown
 
-    def test_reports_and_the_list_of_runs(self, screen: Screen) -> None:
+    def test_reports_and_the_list_of_runs_fit_the_screen(self, screen: Screen) -> None:
         told = Told(of=split_plan()).begin()
         for number in range(1, 6):
             told.step_begun(number).gates().step_done(LONG)
@@ -228,7 +228,7 @@ class TestRun:
         assert all(word in listed for word in ("zk1", "zk7", "stopped", "6/6", "done", "you@here"))
 
 
-def test_many_ensembles(screen: Screen) -> None:
+def test_output_for_many_ensembles_fits_the_screen(screen: Screen) -> None:
     rows = [seen_row(document(made), strict=False) for made in (healthy(3), healthy(3).down(2), outage())]
     shown = screen(lambda: show_seen(fleet_document("fleet.yml", rows, [], 1.0)))
     assert "tolerates" in shown and "no failure" in shown and "zkprov check -i fleet.yml -E kafka-zk\n" in shown

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 
 from zkprov.engine.journal.store import Journal, Run
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.durations import with_units_s
 from zkprov.plan.run_state import State
 
 REFUSED = "refused"
 """The outcome of a run that a rule or a danger stopped (exit 3), whatever its state is."""
-_REFUSED_EXIT_CODE = 3
 OUTCOMES = (*(str(state) for state in State), REFUSED)
 DATE = re.compile(r"\d{4}-?\d{2}-?\d{2}|\d{4}-?W\d{2}(?:-?\d)?")
 
@@ -31,7 +31,7 @@ def find_runs(  # noqa: PLR0913 - one keyword for each filter of `zkprov history
     """Like `Journal.each`. `outcome`: one of `OUTCOMES`."""
     refused = outcome == REFUSED
     states = (State(outcome),) if outcome and not refused else tuple(State)
-    code = _REFUSED_EXIT_CODE if refused else None
+    code = ExitCode.UNSAFE if refused else None
     return journal.each(ensemble, states, kinds=kinds, since=since, until=until, limit=limit, exit_code=code)
 
 

@@ -1,4 +1,4 @@
-"""Plans in files: cut off, edited or of another release they are refused with exit 2, and never half believed."""
+"""Plans in files. A truncated, edited or newer one is refused with exit 2."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def refused(path: Path, *words: str) -> None:
     assert all(word in told for word in words), told
 
 
-def test_what_is_saved_is_read(path: Path) -> None:
+def test_saved_plan_is_read_back(path: Path) -> None:
     assert load_plan(path) == plan()
 
 
@@ -43,7 +43,7 @@ def test_saving_leaves_nothing_else(path: Path) -> None:
 
 
 @given(cut=st.integers(1, 10_000))
-def test_cut_off_anywhere(tmp_path_factory: pytest.TempPathFactory, cut: int) -> None:
+def test_truncated_file_is_refused(tmp_path_factory: pytest.TempPathFactory, cut: int) -> None:
     path = tmp_path_factory.mktemp("plan") / "plan.json"
     save_plan(plan(), path)
     data = path.read_bytes().rstrip()
@@ -52,7 +52,7 @@ def test_cut_off_anywhere(tmp_path_factory: pytest.TempPathFactory, cut: int) ->
 
 
 @given(at=st.integers(0, 10_000), byte=st.integers(0, 255))
-def test_a_byte_changed_anywhere(tmp_path_factory: pytest.TempPathFactory, at: int, byte: int) -> None:
+def test_no_changed_byte_gives_another_plan(tmp_path_factory: pytest.TempPathFactory, at: int, byte: int) -> None:
     """The same plan, or none: no edit makes another plan of it."""
     path = tmp_path_factory.mktemp("plan") / "plan.json"
     save_plan(plan(), path)
@@ -66,14 +66,14 @@ def test_a_byte_changed_anywhere(tmp_path_factory: pytest.TempPathFactory, at: i
 
 
 @pytest.mark.parametrize("key, value", [("id", "other"), ("leader", 2), ("steps", []), ("inventory_digest", "x")])
-def test_edited(path: Path, key: str, value: object) -> None:
+def test_edited_plan_is_refused(path: Path, key: str, value: object) -> None:
     document = json.loads(path.read_text())
     document["plan"][key] = value
     path.write_text(json.dumps(document))
     refused(path, "edited")
 
 
-def test_laid_out_otherwise_is_the_same_plan(path: Path) -> None:
+def test_reformatted_file_is_the_same_plan(path: Path) -> None:
     path.write_text(json.dumps(json.loads(path.read_text()), indent=7))
     assert load_plan(path) == plan()
 
@@ -84,7 +84,7 @@ def test_a_newer_format_names_the_zkprov_that_is_needed(path: Path) -> None:
     refused(path, f"format {FORMAT + 1}", "zkprov 9.9.9")
 
 
-def test_what_an_older_zkprov_would_carry_out_half_it_refuses(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_older_zkprov_refuses_a_plan_with_newer_options(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Reboots came with format 2; plans without are what they were."""
     assert json.loads(path.read_text())["format"] == 1
     rebooting = plan(format=2, options=Options(reboot=True))
@@ -95,28 +95,28 @@ def test_what_an_older_zkprov_would_carry_out_half_it_refuses(path: Path, monkey
 
 
 @pytest.mark.parametrize("text", ["", "null", "[]", "{}", '{"plan": 1}', "[" * 100_000, "\x00\xff", '{"format": "x"}'])
-def test_no_plan_at_all(path: Path, text: str) -> None:
+def test_file_that_is_not_a_plan_is_refused(path: Path, text: str) -> None:
     path.write_bytes(text.encode("latin-1"))
     refused(path, "not a plan")
 
 
-def test_too_large(path: Path) -> None:
+def test_oversized_file_is_refused(path: Path) -> None:
     path.write_bytes(b" " * (PLAN_FILE.most + 1))
     refused(path, "too large")
     refused(Path("/dev/zero"), "it is a device")
 
 
-def test_a_folder_and_nothing(path: Path) -> None:
+def test_folder_and_missing_file_are_refused(path: Path) -> None:
     refused(path.parent, "cannot be read")
     refused(path.with_name("other.json"), "cannot be read")
 
 
-def test_a_place_that_cannot_be_written(tmp_path: Path) -> None:
+def test_saving_to_a_missing_folder_is_refused(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match=r"cannot be written: No such file"):
         save_plan(plan(), tmp_path / "none" / "plan.json")
 
 
-def test_one_that_an_older_release_wrote_is_read(path: Path) -> None:
+def test_plan_of_an_older_release_is_read(path: Path) -> None:
     """It has no fields for those that leave; its digest is of what it has."""
     document = json.loads(path.read_text())
     del document["plan"]["leavers"], document["plan"]["options"]["drain_s"]

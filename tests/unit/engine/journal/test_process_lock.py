@@ -12,7 +12,7 @@ from zkprov.engine.journal.process_lock import ProcessLock
 from zkprov.model.errors import BusyError
 
 
-def test_it_goes_with_its_process_and_not_before(tmp_path: Path) -> None:
+def test_lock_lasts_exactly_as_long_as_its_process(tmp_path: Path) -> None:
     journal = tmp_path / "journal.db"
     program = (
         "import sys\nfrom pathlib import Path\nfrom zkprov.engine.journal.process_lock import ProcessLock\n"

@@ -1,4 +1,4 @@
-"""The journal on disks and in files that are not as they should be; nothing is lost, and what is wrong is said once."""
+"""The journal: what it records, and how it reports damaged files and full disks."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def event(number: int, run: str = "4f1c00") -> Event:
 
 
 class TestRecords:
-    def test_a_run_is_what_was_begun(self, path: Path) -> None:
+    def test_begun_run_is_read_back(self, path: Path) -> None:
         journal = begun(path, "a")
         journal.advance("a", 3)
         (found,) = journal.runs("kafka")
@@ -50,7 +50,7 @@ class TestRecords:
         assert (found.state, found.ended) == (State.DONE, 9.0)
         assert journal.runs("other") == ()
 
-    def test_a_place_in_a_plan_that_was_turned_is_kept_with_that_plan(self, path: Path) -> None:
+    def test_reordered_plan_is_stored_with_its_current_step(self, path: Path) -> None:
         journal = begun(path, "a", "b")
         turned = plan("a", steps=plan("a").steps[::-1])
         journal.advance("a", 2, turned)
@@ -86,7 +86,7 @@ class TestRecords:
         journal = Journal(path)
         assert journal.events("4f1c00") == (event(1),) and journal.runs()[0].head == 2
 
-    def test_two_open_it_at_the_same_time(self, path: Path) -> None:
+    def test_journal_can_be_opened_twice_at_the_same_time(self, path: Path) -> None:
         wrong: list[BaseException] = []
 
         def open_it(number: int) -> None:
@@ -104,11 +104,11 @@ class TestRecords:
             thread.join()
         assert not wrong and len(Journal(path).runs()) == 6
 
-    def test_only_the_owner_reads_it(self, path: Path) -> None:
+    def test_only_the_owner_may_read_the_file(self, path: Path) -> None:
         begun(path, "a")
         assert path.stat().st_mode & 0o077 == 0 and path.parent.stat().st_mode & 0o077 == 0
 
-    def test_looking_makes_no_file(self, path: Path) -> None:
+    def test_reading_creates_no_file(self, path: Path) -> None:
         assert Journal(path, create=False).runs() == () and not path.parent.exists()
 
 
@@ -124,13 +124,13 @@ class TestDamage:
         assert all(word in told for word in words), told
         assert before is None or path.read_bytes() == before
 
-    def test_junk(self, path: Path) -> None:
+    def test_file_with_random_bytes_is_refused(self, path: Path) -> None:
         path.parent.mkdir()
         path.write_bytes(os.urandom(5000))
         self.refused(path, "not a database", "move the file away")
 
     @pytest.mark.parametrize("part", [0.1, 0.35, 0.6, 0.9, 0.99])
-    def test_cut_off(self, path: Path, part: float) -> None:
+    def test_truncated_file_is_refused(self, path: Path, part: float) -> None:
         journal = begun(path, *(f"run{n}" for n in range(10)))
         for number in range(40):
             journal.record(event(number))
@@ -140,13 +140,13 @@ class TestDamage:
         path.write_bytes(data[: int(len(data) * part)])
         self.refused(path, "move the file away")
 
-    def test_a_newer_format(self, path: Path) -> None:
+    def test_newer_format_is_refused(self, path: Path) -> None:
         begun(path, "a").close()
         with sqlite3.connect(path) as database:
             database.execute(f"PRAGMA user_version={FORMAT + 1}")
         self.refused(path, f"format {FORMAT + 1}", "newer zkprov")
 
-    def test_a_database_of_something_else(self, path: Path) -> None:
+    def test_database_of_another_program_is_refused(self, path: Path) -> None:
         path.parent.mkdir()
         with sqlite3.connect(path) as database:
             database.execute("CREATE TABLE bookmarks (url TEXT)")
@@ -170,15 +170,17 @@ class TestDamage:
         with pytest.raises(BadInput, match="run a cannot be read"):
             journal.unfinished("kafka")
 
-    def test_a_folder_in_its_place(self, path: Path) -> None:
+    def test_folder_in_place_of_the_file_is_refused(self, path: Path) -> None:
         path.mkdir(parents=True)
         self.refused(path, "unable to open")
 
-    def test_a_file_in_the_place_of_its_folder(self, path: Path) -> None:
+    def test_file_in_place_of_the_folder_is_refused(self, path: Path) -> None:
         path.parent.write_text("")
         self.refused(path, "--journal")
 
-    def test_another_that_writes_for_long(self, path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_write_fails_while_another_process_keeps_the_lock(
+        self, path: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         monkeypatch.setattr(journal_file, "LOCKED_S", 1.0)
         journal = begun(path, "a")
         other = sqlite3.connect(path, isolation_level=None)
@@ -206,7 +208,7 @@ class TestDamage:
 
 
 class TestFullDisk:
-    def test_nothing_is_begun(self, path: Path) -> None:
+    def test_full_disk_is_reported_before_a_run_begins(self, path: Path) -> None:
         """The limit on the size of files stands for a disk that is full: SQLite is refused the write in the same way."""
         code = (
             "import sys; sys.path.insert(0, '.')\n"
@@ -232,7 +234,7 @@ class TestFullDisk:
         )
         assert str(path) in done.stdout and "free disk space for the journal" in done.stdout, done
 
-    def test_in_the_middle(self, path: Path) -> None:
+    def test_full_disk_interrupts_a_run(self, path: Path) -> None:
         journal = begun(path, "a")
         pages = journal._db.execute("PRAGMA page_count").fetchone()[0]
         journal._db.execute(f"PRAGMA max_page_count={pages}")
@@ -266,7 +268,7 @@ class TestEvents:
 
 
 class TestMeasured:
-    def test_the_longest_of_each_kind_on_this_ensemble(self, path: Path) -> None:
+    def test_longest_step_of_each_kind_is_found_per_ensemble(self, path: Path) -> None:
         journal = Journal(path)
         for run, ensemble in (("a", "kafka"), ("b", "kafka"), ("c", "other")):
             journal.begin(plan(run, ensemble), "hosts", "you", 1.0)

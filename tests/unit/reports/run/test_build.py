@@ -1,4 +1,4 @@
-"""From events to a report: what is told of a run is what its journal holds, however it ended, whoever wrote it, and whatever it says."""
+"""The report of a run has what its journal holds: for every ending, for older releases, and for damaged events."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def report(told: Told, state: State = State.DONE, **changed: Any) -> RunReport:
 
 
 class TestWhole:
-    def test_each_step_has_what_its_event_said(self) -> None:
+    def test_each_step_has_the_values_of_its_event(self) -> None:
         made = report(whole())
         assert [s.ending for s in made.steps] == [Ending.DONE] * 4
         assert [t.took_s for s in made.steps for t in s.tries] == [1.25] * 4
@@ -40,7 +40,7 @@ class TestWhole:
         assert (made.done, made.tone, made.pause_s) == (4, Tone.GOOD, 0.483)
         assert "all 4 steps" in made.verdict and "483 ms" in made.verdict
 
-    def test_the_leader_the_epoch_and_the_config_over_time(self) -> None:
+    def test_moments_follow_leader_epoch_and_config(self) -> None:
         told = whole()
         made = report(told)
         looks = [e.time for e in told.events if e.kind == "gates"]
@@ -48,7 +48,7 @@ class TestWhole:
         assert made.moments_told
         assert (made.moments[0].until, made.moments[1].time, made.moments[1].until) == (looks[1], looks[2], looks[3])
 
-    def test_hosts_that_rebooted(self) -> None:
+    def test_reboots_are_listed_with_their_times(self) -> None:
         told = Told().begin()
         for number, host in enumerate(("zk1", "zk2", "zk3"), 1):
             told.step_begun(number).say("act", what=f"{host}: reboot", boot="b").say("act", what=f"{host}: start")
@@ -65,12 +65,12 @@ class TestWhole:
         assert "- reboots: zk1 in 42 s, zk2; zk3 not back yet" in markdown(made)
         assert [len(row.reboots) for row in timeline(made).steps] == [1, 1, 1, 0]
 
-    def test_gates_with_what_they_said_last(self) -> None:
+    def test_gates_have_their_last_summary(self) -> None:
         made = report(whole())
         gate = next(g for g in made.gates if g.gate == "one leader")
         assert (gate.passed, gate.held_up, gate.said) == (4, 0, "one leader: 3 (epoch 7, followed by 1, 2)")
 
-    def test_a_gate_that_held_it_up(self) -> None:
+    def test_failing_gate_is_listed_as_a_stop(self) -> None:
         told = Told().begin().step_begun(1)
         told.say("gate", gate="synced", verdict="fail", summary="4 is behind", evidence=["4: 656"]).gates().step_done()
         made = report(told)
@@ -80,20 +80,20 @@ class TestWhole:
         )  # fmt: skip
         assert next(g for g in made.gates if g.gate == "synced").held_up == 1
 
-    def test_who_and_why(self) -> None:
+    def test_report_names_operators_and_reason(self) -> None:
         told = whole(Told(of=plan(options=msgspec.structs.replace(plan().options, reason="why", overrides={"R4": ""}))))
         made = report(told)
         assert (made.planned_by, made.carried_out_by) == ("you@here", ["you@here"])
         assert (made.reason, made.overrides) == ("why", {"R4": ""})
 
-    def test_what_it_left(self) -> None:
+    def test_artifacts_list_backups_moved_data_and_the_journal(self) -> None:
         told = Told().begin().step_begun(1).say("backup", name="2026-11-24-4f1c00", hosts={"zk1": "config"}, size=1)
         told.say("undo", what="zk4: stopped; its data was moved to /srv/set-aside")
         left = {(a.what, a.where) for a in report(told).artifacts}
         assert ("backup", "2026-11-24-4f1c00") in left and any("/srv/set-aside" in where for _, where in left)
         assert any(where == "journal.db" for _, where in left)
 
-    def test_tasks_of_plays_are_counted_and_those_that_failed_told(self) -> None:
+    def test_tasks_of_plays_are_counted_and_failed_ones_listed(self) -> None:
         told = Told().begin().step_begun(1)
         for outcome in ("ok", "ok", "failed"):
             told.say("play", host="zk4", play="start", task="start it", outcome=outcome, changed=True)
@@ -103,7 +103,7 @@ class TestWhole:
 
 
 class TestAttempts:
-    def test_one_that_was_killed_and_taken_up(self) -> None:
+    def test_killed_and_resumed_run_has_two_attempts(self) -> None:
         told = Told().begin().step_begun(1).step_done().step_begun(2)
         cut_off_at = told.events[-1].time
         told.resume(2).step_begun(2).step_done().ended()
@@ -122,7 +122,7 @@ class TestAttempts:
         told = Told().begin().step_begun(1).gates(config="200000003").resume(1).step_begun(1).gates(config="200000003")
         assert [m.config for m in report(told).moments] == ["100000000", "200000003"]
 
-    def test_undone(self) -> None:
+    def test_undone_run_has_its_failed_step_and_what_was_undone(self) -> None:
         told = Told().begin().step_begun(1).say("step.failed", 2.0, step="start 4", why="zk4: no room", gate="")
         told.ended(State.UNDONE, 4, "Stopped at step 1.", undone="4 stopped", next=["zkprov status"])
         made = report(told, State.UNDONE, head=1)
@@ -130,7 +130,7 @@ class TestAttempts:
         assert made.last is not None and (made.last.exit_code, made.last.undone) == (4, "4 stopped")
         assert made.verdict.startswith("Not done")
 
-    def test_given_up(self) -> None:
+    def test_abort_is_an_attempt_of_its_own(self) -> None:
         told = Told().begin().step_begun(1)
         told.step = 0
         told.say("run.aborting", 9.0, head=1, by="third")
@@ -139,31 +139,31 @@ class TestAttempts:
         assert [(a.kind, a.who) for a in made.attempts] == [("begun", "you@here"), ("abort", "third")]
         assert "Aborted at step 1" in made.verdict and made.carried_out_by == ["you@here", "third"]
 
-    def test_a_plan_that_was_undone_and_is_applied_again(self) -> None:
+    def test_plan_that_is_applied_again_has_two_attempts(self) -> None:
         told = Told().begin().step_begun(1).say("step.failed", step="", why="x", gate="").ended(State.UNDONE, 4, "x")
         whole(told)
         made = report(told)
         assert [a.ending for a in made.attempts] == ["undone", "done"] and made.done == 4
 
-    def test_one_that_goes_on_or_was_killed(self) -> None:
+    def test_open_step_is_running_or_cut_off_as_the_run_is(self) -> None:
         told = Told().begin().step_begun(1)
         made = report(told, State.RUNNING, head=1, ended=None)
         assert (made.steps[0].ending, made.attempts[0].ending, made.tone) == (Ending.IN_HAND, "running", Tone.OPEN)
         assert report(told, State.STOPPED, head=1).steps[0].ending is Ending.CUT_OFF
 
-    def test_one_of_which_nothing_was_recorded(self) -> None:
+    def test_run_without_events_has_no_attempts(self) -> None:
         made = run_report(Told().record(State.RUNNING, head=1), (), "journal.db")
         assert made.attempts == [] and {s.ending for s in made.steps} == {Ending.NOT_REACHED}
 
 
 class TestPauses:
-    def test_one_that_lasts_beyond_its_step_is_one(self) -> None:
+    def test_pause_that_outlasts_its_step_is_listed_once(self) -> None:
         told = Told().begin().step_begun(1).pause(0.4, ago_s=0.4)
         told.step_done(took_s=1.0).pause(1.8, ago_s=1.401)
         (pause,) = report(told).pauses
         assert pause.lasted_s == 1.8
 
-    def test_without_a_canary_none_was_measured(self) -> None:
+    def test_without_a_canary_no_pause_is_measured(self) -> None:
         made = report(Told().begin().step_begun(1).step_done(pause_s=0.0))
         assert made.pause_s is None and made.steps[0].tries[0].pause_s is None
 
@@ -171,13 +171,13 @@ class TestPauses:
 class TestOlder:
     """A journal of a release whose events did not tell of looks and moments."""
 
-    def test_it_is_told_as_far_as_it_goes(self) -> None:
+    def test_old_journal_gives_a_report_without_surveys_and_pauses(self) -> None:
         made = report(whole(old=True))
         assert made.done == 4 and made.pause_s == 0.483 and made.pauses == []
         assert not made.moments_told and made.moments[0].leader == 3
         assert {g.gate: g.said for g in made.gates} == {"one leader": "", "synced": ""}
 
-    def test_the_config_is_the_one_of_its_acts(self) -> None:
+    def test_old_journal_takes_the_config_from_its_acts(self) -> None:
         told = Told().begin().step_begun(1).say("act", what="reconfig", from_config="200000003")
         assert [m.config for m in report(told).moments] == ["100000000", "200000003"]
 
@@ -255,7 +255,7 @@ EVENTS = st.builds(
 
 
 @given(st.lists(EVENTS, max_size=12), st.sampled_from(State))
-def test_whatever_the_events_are_there_is_a_report(events: list[Event], state: State) -> None:
+def test_any_events_give_a_report(events: list[Event], state: State) -> None:
     """Those of a newer release, or of a damaged file: nothing of them ends in a traceback."""
     made = run_report(Told().record(state), events, "journal.db")
     decoded = msgspec.json.decode(as_json(made), type=RunReport)
@@ -269,7 +269,7 @@ def test_what_is_printed_is_what_the_schema_describes() -> None:
     assert set(described["required"]) <= printed.keys()
 
 
-def test_a_plan_without_steps() -> None:
+def test_plan_without_steps_gives_a_report() -> None:
     empty: Plan = plan(steps=())
     told = Told(of=empty).begin().ended(headline="nothing to do")
     assert report(told).steps == [] and markdown(report(told))

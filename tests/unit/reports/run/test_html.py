@@ -1,4 +1,4 @@
-"""`zkprov report`: the page stands alone, can be heard and read without scripts, and nothing that events say is more than text in it."""
+"""`zkprov report`: the page needs no other files or scripts, suits screen readers, and escapes all texts from events."""
 
 from __future__ import annotations
 
@@ -86,12 +86,12 @@ def hostile() -> Told:
 
 
 class TestPage:
-    def test_it_says_what_the_report_says(self) -> None:
+    def test_page_has_the_facts_of_the_report(self) -> None:
         shown = Page(made(whole())).text
         for word in ("all 4 steps", "start zk4 as an observer", "483 ms", "200000003", "you@here", "journal.db"):
             assert word in shown, word
 
-    def test_it_stands_alone(self) -> None:
+    def test_page_needs_no_other_resources(self) -> None:
         text = made(whole())
         found = Page(text)
         assert not {tag for tag, _ in found.elements} & {
@@ -114,7 +114,7 @@ class TestPage:
         policy = next(a["content"] for a in found.all("meta") if a.get("http-equiv") == "Content-Security-Policy")
         assert policy and policy.startswith("default-src 'none'")
 
-    def test_nothing_that_is_said_is_more_than_text(self) -> None:
+    def test_texts_from_events_are_escaped(self) -> None:
         text = made(hostile(), State.STOPPED, ensemble=EVIL, kind="add", inventory=EVIL)
         found = Page(text)
         assert not {tag for tag, _ in found.elements} & {"script", "img"}
@@ -124,7 +124,7 @@ class TestPage:
         )
         assert not set(text) & {"\u202e", "\x1b", "\x00"}
 
-    def test_it_can_be_heard(self) -> None:
+    def test_page_is_accessible_to_screen_readers(self) -> None:
         found = Page(made(hostile(), State.STOPPED))
         headings = [int(tag[1]) for tag, _ in found.elements if re.fullmatch(r"h[1-6]", tag)]
         assert headings[0] == 1 and headings.count(1) == 1
@@ -138,7 +138,7 @@ class TestPage:
         ids = [a["id"] for _, a in found.elements if "id" in a]
         assert len(ids) == len(set(ids))
 
-    def test_light_and_dark_are_the_page_s_own(self) -> None:
+    def test_each_colour_is_defined_for_light_dark_and_print(self) -> None:
         text = made(whole())
         style = text.partition("<style>")[2].partition("</style>")[0]
         light, dark, printed = (
@@ -149,15 +149,15 @@ class TestPage:
         elsewhere = re.sub(r":root \{[^}]*\}", "", text)
         assert not re.findall(r"[:\"] ?#[0-9a-fA-F]{3,8}\b", elsewhere), "a colour that is the same in each scheme"
 
-    def test_it_is_the_same_each_time(self) -> None:
+    def test_page_is_deterministic(self) -> None:
         assert made(hostile(), State.STOPPED) == made(hostile(), State.STOPPED)
 
-    def test_a_run_of_which_nothing_is_known(self) -> None:
+    def test_run_without_events_has_a_page(self) -> None:
         told = Told()
         shown = Page(page(run_report(told.record(State.RUNNING, head=1), (), "j"))).text
         assert "None was measured" in shown and "not reached" in shown
 
-    def test_of_very_much_it_shows_both_ends(self) -> None:
+    def test_long_tables_show_their_first_and_last_rows(self) -> None:
         steps = tuple(
             Step(n, StepKind.RESTART, n, f"zk{n}", plan().base, plan().base, 1, ()) for n in range(1, MOST_ROWS + 201)
         )
@@ -212,13 +212,13 @@ def refused(done: Result, *words: str) -> None:
 
 
 class TestWhich:
-    def test_by_its_id_its_beginning_or_the_last(self, journal: Path) -> None:
+    def test_run_is_found_by_id_prefix_or_last(self, journal: Path) -> None:
         for name, ident in (("4f1c00", "4f1c00"), ("9", "9a0b22"), ("4f2", "4f2d11"), ("last", "9a0b22")):
             done = ran(journal, "report", name, "--output", "json")
             assert json.loads(done.output)["run"] == ident, name
         assert json.loads(ran(journal, "report", "last", "-E", "kafka", "--output", "json").output)["run"] == "4f2d11"
 
-    def test_more_than_one_none_and_nothing_at_all(self, journal: Path, tmp_path: Path) -> None:
+    def test_ambiguous_or_unknown_id_and_empty_journal_are_refused(self, journal: Path, tmp_path: Path) -> None:
         refused(ran(journal, "report", "4f"), "4f2d11, 4f1c00", "give more characters of the id")
         refused(ran(journal, "report", "4f1c00%"), "no run", "zkprov history")
         nothing = ran(journal, "report", "")
@@ -227,12 +227,12 @@ class TestWhich:
         refused(ran(tmp_path / "none.db", "report", "last"), "has no runs", "zkprov history")
         assert not (tmp_path / "none.db").exists()
 
-    def test_the_whole_id_is_one_run_though_it_begins_another(self, journal: Path) -> None:
+    def test_exact_id_wins_over_a_longer_id_with_that_prefix(self, journal: Path) -> None:
         written = Journal(journal)
         written.begin(plan("4f1c001"), "hosts.yml", "you", 9e9)
         assert written.find_run("4f1c00").id == "4f1c00"
 
-    def test_history_of_one_goes_by_the_same(self, journal: Path) -> None:
+    def test_history_finds_a_run_by_prefix_too(self, journal: Path) -> None:
         whole_id = ran(journal, "history", "4f1c00").output
         beginning = ran(journal, "history", "4f1").output
         assert whole_id == beginning and "step.done" in whole_id
@@ -240,20 +240,20 @@ class TestWhich:
 
 
 class TestOutputs:
-    def test_one_at_a_time_on_stdout(self, journal: Path, tmp_path: Path) -> None:
+    def test_stdout_has_only_one_format(self, journal: Path, tmp_path: Path) -> None:
         refused(ran(journal, "report", "last", "--md", "--output", "json"), "use only one of them")
         assert ran(journal, "report", "4f1", "--md").output.startswith("### add on kafka, run 4f1c00")
         both = ran(journal, "report", "4f1", "--output", "json", "--html", str(tmp_path / "r.html"))
         assert json.loads(both.stdout)["run"] == "4f1c00" and "r.html" in both.stderr
         assert (tmp_path / "r.html").read_text().startswith("<!DOCTYPE html>")
 
-    def test_by_default_a_few_lines(self, journal: Path) -> None:
+    def test_default_output_is_a_few_lines(self, journal: Path) -> None:
         done = ran(journal, "report", "4f1")
         assert done.exit_code == 0 and len(done.output.splitlines()) < 24
         assert max(map(len, done.output.splitlines())) <= 100
 
     @pytest.mark.parametrize("place", ["missing/r.html", "journal.db/r.html", "."])
-    def test_a_place_that_cannot_be_written(self, journal: Path, tmp_path: Path, place: str) -> None:
+    def test_unwritable_path_is_refused_and_leaves_no_file(self, journal: Path, tmp_path: Path, place: str) -> None:
         before = sorted(tmp_path.rglob("*"))
         refused(ran(journal, "report", "last", "--html", str(tmp_path / place)), "cannot write the page", "--html")
         assert sorted(tmp_path.rglob("*")) == before
@@ -283,7 +283,7 @@ class TestHistory:
         assert done.exit_code == 0, done
         return [r.id for r in msgspec.json.decode(done.output, type=list[Run])]
 
-    def test_it_finds(self, journal: Path) -> None:
+    def test_filters_select_runs(self, journal: Path) -> None:
         assert self.ids(journal) == ["9a0b22", "4f2d11", "4f1c00"]
         assert self.ids(journal, "--kind", "restart") == ["4f2d11"]
         assert self.ids(journal, "--verb", "add-node") == ["9a0b22", "4f1c00"]
@@ -305,7 +305,7 @@ class TestHistory:
         assert "4f1c00" in whole.stdout and not whole.stderr
         assert len(self.ids(journal)) == 21
 
-    def test_by_time(self, journal: Path) -> None:
+    def test_runs_are_filtered_by_time(self, journal: Path) -> None:
         assert self.ids(journal, "--since", "1970-01-03") == ["9a0b22", "4f2d11"]
         assert self.ids(journal, "--until", "1970-01-03") == ["4f2d11", "4f1c00"], "the whole day"
         assert self.ids(journal, "--until", "1970-01-03T00:00") == ["4f1c00"]
@@ -319,6 +319,6 @@ class TestHistory:
             ("--limit", "0"), ("--until", "9999-12-31"),
         ],
     )  # fmt: skip
-    def test_what_cannot_be_meant(self, journal: Path, wrong: tuple[str, str]) -> None:
+    def test_invalid_filter_exits_with_2(self, journal: Path, wrong: tuple[str, str]) -> None:
         done = ran(journal, "history", *wrong)
         assert done.exit_code == 2 and wrong[0] in done.output, done.output

@@ -22,7 +22,7 @@ from zkprov.engine.journal.store import Journal
 
 
 @pytest.mark.parametrize("count", [0, 1, 3])
-def test_it_is_the_same_text_as_of_the_whole_list(count: int, capsys: pytest.CaptureFixture[str]) -> None:
+def test_streamed_json_equals_that_of_the_whole_list(count: int, capsys: pytest.CaptureFixture[str]) -> None:
     runs = [Told().record(who=f'"ann"\n{n}') for n in range(count)]
     printed = []
 

@@ -43,7 +43,7 @@ def test_steps_leaders_and_pauses_are_where_their_times_are() -> None:
     assert [(level.height, level.text) for level in found.pauses.levels] == [(40, "500 ms"), (80, "1000 ms")]
 
 
-def test_what_went_wrong_is_told_without_colour() -> None:
+def test_failures_are_visible_without_colour() -> None:
     told = restarts(3).step_begun(1)
     told.say("step.failed", 5.0, why="no answer", took_s=5.0).ended(State.STOPPED, 4)
     told.resume(1).step_begun(1).step_done().step_begun(2).say("run.stopped", why="killed")
@@ -66,7 +66,7 @@ def test_a_long_run_has_few_rows_and_the_failed_step_its_own() -> None:
 
 
 @given(st.lists(EVENTS, max_size=12), st.floats(0, allow_infinity=False))
-def test_whatever_the_events_are_there_is_a_timeline(events: list[Event], lasted_s: float) -> None:
+def test_any_events_give_a_timeline(events: list[Event], lasted_s: float) -> None:
     pause = Event(
         "2026-11-28T22:00:00.500Z", "4f1c00", 1, "pause", {"began": "2026-11-28T22:00:00Z", "lasted_s": lasted_s}
     )

@@ -16,7 +16,8 @@ from zkprov.checks.changes.data_size import data_size
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Conf
-from zkprov.plan.capacity import started_hosts, with_capacity
+from zkprov.operations.registry import traits_of
+from zkprov.plan.capacity import Resources, started_hosts, with_capacity
 from zkprov.plan.next_start import NextStart, next_start
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.plan import data_text
@@ -50,7 +51,9 @@ def judged(lines: tuple[str, ...]) -> str:
     hosts = {words[0]: words[1:] for words in own["host"]}
     starts = [_start(seen, name, hosts.get(name, []), running, empty) for name, empty in started_hosts(plan).items()]
     proven = filter(None, [HostCapacity(running).present_heap])
-    made = with_capacity(plan, data_size(seen.survey), seen.topology, starts, proven)
+    made = with_capacity(
+        plan, data_size(seen.survey), seen.topology, Resources(starts, proven), traits_of(plan).command(plan)
+    )
     if isinstance(made, Refusal):
         assert all(plans.is_command(command) for command, _ in made.next if command.startswith("zkprov"))
         return plans.printed(made)

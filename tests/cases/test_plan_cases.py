@@ -45,8 +45,9 @@ from zkprov.operations.set_role.plan import SetRoleRequest, plan_role
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest, plan_upgrade
 from zkprov.operations.upgrade.release_switch import SwitchRequest, plan_release_change
 from zkprov.plan.bounds import misplaced_server, out_of_bounds
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.options import check_options
-from zkprov.plan.plan import REPAIR, Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan, Refusal
 
 FILES = sorted((Path(__file__).parent / "plan").glob("*.txt"))
 
@@ -92,10 +93,10 @@ def planned(lines: tuple[str, ...]) -> str:
         way = ways.get(act, added)
         seen = survey_of(tuple(survey))
         made = way(seen, words)
-        if isinstance(made, Plan) and made.steps and made.kind != REPAIR:
+        if isinstance(made, Plan) and made.steps and made.kind != PlanKind.REPAIR:
             # what is planned can be taken from the ledger again
             read = msgspec.json.decode(msgspec.json.encode(made), type=Plan)
-            assert not out_of_bounds(read, 1, 0, inventory(), HANDLERS[read.kind].steps)
+            assert not out_of_bounds(read, 1, 0, inventory(), HANDLERS[read.kind].bounds)
             assert not misplaced_server(read, seen.health().topology, inventory())
         if isinstance(made, Refusal):
             assert not (wrong := [c for c, _ in made.next if c.startswith("zkprov") and not is_command(c)]), (

@@ -21,7 +21,9 @@ from zkprov.ensemble.surveys.other_runs import LOOKS, plan_between_runs, wait_fo
 from zkprov.model.errors import BadInput, StaleError
 from zkprov.model.survey.facts import Outcome
 from zkprov.operations.heal.request import look_at_sides
-from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, ROLLING, UPGRADE, Options, Restarted
+from zkprov.operations.registry import traits_of
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options, Restarted
 from zkprov.plan.run_state import State
 
 # -- surveys
@@ -171,11 +173,11 @@ def test_a_removal_by_another_client_has_no_record():
 @pytest.mark.parametrize(
     ("kind", "options", "command"),
     [
-        (ROLLING, Options(configure=True), "restart --only zk2 --config"),
-        (UPGRADE, Options(), "upgrade --to 3.9.5"),
-        (DOWNGRADE, Options(), "downgrade --to 3.9.5 --reason …"),
-        (RENEWAL, Options(), "replace zk2 --same-host"),
-        (ADOPTION, Options(), "adopt"),
+        (PlanKind.RESTART, Options(configure=True), "restart --only zk2 --config"),
+        (PlanKind.UPGRADE, Options(), "upgrade --to 3.9.5"),
+        (PlanKind.DOWNGRADE, Options(), "downgrade --to 3.9.5 --reason …"),
+        (PlanKind.NEW_DISK, Options(), "replace zk2 --same-host"),
+        (PlanKind.ADOPT, Options(), "adopt"),
     ],
 )
 def test_a_stale_plan_names_the_command_for_a_new_one(kind, options, command):
@@ -192,7 +194,7 @@ def test_a_stale_plan_names_the_command_for_a_new_one(kind, options, command):
         base=now.live.without(3),
     )
     with pytest.raises(StaleError) as stale:
-        check_unchanged(ensemble, stale_plan, now.survey)
+        check_unchanged(ensemble, stale_plan, traits_of(stale_plan), now.survey)
     assert stale.value.remedy == f"make a new plan: zkprov plan {command}"
 
 

@@ -13,13 +13,14 @@ from tests.simulation.scene import Scene
 from tests.simulation.world import build
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.model.cluster.members import Seat
 from zkprov.model.cluster.server import ClientAddress, Role
 from zkprov.model.errors import InterruptedRun, StaleError
 from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations.registry import HANDLERS
-from zkprov.plan.plan import ADOPTION, ROLLING
+from zkprov.plan.kinds import PlanKind
 
 ADDING = ("healthy 3", "spare zk4", "add zk4")
 RESTARTING = ("healthy 3", "new setting", "restart --config --only zk1 --step-timeout 5s")
@@ -57,7 +58,7 @@ def test_another_server_with_the_joiners_id_is_not_removed():
     parts = Parts(scene)
     run = parts.take_over()
     with pytest.raises(StaleError, match=r"192\.0\.2\.44"):
-        run.undo(run.plan.steps[1], asked=True)
+        run.undo(run.plan.steps[1], UndoCause.ABORT)
     assert parts.acts_on("zk4") == []
     assert 4 in live_config(scene.world).ids
 
@@ -155,7 +156,7 @@ def test_it_gets_no_vote_while_there_is_a_second_leader():
     rogue.data = copy(scene["zk1"].data)
     scene.world.start(rogue)
     scene.world.advance(5)
-    assert run.undo(run.plan.steps[1], asked=True) is None
+    assert run.undo(run.plan.steps[1], UndoCause.ABORT) is None
     assert "after reconfig" not in parts.process.points
 
 
@@ -206,7 +207,9 @@ def test_a_start_with_another_release_is_reported():
     assert any("zk1 starts with 3.8.6 instead of 3.9.5" in str(event.evidence) for event in outcome.events)
 
 
-@pytest.mark.parametrize(("kind", "acts"), [(ROLLING, ["stop", "put-back", "start"]), (ADOPTION, ["start"])])
+@pytest.mark.parametrize(
+    ("kind", "acts"), [(PlanKind.RESTART, ["stop", "put-back", "start"]), (PlanKind.ADOPT, ["start"])]
+)
 def test_after_the_journal_has_failed_a_stopped_server_is_started(kind, acts):
     """An adoption keeps its files, because the server needs them to return to the others."""
     parts = Parts(Scene(*RESTARTING, "at after replace-files zk1: kill", "wait 10s"))
@@ -216,7 +219,7 @@ def test_after_the_journal_has_failed_a_stopped_server_is_started(kind, acts):
     assert parts.acts_on("zk1") == ["fence", *acts]
 
 
-@pytest.mark.parametrize("kind", [ROLLING, ADOPTION])
+@pytest.mark.parametrize("kind", [PlanKind.RESTART, PlanKind.ADOPT])
 def test_after_the_journal_has_failed_no_server_is_stopped(kind):
     parts = Parts(Scene(*RESTARTING, "at after start zk1: partition zk1; kill", "wait 10s"))
     run = parts.take_over()

@@ -19,10 +19,10 @@ from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.operations.registry import HANDLERS
-from zkprov.plan.plan import CONVERSION, HEAL, REPAIR, START
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 
-OWN_KINDS = [HEAL, REPAIR, CONVERSION, START]
+OWN_KINDS = [PlanKind.HEAL, PlanKind.REPAIR, PlanKind.CONVERT, PlanKind.START]
 ADDING = ("healthy 3", "spare zk4, zk5", "add zk4 --as root@vm")
 STOPPED = (*ADDING, "before step 2: interrupt")
 DOWNGRADING = ("healthy 3", "zkprov downgrade --to 3.8.6 --soak 1s --reason bug --step-timeout 20s")

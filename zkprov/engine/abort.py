@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -17,36 +18,53 @@ from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
 from zkprov.plan.refusals import start_members
 from zkprov.plan.run_state import State
+from zkprov.plan.step import Step
 
 
-def aborted_result(
-    run: ActiveRun,
-    live: Members,
-    undone: str | None,
-    fenced: Sequence[str],
-    *,
-    stands: str = "",
-    needs: tuple[str, ...] = (),
-    more: tuple[str, ...] = (),
-) -> Result:
-    """`undone`: what was undone; None if the step could not be undone.
+class Abort(NamedTuple):
+    """What `abort` has done to a run."""
 
-    `fenced`: hosts that could not be reached, and so still have the run's fence
-    `stands`: the state of the server that the run was changing
-    `needs`: commands for a member that is not as it was before the run; with any, the exit code is 4
-    `more`: other commands
-    """
-    fenced = _may_have_fence(run, live, fenced)
+    step: Step
+    """The step at which the run has ended."""
+    live: Members
+    """The configuration afterwards."""
+    undone: str | None
+    """What was undone, in words; None if the step could not be undone."""
+    unreached: Sequence[str]
+    """The hosts that could not be reached, and so may still have the run's fence."""
+
+
+class ServerState(NamedTuple):
+    """The state of the server that a run was changing."""
+
+    text: str = ""
+    needs: tuple[str, ...] = ()
+    """Commands for a member that is not as it was before the run. With any, `abort` ends with exit code 4."""
+    more: tuple[str, ...] = ()
+    """Other commands."""
+
+
+def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
+    fenced = _may_have_fence(run, abort.live, abort.unreached)
     known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
-    release = (f"make {', '.join(known)} reachable, then: zkprov abort  cleans up there",) if known else ()
+
+    now = f"members {abort.live}"
+    if state.text:
+        now += f"; {state.text}"
+    now += _fences_left(run, fenced, known)
+
+    commands = list(state.needs)
+    if known:
+        commands.append(f"make {', '.join(known)} reachable, then: zkprov abort  cleans up there")
+    commands += state.more
     return Result(
-        run.plan.id,
-        State.ABORTED,
-        4 if needs else 0,
-        f"Aborted run {run.plan.id}.",
-        undone=undone or "",
-        stands=f"members {live}" + f"; {stands}" * bool(stands) + _fences_left(run, fenced, known),
-        next=(*needs, *release, *more),
+        run=run.plan.id,
+        state=State.ABORTED,
+        exit_code=4 if state.needs else 0,
+        headline=f"Aborted run {run.plan.id}.",
+        undone=abort.undone or "",
+        stands=now,
+        next=tuple(commands),
     )
 
 

@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.checks.cluster.overwritten import REPAIR
 from zkprov.checks.verdict import GateResult
-from zkprov.engine.handler import Handler
+from zkprov.engine.handler import Handler, UndoCause
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, NotRecorded
@@ -25,9 +25,11 @@ from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import has_restarted_others, owning_step
 from zkprov.plan.run_state import State
-from zkprov.plan.step import Step
+from zkprov.plan.step import LEAVING, Step, StepKind
 from zkprov.plan.time_window import too_late
 from zkprov.system.clock import Clock
 
@@ -41,6 +43,13 @@ def why_too_late(plan: Plan, number: int, until: float | None, clock: Clock, jou
         return ""
     late = too_late(plan, number, now=clock.now(), until=until, measured=journal.longest_steps(plan.ensemble))
     return late and f"{rfc3339(until)}: {late}"
+
+
+def _avoided_servers(plan: Plan, step: Step) -> frozenset[int]:
+    """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
+    if step.kind is StepKind.RESTART:
+        return frozenset({step.server})
+    return plan.leaving if step.kind in LEAVING else frozenset()
 
 
 class Executor(ActiveRun):
@@ -123,7 +132,7 @@ class Executor(ActiveRun):
         )
 
     def prepare(self, step: Step) -> Step:
-        self.gates.leaving = self.plan.excused(step.number)
+        self.gates.leaving = excused_ids(self.plan, step.number)
         self.current_step = step = self.handler.prepare(self, step)
         self._move_sessions(step)
         return step
@@ -148,7 +157,7 @@ class Executor(ActiveRun):
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
-        avoided = self.plan.avoided(step)
+        avoided = _avoided_servers(self.plan, step)
         concerned = self.plan.leavers or self.plan.restarted
         if concerned and self.ensemble.last and (endpoints := endpoints_of(self.ensemble.last, avoided)):
             self.ensemble.use_endpoints(endpoints)
@@ -171,13 +180,13 @@ class Executor(ActiveRun):
         if self.ensemble.hooks(when, str(step.kind), step.host, self.plan.id):
             self.events.emit("hook", hook=f"{when}-{step.kind}", host=step.host)
 
-    def undo(self, step: Step, *, asked: bool = False) -> str | None:
+    def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> str | None:
         """Undoes `step` with the restart that it belongs to. See `Handler.undo`."""
-        if (owner := self.plan.owner(step)) != step:
+        if (owner := owning_step(self.plan, step)) != step:
             # if this is interrupted, `resume` begins with that restart
             self.journal.advance(self.plan.id, owner.number)
             self.fence(owner.number)
-        return self.handler.undo(self, owner, asked)
+        return self.handler.undo(self, owner, cause)
 
     def _fail(self, step: Step, why: str, gate: GateResult | None, remedy: str = "", code: int = 4) -> Result:
         """Undoes a failed step if that is safe. The result says what remains (R11)."""
@@ -190,7 +199,7 @@ class Executor(ActiveRun):
         undone = None
         try:
             undone = self.undo(step)
-            if as_before := undone is not None and not self.plan.changed_before(step):
+            if as_before := undone is not None and not has_restarted_others(self.plan, step):
                 self.unfence()
                 self.end(State.UNDONE, step.number)
         except InterruptedRun as stopped:
@@ -206,7 +215,7 @@ class Executor(ActiveRun):
         if as_before:
             stands, left = self._members_now()
             return Result(self.plan.id, State.UNDONE, code, headline, evidence, undone or "", stands, (*advice, *left))
-        self._try_state(State.STOPPED, self.plan.owner(step).number)
+        self._try_state(State.STOPPED, owning_step(self.plan, step).number)
         others = self.handler.commands_without_dead(self, step)
         if REPAIR in advice:
             advice = self.handler.before_repair(self)
@@ -214,7 +223,7 @@ class Executor(ActiveRun):
         if undone is not None:
             self.stands = ""
             others = others or ("zkprov abort",)
-        stands = self.handler.left_standing(self, step)
+        stands = self.handler.state_after_failure(self, step)
         following = tuple(dict.fromkeys((*advice, "zkprov resume", *others)))
         return Result(self.plan.id, State.STOPPED, code_if_stopped, headline, evidence, undone or "", stands, following)
 
@@ -243,7 +252,7 @@ class Executor(ActiveRun):
         with contextlib.suppress(ZkprovError):
             if step.server not in self.ledger.live().ids:
                 return self.plan.first_step(step)
-        return self.plan.owner(step)
+        return owning_step(self.plan, step)
 
     def stopped_result(self, step: Step | None, why: InterruptedRun, undone: str = "") -> Result:
         """The result of a run that `resume` can continue. `undone`: what was undone, in words."""

@@ -1,15 +1,16 @@
 """The interface between the engine and the capabilities.
 
-The runner gets a handler for each kind of plan (`operations/registry.py`). A handler has the functions for its steps, and methods for what
-differs from other plans.
+The runner gets a handler for each kind of plan (`operations/registry.py`). A handler has the functions for the steps, the
+traits of the kind, and methods for what differs when a run ends.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
+from enum import Enum, auto
 from typing import Literal, NamedTuple, Protocol
 
-from zkprov.engine.abort import aborted_result
+from zkprov.engine.abort import Abort, ServerState, aborted_result
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
@@ -20,39 +21,61 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import plain_name
+from zkprov.plan.bounds import Bounds
 from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import owning_step
 from zkprov.plan.step import Step, StepKind
+from zkprov.plan.traits import Traits
+
+DEFAULT_TRAITS = Traits()
 
 
-def cannot_undo(run: ActiveRun, step: Step, asked: bool) -> None:
+class UndoCause(Enum):
+    """Why a step is undone."""
+
+    FAILURE = auto()  # the step has failed
+    ABORT = auto()  # the operator ends the run
+
+
+def cannot_undo(run: ActiveRun, step: Step, cause: UndoCause) -> None:
     """For a step whose effect remains; `resume` continues from there."""
 
 
-def nothing_to_undo(run: ActiveRun, step: Step, asked: bool) -> str:
+def nothing_to_undo(run: ActiveRun, step: Step, cause: UndoCause) -> str:
     """For a step that changes no member."""
     return ""
 
 
-class StepHandler(NamedTuple):
-    """How to run and undo steps of one kind."""
-
-    act: Callable[[ActiveRun, Step], str]
-    """Returns what was done, in words. After a crash at any moment, it is called again."""
-    undo: Callable[[ActiveRun, Step, bool], str | None] = cannot_undo
-    """See `Handler.undo`."""
-    hooks: Literal["all", "local", "none"] = "all"
-    """Where the engine runs the operator's hooks: on `all` hosts, or only on `local` ones if playbooks run the hooks on others."""
-
-
 def only_without_leader(run: ActiveRun, step: Step) -> str:
+    """For a step that only an `OwnRun` can take."""
     raise NotHealthyError(
         f"step {step.number} of this run is only possible while the ensemble has no single leader",
         remedy="zkprov abort",
     )
 
 
+class StepHandler(NamedTuple):
+    """How to run and undo the steps of one kind."""
+
+    act: Callable[[ActiveRun, Step], str]
+    """Returns what was done, in words. After a crash at any moment, it is called again."""
+    undo: Callable[[ActiveRun, Step, UndoCause], str | None] = cannot_undo
+    """See `Handler.undo`."""
+    hooks: Literal["all", "local", "none"] = "all"
+    """The hosts on which the engine runs the operator's hooks. `local` is for steps whose playbooks run them on other hosts."""
+
+
+class Summary(NamedTuple):
+    """What a capability adds to the result of a finished run."""
+
+    text: str = ""
+    """The end of the headline."""
+    next: tuple[str, ...] = ()
+    """Commands for afterwards."""
+
+
 class OwnRun(Protocol):
-    """A run that begins without a quorum, so it uses only the journal and the fences on the hosts. `record`: its journal entry."""
+    """A run that begins without a quorum (`quorumless_run.py`). `record`: its entry in the journal."""
 
     def apply(self) -> Result: ...
     def resume(self, record: Run, only: str) -> Result: ...
@@ -60,53 +83,72 @@ class OwnRun(Protocol):
 
 
 class Handler:
-    """For the plans of one kind."""
+    """Runs the plans of one kind. A capability overrides the methods whose default does not suit it."""
 
     def __init__(
         self,
         steps: Mapping[StepKind, StepHandler],
+        traits: Traits = DEFAULT_TRAITS,
         *,
         own_run: Callable[..., OwnRun] | None = None,
         unfinished: str = "",
     ) -> None:
-        """`steps`: all steps that such a plan may have
-        `own_run`: makes an `OwnRun` from the runner and a plan
+        """Keeps the arguments as attributes.
+
+        `steps`: all steps that such a plan may have
+        `own_run`: makes an `OwnRun` from a plan and the runner, if the plan begins without a quorum
         `unfinished`: the remedy if a run without a plan still has a fence on a host
         """
         self.steps = steps
+        self.traits = traits
         self.own_run = own_run
         self.unfinished = unfinished
 
+    @property
+    def bounds(self) -> Bounds:
+        return Bounds(self.steps.keys(), self.traits.permits)
+
     def of(self, step: Step) -> StepHandler:
         return self.steps.get(step.kind, StepHandler(only_without_leader))
+
+    def is_responsible(self, plan: Plan, step: Step) -> bool:
+        """Whether the step belongs to this handler's change, if it is a part of a `ComposedHandler`."""
+        return True
+
+    # Before a step
+
+    def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
+        """The plan from the ledger, without values that any client could have written. Raises `ValueError` if it is invalid."""
+        return plan
 
     def prepare(self, run: ActiveRun, step: Step) -> Step:
         """Called before a step begins. Returns the step to run, because the order of the remaining ones may change."""
         return step
 
-    def undo(self, run: ActiveRun, step: Step, asked: bool) -> str | None:
-        """Undoes a failed step. Returns what was undone, in words, or None if its effect remains. May be repeated.
+    # After the last step
 
-        `asked`: an operator aborts the run
+    def summary(self, run: ActiveRun) -> Summary:
+        return Summary()
+
+    # After a failure
+
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+        """Undoes a step. Returns what was undone, in words, or None if its effect remains. May be repeated.
 
         Raises `NotHealthyError` if this is not possible now, and `InterruptedRun` after a signal or if the run was taken over.
         """
-        return self.of(step).undo(run, step, asked)
+        return self.of(step).undo(run, step, cause)
 
     def start_stopped(self, run: ActiveRun, step: Step) -> str:
         """Starts the server that `step` has stopped, when the journal has failed. Returns that in words. Never raises."""
         return ""
 
-    def summary(self, run: ActiveRun) -> tuple[str, tuple[str, ...]]:
-        """More text for the result of a finished run, and commands for afterwards."""
-        return "", ()
-
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
-        """What remains of a failed step that was not undone."""
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
+        """What remains of a failed step that was not undone, in words."""
         return run.stands
 
     def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
-        """The command for what an undone run has not done."""
+        """The commands for what an undone run has not done."""
         return ()
 
     def commands_without_dead(self, run: ActiveRun, step: Step) -> tuple[str, ...]:
@@ -117,32 +159,37 @@ class Handler:
         """The first advice if a gate finds an overwritten zoo.cfg. `adopt` cannot repair that while the run is unfinished."""
         return ["zkprov abort"]
 
-    def known(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
-        """The plan of a run in the ledger, without values that any client could have written. Raises `ValueError` for an invalid one."""
-        return plan
+    # When the operator aborts the run
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        """Records what an aborted run leaves. Returns the members."""
+        """Records what an aborted run leaves, and returns the configuration. `undone`: the result of `undo`."""
         if undone is None:
             # a promoted voter that was not recorded yet becomes a newcomer now (R2)
             ensure_ledger(run.ensemble, run.ledger, run.plan)
         return run.ledger.live()
 
-    def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
-        """For a step that was not undone: the state of its server, commands that the server needs, and other commands."""
-        return "remains a member", (), ()
+    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
+        """The state of the server of a step that was not undone. The text follows the server's name."""
+        return ServerState("remains a member")
 
-    def aborted(self, run: ActiveRun, step: Step, live: Members, undone: str | None, fenced: Sequence[str]) -> Result:
-        """The result of an aborted run. `fenced`: hosts that could not be reached and still have the run's fence."""
-        step = run.plan.owner(step)
-        stays, needs, more = self.how_it_stands(run, step, live) if undone is None else ("", (), ())
-        stands = f"{server_name(run.plan, step.server)} {stays}" if stays else ""
-        return aborted_result(run, live, undone, fenced, stands=stands, needs=needs, more=more)
+    def aborted(self, run: ActiveRun, abort: Abort) -> Result:
+        """The result of an aborted run."""
+        if abort.undone is not None:
+            return aborted_result(run, abort, ServerState())
+        step = owning_step(run.plan, abort.step)
+        state = self.state_after_abort(run, step, abort.live)
+        name = server_name(run.plan, step.server)
+        return aborted_result(run, abort, state._replace(text=f"{name} {state.text}"))
 
 
 def handler_of(plan: Plan, handlers: Mapping[str, Handler]) -> Handler:
     """Raises `BadInput` for an unknown kind of plan, which a newer zkprov has made."""
-    if (found := handlers.get(plan.kind)) is None:
-        what = f"this version of zkprov does not know plans of the kind {plan.kind}"
-        raise BadInput(what, place=f"plan {plan.id}", remedy=f"use zkprov {plain_name(plan.zkprov)}")
-    return found
+    if plan.kind not in handlers:
+        problem = f"this version of zkprov does not know plans of the kind {plan.kind}"
+        raise BadInput(problem, place=f"plan {plan.id}", remedy=f"use zkprov {plain_name(plan.zkprov)}")
+    return handlers[plan.kind]
+
+
+def traits_in(handlers: Mapping[str, Handler], plan: Plan) -> Traits:
+    """The traits of the plan's kind. An unknown kind has the default ones."""
+    return handlers[plan.kind].traits if plan.kind in handlers else DEFAULT_TRAITS

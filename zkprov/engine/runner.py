@@ -12,7 +12,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.engine.abort import with_missing_members
+from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.left_fences import holder_after_release, remedy_of_unknown_run, remedy_without_plan
 from zkprov.engine.admission.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
 from zkprov.engine.admission.staleness import (
@@ -24,7 +24,7 @@ from zkprov.engine.admission.staleness import (
 )
 from zkprov.engine.admission.write_access import acting_on, locked, not_paused
 from zkprov.engine.executor import Executor, why_too_late
-from zkprov.engine.handler import Handler, OwnRun, handler_of
+from zkprov.engine.handler import Handler, OwnRun, UndoCause, handler_of, traits_in
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
@@ -48,10 +48,12 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.time_window import leaves_server_unfinished
+from zkprov.plan.traits import Traits
 from zkprov.system.clock import Clock
 from zkprov.system.tasks import at_once
 
@@ -98,6 +100,9 @@ class Runner:
         self._killed: tuple[str, int] | None = None
         """The run and attempt whose lock this runner has taken over from a killed process."""
 
+    def traits_of(self, plan: Plan) -> Traits:
+        return traits_in(self.handlers, plan)
+
     def close(self) -> None:
         """Lets other processes continue the runs of this one."""
         # only the lock shows that a run was killed, so without it the run would count as running forever
@@ -116,7 +121,7 @@ class Runner:
     def apply(self, plan: Plan) -> Result:
         """Runs a plan, or reports that it has already been applied. Raises `ZkprovError` only if nothing was changed."""
         if (own := handler_of(plan, self.handlers).own_run) is not None:
-            return own(self, plan).apply()
+            return own(plan, self).apply()
         survey = self.ensemble.last or self.ensemble.survey()
         if plan.moved:
             survey = look_where_they_are(self.ensemble, survey)
@@ -151,7 +156,7 @@ class Runner:
                 if other is None:
                     if (nothing := already_applied(self.ensemble, plan, survey, standing)) is not None:
                         return nothing
-                    check_unchanged(self.ensemble, plan, survey, waited=self.lock_timeout_s > 0)
+                    check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=self.lock_timeout_s > 0)
                 not_paused(ledger)
                 if other is not None:
                     raise already_unfinished(other)
@@ -278,14 +283,14 @@ class Runner:
                 if why := "as requested (--ledger-only)" if ledger_only else self.acceptance.flaw(standing):
                     return self._end_without_hosts(standing, ledger, only, why)
                 standing = self.acceptance.accept(standing, ledger, only)
-                check_same_place(self.ensemble, standing)
+                check_same_place(self.ensemble, standing, self.traits_of(standing.plan))
                 plan, attempt = self._take_over(standing, ledger)
                 run = self._open_run(plan, client, ledger, standing.head, attempt)
                 step = plan.steps[standing.head - 1]
-                run.gates.leaving = plan.excused(step.number)
+                run.gates.leaving = excused_ids(plan, step.number)
                 try:
                     run.events.emit("run.aborting", head=standing.head, by=self.who)
-                    undone = run.undo(step, asked=True)
+                    undone = run.undo(step, UndoCause.ABORT)
                     live = run.handler.give_up(run, step, undone)
                     left = run.unfence(given_up=True)
                     run.end(State.ABORTED, standing.head)
@@ -295,16 +300,16 @@ class Runner:
                         run, run.stopped_result(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
                     )
                 return emit_run_ended(
-                    run, with_missing_members(run, run.handler.aborted(run, step, live, undone, left))
+                    run, with_missing_members(run, run.handler.aborted(run, Abort(step, live, undone, left)))
                 )
 
     def _own_run(self, record: Run) -> OwnRun:
         """`record`: of a run that began without a quorum."""
         make = self.handlers[record.kind].own_run
         assert make is not None  # noqa: S101
-        return make(self, self.limits.applied_to(record.plan))
+        return make(self.limits.applied_to(record.plan), self)
 
-    def continue_heal(self, plan: Plan, head: int, attempt: int, more: Callable[[Result], Result]) -> Result:
+    def continue_with_quorum(self, plan: Plan, head: int, attempt: int, more: Callable[[Result], Result]) -> Result:
         """Runs the rest of a plan that began without a quorum. Now there is one, so this takes the lock and uses the ledger.
 
         `more`: completes the result

@@ -14,8 +14,9 @@ from zkprov.ensemble.hosts.host_files import read_capacities
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files
-from zkprov.plan.capacity import is_small, started_hosts, with_capacity
-from zkprov.plan.next_start import NextStart, next_start
+from zkprov.operations.registry import traits_of
+from zkprov.plan.capacity import Resources, is_small, started_hosts, with_capacity
+from zkprov.plan.next_start import next_start
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.space_for_data import Space
 
@@ -30,8 +31,8 @@ def check_capacity(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     health = check_health(ensemble.last or ensemble.survey())
     size = data_size(health.topology.survey)
     hosts = started_hosts(plan) if size is not None and not is_small(size) else {}
-    starts, proven = _read_starts(ensemble, health, hosts, configure=plan.options.configure)
-    return with_capacity(plan, size, health.topology, starts, proven)
+    resources = _read_resources(ensemble, health, hosts, configure=plan.options.configure)
+    return with_capacity(plan, size, health.topology, resources, traits_of(plan).command(plan))
 
 
 def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
@@ -62,20 +63,18 @@ def size_for_drift(ensemble: Ensemble, drift: Drift) -> tuple[DataSize | None, l
     if size is None or is_small(size):
         return size, []
     hosts = {row.host: False for row in drift.restarts if row.helped}
-    starts, proven = _read_starts(ensemble, health, hosts, configure=True)
-    space = Space(size, proven)
-    return size, [text for start in starts for text in space.warnings(start)]
+    resources = _read_resources(ensemble, health, hosts, configure=True)
+    space = Space(size, resources.proven_heaps)
+    return size, [text for start in resources.starts for text in space.warnings(start)]
 
 
-def _read_starts(
-    ensemble: Ensemble, health: Health, hosts: Mapping[str, bool], *, configure: bool
-) -> tuple[list[NextStart], list[int]]:
+def _read_resources(ensemble: Ensemble, health: Health, hosts: Mapping[str, bool], *, configure: bool) -> Resources:
     """How the servers on `hosts` will start, and the heaps with which members serve now.
 
     `hosts`: name → whether it starts without data. `configure`: whether members get new files too.
     """
     if not hosts:
-        return [], []
+        return Resources(starts=[], proven_heaps=[])
     serving = [facts.name for facts in health.topology.members if facts.serving]
     seen = read_capacities(ensemble, list(dict.fromkeys([*hosts, *serving])))
     starts = []
@@ -84,7 +83,7 @@ def _read_starts(
         written = _files_of(ensemble, health, name) if empty or configure else {}
         starts.append(next_start(host, seen.get(name), health.topology.survey.disk(name), written, empty=empty))
     proven = [heap for name in serving if name in seen and (heap := seen[name].present_heap)]
-    return starts, proven
+    return Resources(starts, proven)
 
 
 def _files_of(ensemble: Ensemble, health: Health, name: str) -> dict[str, str]:

@@ -16,7 +16,9 @@ from zkprov.model.release.upgrade_path import may_downgrade
 from zkprov.operations.adopt.request import request_revert
 from zkprov.operations.restart.releases import runs_now
 from zkprov.operations.upgrade.request import request_downgrade
-from zkprov.plan.plan import ADOPTION, UPGRADE, Plan
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import owning_step
 from zkprov.plan.run_state import State
 from zkprov.plan.step import CURRENT, StepKind
 
@@ -33,11 +35,11 @@ def abort_and_roll_back(runner: Runner, *, stay: bool, only: str = "", ledger_on
     if run is None:
         return result
     plan = run.plan
-    if plan.kind == ADOPTION and any(s.layout == CURRENT for s in plan.steps):
+    if plan.kind == PlanKind.ADOPT and any(s.layout == CURRENT for s in plan.steps):
         return _revert(runner, plan, result)
-    if plan.kind != UPGRADE:
+    if plan.kind != PlanKind.UPGRADE:
         return result
-    step = plan.owner(plan.steps[run.head - 1])
+    step = owning_step(plan, plan.steps[run.head - 1])
     runs = runs_now(runner.ensemble, plan, step)
     releases = sorted({Release.parse(r) for r in runs.values()})
     if len(releases) < 2:

@@ -23,8 +23,9 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import SET_ASIDE, LedgerEntries, Retired
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import names_in
-from zkprov.plan.plan import SET_ROLE, Plan
+from zkprov.plan.plan import Plan
 
 
 class FinalList(msgspec.Struct, frozen=True):
@@ -124,7 +125,7 @@ def _lacks(plan: Plan, health: Health, ledger: LedgerEntries | None, ran: str) -
         found.append("cannot determine whether the plan was made for this ensemble")
     voters = [j for j in plan.joiners if j.server.votes and j.server.id not in ledger.members]
     found += [f"the ledger does not say since when {j.host or j.server.id} votes (R2)" for j in voters]
-    if plan.kind == SET_ROLE:
+    if plan.kind == PlanKind.SET_ROLE:
         return found
     kept = {r.id: r for r in _retired(plan, ledger)}
     for leaver in plan.leavers:
@@ -148,7 +149,7 @@ def _retired(plan: Plan, ledger: LedgerEntries | None) -> list[Retired]:
     If the ledger has the id as a voter, an entry of another run belongs to an earlier server with
     that id.
     """
-    if ledger is None or plan.kind == SET_ROLE:
+    if ledger is None or plan.kind == PlanKind.SET_ROLE:
         return []
     ours = f"run {plan.id} "
     return [

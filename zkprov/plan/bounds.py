@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -21,34 +22,37 @@ from zkprov.model.repair.split_brain import SideServer
 from zkprov.model.security.tls_mode import CHANGING
 from zkprov.model.text.shell import is_plain_name
 from zkprov.plan.plan import (
-    ADOPTION,
-    CONVERSION,
-    HEAL,
-    REVERT,
-    ROLLING,
-    SWITCHING,
     Joiner,
     Leaver,
     Moved,
+    Options,
     Plan,
     Restarted,
 )
 from zkprov.plan.step import CORRECTED, CURRENT, FORMER, Step, StepKind
+from zkprov.plan.traits import Permit
 
-ADOPTING = frozenset({ADOPTION, CONVERSION})
 MOST_ATTEMPTS = 100_000
+MOST_SAMPLES = 1000
 LONGEST_S = 10 * 365 * 24 * 3600.0
 RUN_ID = re.compile(r"\w[\w-]{0,39}", re.ASCII)
 """The id becomes part of file names on hosts."""
 
 
-def out_of_bounds(plan: Plan, head: int, attempt: int, inventory: Inventory, steps: Collection[StepKind]) -> str:
-    """Why zkprov cannot have made this run for `inventory`; empty if it can.
+LAYOUT_PERMITS = {CURRENT: Permit.WRITE_DROP_IN, CORRECTED: Permit.WRITE_DROP_IN, FORMER: Permit.REMOVE_DROP_IN}
+"""Value of `Step.layout` → what a plan needs for it."""
 
-    `head`: number of the current step
-    `steps`: the kinds of steps that plans of this kind may have; none for an unknown kind
-    """
-    return next(_flaws(plan, head, attempt, inventory, steps), "")
+
+class Bounds(NamedTuple):
+    """What plans of one kind may do. A kind that zkprov does not know has no steps."""
+
+    steps: Collection[StepKind] = ()
+    permits: Permit = Permit.NOTHING
+
+
+def out_of_bounds(plan: Plan, head: int, attempt: int, inventory: Inventory, bounds: Bounds) -> str:
+    """Why zkprov cannot have made this run for `inventory`; empty if it can. `head`: the number of the current step."""
+    return next(_flaws(plan, head, attempt, inventory, bounds), "")
 
 
 def unsafe_name_in(plan: Plan) -> str:
@@ -72,58 +76,87 @@ def unsafe_name_in(plan: Plan) -> str:
     return "" if all(name.isprintable() for name in shown) else "it has a name with control characters"
 
 
-def _flaws(plan: Plan, head: int, attempt: int, inventory: Inventory, steps: Collection[StepKind]) -> Iterator[str]:
+def _flaws(plan: Plan, head: int, attempt: int, inventory: Inventory, bounds: Bounds) -> Iterator[str]:
     if unsafe := unsafe_name_in(plan):
         yield unsafe
-    if not steps:
+    if not bounds.steps:
         yield "its kind is unknown"
         return
-    if [s.number for s in plan.steps] != list(range(1, len(plan.steps) + 1)) or not 0 < head <= len(plan.steps):
+
+    numbers = [step.number for step in plan.steps]
+    if numbers != list(range(1, len(numbers) + 1)) or head not in numbers:
         yield "its steps are not numbered correctly"
     if not 0 <= attempt <= MOST_ATTEMPTS:
         yield "its number of attempts is out of range"
+
     for step in plan.steps:
-        if step.kind not in steps:
+        if step.kind not in bounds.steps:
             yield f"a run of kind {plan.kind} has no step `{step.kind}`"
-        yield from _flaws_of(step, plan, inventory)
-    if plan.lacks and plan.kind not in ADOPTING:
-        yield f"a run of kind {plan.kind} changes no settings"
-    if (plan.split is not None) != (plan.kind == HEAL):
-        yield f"a run of kind {plan.kind} " + (
-            "must name the sides of a split" if plan.kind == HEAL else "repairs no split"
-        )
-    options = msgspec.structs.asdict(plan.options)
-    if not 1 <= plan.options.samples <= 1000 or any(
-        not (math.isfinite(value) and 0 <= value <= LONGEST_S) for value in options.values() if isinstance(value, float)
-    ):
+        yield from _unknown_hosts(step, plan, inventory)
+        yield from _forbidden_acts(step, plan, bounds.permits)
+        if _names_wrong_host(step, plan):
+            yield f"step {step.number} names the wrong host for its server"
+
+    yield from _forbidden_fields(plan, bounds.permits)
+    if not _is_in_range(plan.options):
         yield "its options are out of range"
 
 
-def _flaws_of(step: Step, plan: Plan, inventory: Inventory) -> Iterator[str]:
-    leaving = {x.host for x in plan.leavers}
-    unknown = {step.host, *step.hosts} - {"", *leaving, *(h.name for h in inventory.hosts)}
+def _unknown_hosts(step: Step, plan: Plan, inventory: Inventory) -> Iterator[str]:
+    known = {host.name for host in inventory.hosts} | {leaver.host for leaver in plan.leavers}
+    unknown = {step.host, *step.hosts} - known - {""}
     # a run that began with another inventory cannot be resumed, but it may be aborted
     if unknown and inventory.has_digest(plan.inventory_digest):
         yield f"step {step.number} names {len(unknown)} hosts that are not in the inventory"
-    switches = plan.kind in SWITCHING or plan.kind in ADOPTING
-    if step.release and (not switches or str(Release.read(step.release)) != step.release):
-        yield f"step {step.number} names a release that it cannot switch to"
-    changes = CHANGING if plan.kind == ROLLING and plan.options.configure else ()
-    if step.kind is StepKind.RESTART and set(step.settings) - {TRUST_EMPTY, *changes}:
+
+
+def _forbidden_acts(step: Step, plan: Plan, permits: Permit) -> Iterator[str]:
+    if step.release:
+        is_release = str(Release.read(step.release)) == step.release
+        if Permit.SWITCH_RELEASE not in permits or not is_release:
+            yield f"step {step.number} names a release that it cannot switch to"
+
+    settings = {TRUST_EMPTY}
+    if Permit.CHANGE_TLS_MODE in permits and plan.options.configure:
+        settings.update(CHANGING)
+    if step.kind is StepKind.RESTART and not settings.issuperset(step.settings):
         yield f"step {step.number} writes settings that no restart needs"
-    layouts = (CURRENT, CORRECTED) if plan.kind in ADOPTING else (FORMER,) if plan.kind == REVERT else ()
+
+    layouts = [layout for layout, permit in LAYOUT_PERMITS.items() if permit in permits]
     if step.layout and step.layout not in layouts:
         yield f"step {step.number} changes how a server is started, which a run of kind {plan.kind} does not do"
-    if step.reboots and not (plan.kind == ROLLING and plan.options.reboot):
+
+    may_reboot = Permit.REBOOT in permits and plan.options.reboot
+    if step.reboots and not may_reboot:
         yield f"step {step.number} reboots a host, but the run has no option --reboot"
-    about = {
-        StepKind.START: {(x.host, x.server.id) for x in plan.joiners},
-        StepKind.RESTART: {(x.host, x.server.id) for x in plan.restarted},
-        StepKind.RETIRE: {(x.host, x.server.id) for x in plan.leavers},
-        StepKind.MOVE: {(x.host, x.server.id) for x in plan.moved},
+
+
+def _names_wrong_host(step: Step, plan: Plan) -> bool:
+    subjects: dict[StepKind, Sequence[Joiner | Restarted | Leaver | Moved]] = {
+        StepKind.START: plan.joiners,
+        StepKind.RESTART: plan.restarted,
+        StepKind.RETIRE: plan.leavers,
+        StepKind.MOVE: plan.moved,
     }
-    if step.kind in about and (step.host, step.server) not in about[step.kind]:
-        yield f"step {step.number} names the wrong host for its server"
+    if step.kind not in subjects:
+        return False
+    return not any(subject.host == step.host and subject.server.id == step.server for subject in subjects[step.kind])
+
+
+def _forbidden_fields(plan: Plan, permits: Permit) -> Iterator[str]:
+    if plan.lacks and Permit.ADD_SETTINGS not in permits:
+        yield f"a run of kind {plan.kind} changes no settings"
+    repairs_split = Permit.REPAIR_SPLIT in permits
+    if repairs_split and plan.split is None:
+        yield f"a run of kind {plan.kind} must name the sides of a split"
+    if not repairs_split and plan.split is not None:
+        yield f"a run of kind {plan.kind} repairs no split"
+
+
+def _is_in_range(options: Options) -> bool:
+    durations = [value for value in msgspec.structs.astuple(options) if isinstance(value, float)]
+    are_durations_valid = all(math.isfinite(seconds) and 0 <= seconds <= LONGEST_S for seconds in durations)
+    return 1 <= options.samples <= MOST_SAMPLES and are_durations_valid
 
 
 def misplaced_server(plan: Plan, topology: Topology, inventory: Inventory) -> str:

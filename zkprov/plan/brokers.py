@@ -25,12 +25,13 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.plan import SET_ADDRESS, Joiner, Leaver, Moved, Plan, Refusal
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Joiner, Leaver, Moved, Plan, Refusal
 
 RULE = "R13"
 CLIENT_NOTE = "restart the client"
 """Begins the notes about clients that must restart. Saved plans have it too, and the run repeats these notes."""
-REFUSED = {"remove": "remove-node", "replace": "replace-node", SET_ADDRESS: "set-address"}
+REFUSED = {"remove": "remove-node", "replace": "replace-node", PlanKind.SET_ADDRESS: "set-address"}
 """Kind of a plan that may take members from the brokers → its command."""
 
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.changes.data_size import EMPTY_HEAP_BYTES, DataSize
 from zkprov.checks.cluster.topology import Topology
 from zkprov.plan import space_for_data, time_for_data
-from zkprov.plan.commands import command_of
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.space_for_data import Space
@@ -39,24 +39,29 @@ def depends_on_size(plan: Plan) -> bool:
     return new_leader or bool(started_hosts(plan))
 
 
-def with_capacity(
-    plan: Plan, size: DataSize | None, topology: Topology, starts: Sequence[NextStart], proven: Iterable[int]
-) -> Plan | Refusal:
-    """The plan with the size and with warnings in its notes, or why it is refused.
+class Resources(NamedTuple):
+    """What the hosts offer for the data."""
 
-    `starts`: the servers that it starts; none if the data is small
-    `proven`: the heaps in bytes with which members serve the data now
-    """
+    starts: Sequence[NextStart]
+    """How the servers of a plan will start; none if the data is small."""
+    proven_heaps: Sequence[int]
+    """The heaps in bytes with which members serve the data now."""
+
+
+def with_capacity(
+    plan: Plan, size: DataSize | None, topology: Topology, resources: Resources, command: str
+) -> Plan | Refusal:
+    """The plan with the size and with warnings in its notes, or why it is refused. `command`: what to type again."""
     plan = msgspec.structs.replace(plan, data=size)
     if not depends_on_size(plan):
         return plan
     if size is None:
         return _with_warnings(plan, [NO_SIZE])
-    space = Space(size, proven)
+    starts = resources.starts
+    space = Space(size, resources.proven_heaps)
     timing = Timing(size, plan, topology, starts)
-    command = command_of(plan)
     overridden = plan.options.overrides
-    if space_for_data.RULE not in overridden and (refusal := space.refusal(starts, plan)):
+    if space_for_data.RULE not in overridden and (refusal := space.refusal(starts, plan, command)):
         return refusal
     if time_for_data.RULE not in overridden and (refusal := timing.refusal(command)):
         return refusal

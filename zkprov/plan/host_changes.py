@@ -10,7 +10,8 @@ import msgspec
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.plan import ADOPTION, CONVERSION, REPAIR, HostChange, Plan
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import HostChange, Plan
 from zkprov.plan.step import FORMER, Step, StepKind
 
 UNITS = "/etc/systemd/system"
@@ -56,7 +57,11 @@ def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, without_
             yield from _changes_by_own_step(host, step, without_unit)
     if any(moved.host == host.name and not moved.up for moved in plan.moved):
         yield _starter(host), "is started"
-    if plan.reconfigures or plan.kind in (ADOPTION, CONVERSION) or (plan.kind == REPAIR and not plan.base.version):
+    if (
+        plan.reconfigures
+        or plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT)
+        or (plan.kind == PlanKind.REPAIR and not plan.base.version)
+    ):
         for path in _configuration_files(host, survey):
             yield path + "*", "is updated by ZooKeeper itself"
     yield "/var/lib/zkprov", "has the records of zkprov"

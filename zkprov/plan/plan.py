@@ -11,59 +11,37 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.text.shell import plain_name
 from zkprov.model.waits import Wait
-from zkprov.plan.step import LEAVING, RECONFIGURING, Step, StepKind
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.step import RECONFIGURING, Step, StepKind
 
 FORMAT = 6
-"""Highest format of plan documents.
+"""The highest format of plan documents.
 
-A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of
-the oldest zkprov that can run all of it: 6 if it starts members without a quorum or while others
-stay down, 5 if it repairs zoo.cfg, corrects a drop-in or converts a
-standalone server, 4 if it changes how servers are started or their TLS mode,
-3 if it repairs a split, 2 if it reboots hosts, otherwise 1.
+A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
+run all of it:
+
+6: it starts members without a quorum, or while others stay down
+5: it repairs zoo.cfg, corrects a drop-in, or converts a standalone server
+4: it changes how servers are started, or their TLS mode
+3: it repairs a split
+2: it reboots hosts
+1: any other plan
 """
 WHILE_DOWN_FORMAT = 6
 REPAIRING_FORMAT = 5
 STARTING_FORMAT = 4
 REBOOTING_FORMAT = 2
 
-
-ROLLING = "restart"
-"""Kind of a plan that restarts members one at a time. The configuration stays the same."""
-START = "start"
-"""Kind of a plan of `restart` that starts members which are down, while there is no quorum."""
-UPGRADE = "upgrade"
-DOWNGRADE = "downgrade"
-REVERT = "revert"
-"""Kind of a plan that starts members again as before their adoption, with their former release."""
-SWITCHING = frozenset({UPGRADE, DOWNGRADE, REVERT})
-"""Kinds of plans that do the same with another release, newer or older."""
-RENEWAL = "renew"
-"""Kind of a plan that brings a member back on a new disk."""
-ADOPTION = "adopt"
-"""Kind of a plan that prepares an existing ensemble for changes by zkprov.
-
-Its members stay the same.
-"""
-REPAIR = "repair"
-"""Kind of a plan of `adopt` that restores what another program has taken from zoo.cfg. The members stay the same."""
-CONVERSION = "convert"
-"""Kind of a plan of `adopt` that makes an ensemble of one out of a standalone server."""
-SET_ROLE = "set-role"
-"""Kind of a plan that gives a member a vote (it is in `joiners`) or takes it (`leavers`).
-
-The members stay the same.
-"""
-SET_ADDRESS = "set-address"
-"""Kind of a plan that changes a member's ports or host name."""
-HEAL = "heal"
-"""Kind of a plan that repairs a split: it keeps one side, fences the others and adds them again."""
-GRANT = "grant"
-"""The kind of a record, not of a plan: a right was given, and it has no steps."""
-RECOVERY = "recover"
-"""The kind of another record without steps: the ensemble was rebuilt with the one server in `restarted`."""
-RESTORE = "restore"
-"""Like `RECOVERY`, but with the data of a backup."""
+# TRANSITION: use PlanKind
+ROLLING = PlanKind.RESTART.value
+START = PlanKind.START.value
+RENEWAL = PlanKind.NEW_DISK.value
+REPAIR = PlanKind.REPAIR.value
+CONVERSION = PlanKind.CONVERT.value
+SET_ROLE = PlanKind.SET_ROLE.value
+SET_ADDRESS = PlanKind.SET_ADDRESS.value
+HEAL = PlanKind.HEAL.value
+SWITCHING = frozenset({PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT})
 
 
 class Options(msgspec.Struct, frozen=True):
@@ -205,196 +183,111 @@ class Plan(msgspec.Struct, frozen=True):
 
     @property
     def final(self) -> Members:
-        if self.kind in (RECOVERY, RESTORE):
-            return Members.of(*(x.server for x in self.restarted))
+        """The configuration after the last step."""
+        if self.kind in (PlanKind.RECOVER, PlanKind.RESTORE):
+            # these are records without steps
+            return Members.of(*(member.server for member in self.restarted))
         return self.steps[-1].after if self.steps else self.base
 
     @property
     def states_proved(self) -> int:
-        return sum(len(s.proofs) for s in self.steps)
-
-    def name_of(self, server_id: int) -> str:
-        """The name of a server: its host, the name in its server line, or else `server 4`."""
-        about: tuple[Joiner | Leaver | Restarted | Moved, ...] = (
-            *self.joiners,
-            *self.leavers,
-            *self.restarted,
-            *self.moved,
-        )
-        hosts = self.names | {x.server.id: x.host for x in about if x.host}
-        for side in self.split.sides if self.split is not None else ():
-            hosts |= {s.id: s.host or s.name for s in side.servers if s.id is not None}
-        line = self.base.get(server_id)
-        address = plain_name(line.address.host) if line is not None else ""
-        named = address[:1].isalpha() and address != "localhost"
-        return hosts.get(server_id) or (address if named else f"server {server_id}")
-
-    def title_of(self, step: Step) -> str:
-        """The step's title, with the name of a newcomer. The step itself has only its id."""
-        if step.kind is not StepKind.SEASON:
-            return step.title
-        return step.title.replace(f"server {step.server} ", f"{self.name_of(step.server)} ")
-
-    def joiner(self, server_id: int) -> Joiner:
-        return next(j for j in self.joiners if j.server.id == server_id)
-
-    def leaver(self, server_id: int) -> Leaver:
-        return next(x for x in self.leavers if x.server.id == server_id)
-
-    def moved_server(self, server_id: int) -> Moved:
-        return next(x for x in self.moved if x.server.id == server_id)
-
-    def server(self, server_id: int) -> Server:
-        """The server's line: the future one if it joins or moves, otherwise the present one."""
-        return next(s for s in self.servers if s.id == server_id)
-
-    @property
-    def servers(self) -> tuple[Server, ...]:
-        """All servers that the plan is about."""
-        return (
-            *(x.server for x in self.joiners),
-            *(x.server for x in self.leavers),
-            *(x.server for x in self.restarted),
-            *(x.to for x in self.moved),
-        )
-
-    @property
-    def leaving(self) -> frozenset[int]:
-        """The ids of servers that leave. They need not answer (R8)."""
-        return frozenset(x.server.id for x in self.leavers)
+        return sum(len(step.proofs) for step in self.steps)
 
     @property
     def reconfigures(self) -> bool:
         """Whether the plan changes the configuration, even if only for a moment."""
-        return any(s.kind in RECONFIGURING or s.hands_over for s in self.steps)
+        return any(step.kind in RECONFIGURING or step.hands_over for step in self.steps)
 
     @property
     def rolls(self) -> bool:
-        """Whether the plan restarts members one at a time and leaves the configuration unchanged."""
-        return self.kind in (ROLLING, ADOPTION) or self.kind in SWITCHING
+        # TRANSITION: use Traits.rolls
+        return self.kind in (PlanKind.RESTART, PlanKind.ADOPT, *SWITCHING)
 
     @property
-    def switches(self) -> bool:
-        """Whether members run another release, or another installation of it, after the plan."""
-        return self.kind in SWITCHING or any(s.release for s in self.steps)
-
-    def runs(self, number: int) -> dict[int, str]:
-        """Id → the release that the member runs before step `number`.
-
-        That is the release when the plan was made, or the one of an earlier step.
-        """
-        done = {s.server: s.release for s in self.steps[: number - 1] if s.kind is StepKind.RESTART and s.release}
-        return {**self.releases, **done}
-
-    def former(self, step: Step) -> str:
-        """The release that the step's server ran before, if the step changes it; otherwise empty."""
-        return self.runs(step.number).get(step.server, "") if step.release else ""
-
-    def owner(self, step: Step) -> Step:
-        """The restart that a wait belongs to during an upgrade or downgrade; otherwise the step itself.
-
-        If such a wait fails, the server that was restarted has failed.
-        """
-        before = self.steps[step.number - 2] if step.number > 1 else step
-        waits = step.kind is StepKind.SETTLE and self.switches
-        return before if waits and before.kind is StepKind.RESTART and before.server == step.server else step
-
-    def first_step(self, step: Step) -> Step:
-        """The step that starts the joiner which `step` is about; `step` itself where there is none."""
-        return next((s for s in self.steps if s.kind is StepKind.START and s.server == step.server), step)
-
-    def changed_before(self, step: Step) -> bool:
-        """Whether other members were restarted before `step`, so that taking it back does not restore what was."""
-        return any(s.kind is StepKind.RESTART for s in self.steps[: self.owner(step).number - 1])
-
-    def avoided(self, step: Step) -> frozenset[int]:
-        """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
-        if step.kind is StepKind.RESTART:
-            return frozenset({step.server})
-        return self.leaving if step.kind in LEAVING else frozenset()
-
-    def with_begun(self, number: int) -> Plan:
-        """The plan with a note that a server may have been stopped for step `number`."""
-        steps = (msgspec.structs.replace(s, begun=s.begun or s.number == number) for s in self.steps)
-        return msgspec.structs.replace(self, steps=tuple(steps))
-
-    def with_step(self, step: Step) -> Plan:
-        """The plan with `step` in place of the one with its number."""
-        steps = tuple(step if other.number == step.number else other for other in self.steps)
-        return msgspec.structs.replace(self, steps=steps)
-
-    def begun_step(self, number: int) -> bool:
-        """Whether a server may have been stopped for step `number`."""
-        return any(s.begun for s in self.steps if s.number == number)
-
-    @property
-    def stopped_nobody(self) -> bool:
-        """Whether no server may have been stopped so far. Only used for an adoption."""
-        return not any(s.begun for s in self.steps)
-
-    @property
-    def keeps_files(self) -> bool:
-        """Whether a server keeps the settings written into its files, even if its restart fails.
-
-        Without `reconfigEnabled`, it might not be able to join members that have it.
-        """
-        return self.kind == ADOPTION and not self.base.version
-
-    @property
-    def fits_later_versions(self) -> bool:
-        """Whether it may be applied to the same configuration at a later version.
-
-        An adoption may not, because it creates that version.
-        """
-        return self.rolls and self.kind != ADOPTION
-
-    @property
-    def unneeded(self) -> frozenset[str]:
-        """The gates that this plan does not need.
-
-        What leaves the configuration unchanged may be done to static configurations and old
-        releases too.
-        """
-        if self.kind in (ADOPTION, HEAL):
-            return frozenset({"dynamic"}) if self.kind == ADOPTION else frozenset({"dynamic", "release"})
-        if not self.rolls or self.reconfigures:
-            return frozenset()
-        # an upgrade has its own gate `release`
-        return frozenset({"dynamic", "release"}) if self.kind == ROLLING else frozenset({"dynamic"})
-
-    def excused(self, number: int) -> frozenset[int]:
-        """The ids that need not answer in step `number`.
-
-        These are servers that were down when the plan was made, the server that this step removes,
-        and a replaced server once the new one is a member.
-        """
-        if self.kind == SET_ROLE:
-            return frozenset()
-        if self.kind == SET_ADDRESS:
-            done = {s.server for s in self.steps[: number - 1] if s.kind is StepKind.MOVE}
-            return frozenset(x.server.id for x in self.moved if not x.up) - done
-        if self.rolls or self.kind in (RENEWAL, HEAL):
-            brings = (StepKind.RESTART, StepKind.RETURN, StepKind.SEED)
-            back = {s.server for s in self.steps[: number - 1] if s.kind in brings}
-            down = frozenset(x.server.id for x in self.restarted if not x.up)
-            return (down - back) | frozenset(self.stay_down)
-        new = {j.server.id for j in self.joiners}
-        came = max((s.number for s in self.steps if s.server in new and s.before != s.after), default=len(self.steps))
-        now = next((s.server for s in self.steps[number - 1 :] if s.kind is not StepKind.BACKUP), None)
-        return frozenset(x.server.id for x in self.leavers if not x.up or x.server.id == now or number > came)
+    def servers(self) -> tuple[Server, ...]:
+        """The lines of all servers that the plan is about: the future one of a server that joins or moves."""
+        return (
+            *(joiner.server for joiner in self.joiners),
+            *(leaver.server for leaver in self.leavers),
+            *(member.server for member in self.restarted),
+            *(member.to for member in self.moved),
+        )
 
     @property
     def hosts(self) -> tuple[str, ...]:
         """The inventory hosts that the run acts on."""
         if self.split is not None:
             return self.split.hosts
-        leavers = (x.host for x in self.leavers if x.host)
-        started = (x.host for x in self.moved if not x.up)
-        return (*(x.host for x in self.joiners), *leavers, *(x.host for x in self.restarted), *started)
+        return (
+            *(joiner.host for joiner in self.joiners),
+            *(leaver.host for leaver in self.leavers if leaver.host),
+            *(member.host for member in self.restarted),
+            *(member.host for member in self.moved if not member.up),
+        )
+
+    @property
+    def leaving(self) -> frozenset[int]:
+        """The ids of the servers that leave. They need not answer (R8)."""
+        return frozenset(leaver.server.id for leaver in self.leavers)
+
+    def server(self, server_id: int) -> Server:
+        return next(server for server in self.servers if server.id == server_id)
+
+    def joiner(self, server_id: int) -> Joiner:
+        return next(joiner for joiner in self.joiners if joiner.server.id == server_id)
+
+    def leaver(self, server_id: int) -> Leaver:
+        return next(leaver for leaver in self.leavers if leaver.server.id == server_id)
+
+    def moved_server(self, server_id: int) -> Moved:
+        return next(member for member in self.moved if member.server.id == server_id)
 
     def may_be_silent(self, host: str) -> bool:
         """Whether this is the host of a leaving server that was down when the plan was made."""
-        return any(x.host == host and not x.up for x in self.leavers)
+        return any(leaver.host == host and not leaver.up for leaver in self.leavers)
+
+    def name_of(self, server_id: int) -> str:
+        """The name of a server: its host, the name in its server line, or else `server 4`."""
+        if host := self._hosts_by_id().get(server_id):
+            return host
+        line = self.base.get(server_id)
+        address = plain_name(line.address.host) if line is not None else ""
+        is_host_name = address[:1].isalpha() and address != "localhost"
+        return address if is_host_name else f"server {server_id}"
+
+    def _hosts_by_id(self) -> dict[int, str]:
+        hosts = dict(self.names)
+        for group in (self.joiners, self.leavers, self.restarted, self.moved):
+            hosts |= {member.server.id: member.host for member in group if member.host}
+        if self.split is not None:
+            for side in self.split.sides:
+                hosts |= {server.id: server.host or server.name for server in side.servers if server.id is not None}
+        return hosts
+
+    def title_of(self, step: Step) -> str:
+        """The step's title, with the name of a newcomer. The step itself has only its id."""
+        if step.kind is StepKind.SEASON:
+            return step.season_title(self.name_of(step.server))
+        return step.title
+
+    def first_step(self, step: Step) -> Step:
+        """The step that starts the joiner which `step` is about; `step` itself if there is none."""
+        starts = [other for other in self.steps if other.kind is StepKind.START and other.server == step.server]
+        return starts[0] if starts else step
+
+    def begun_step(self, number: int) -> bool:
+        """Whether a server may have been stopped for step `number`."""
+        return any(step.begun for step in self.steps if step.number == number)
+
+    def with_begun(self, number: int) -> Plan:
+        """The plan with a note that a server may have been stopped for step `number`."""
+        steps = [msgspec.structs.replace(step, begun=True) if step.number == number else step for step in self.steps]
+        return msgspec.structs.replace(self, steps=tuple(steps))
+
+    def with_step(self, step: Step) -> Plan:
+        """The plan with `step` in place of the one with its number."""
+        steps = [step if other.number == step.number else other for other in self.steps]
+        return msgspec.structs.replace(self, steps=tuple(steps))
 
 
 class Refusal(msgspec.Struct, frozen=True):
@@ -407,4 +300,5 @@ class Refusal(msgspec.Struct, frozen=True):
     exit_code: int = 3
 
     def __str__(self) -> str:
-        return f"Refused{f' ({self.rule})' if self.rule else ''}: {self.headline}"
+        rule = f" ({self.rule})" if self.rule else ""
+        return f"Refused{rule}: {self.headline}"

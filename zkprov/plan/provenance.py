@@ -13,6 +13,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.step import Step, StepKind
@@ -43,7 +44,7 @@ class Request(msgspec.Struct, frozen=True):
 
 
 def plan_of(
-    health: Health, live: Members, inventory: Inventory, request: Request, *, kind: str, steps: Sequence[Step]
+    health: Health, live: Members, inventory: Inventory, request: Request, *, kind: PlanKind, steps: Sequence[Step]
 ) -> Plan:
     """A plan of `steps`. The caller adds the servers that join or leave."""
     releases = {health.topology.member_id(f): f.srvr.value.release for f in health.topology.members if f.srvr.value}
@@ -51,7 +52,7 @@ def plan_of(
     made = request.provenance
     return Plan(
         id=made.plan_id,
-        kind=kind,
+        kind=kind.value,
         ensemble=inventory.ensemble,
         made_at=made.made_at,
         made_by=made.made_by,

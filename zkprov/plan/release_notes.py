@@ -8,7 +8,8 @@ import msgspec
 
 from zkprov.checks.cluster.releases import vulnerabilities_text
 from zkprov.model.release.release import TABLE, Release, nearest_secure, vulnerabilities
-from zkprov.plan.plan import SET_ROLE, Plan
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
 
 
 def with_release_notes(plan: Plan) -> Plan:
@@ -21,7 +22,7 @@ def with_release_notes(plan: Plan) -> Plan:
 
 def _installed(plan: Plan) -> Iterable[str]:
     """The releases that the plan gives to a server for good. Those in the middle of an upgrade path do not count."""
-    if plan.joiners and plan.kind != SET_ROLE:
+    if plan.joiners and plan.kind != PlanKind.SET_ROLE:
         return plan.releases.values()
     last_of_server = {step.server: step.release for step in plan.steps if step.release}
     return last_of_server.values()

@@ -15,11 +15,13 @@ NOTICEABLE_S = 2.0
 """A shorter delay of observers fits into every time limit."""
 
 
-def with_server_settings(plan: Plan, topology: Topology) -> Plan | Refusal:
-    return _refuse_without_lock(plan, topology) or _with_time_for_observers(plan, topology)
+def with_server_settings(plan: Plan, topology: Topology, command: str = "") -> Plan | Refusal:
+    """`command`: what to type again after a refusal."""
+    command = command or command_of(plan)  # TRANSITION: callers pass `traits_of(plan).command(plan)`
+    return _refuse_without_lock(plan, topology, command) or _with_time_for_observers(plan, topology)
 
 
-def _refuse_without_lock(plan: Plan, topology: Topology) -> Refusal | None:
+def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Refusal | None:
     """The lock is an ephemeral znode, and may be requested at any voter. The repair of a split begins without it."""
     voters = [f for f in topology.members if topology.member_id(f) in plan.base.voters]
     names = [f.name for f in voters if forbids_ephemeral_znodes(f)]
@@ -29,7 +31,7 @@ def _refuse_without_lock(plan: Plan, topology: Topology) -> Refusal | None:
     ways = (
         ("", f"set {UPGRADING}=true in zoo.cfg there, and restart one server at a time; before each stop:"),
         (f"zkprov ok-to-stop {names[0]}", ""),
-        (command_of(plan), AGAIN),
+        (command, AGAIN),
     )
     return Refusal("", "zkprov's lock is an ephemeral znode, which these servers forbid.", evidence, ways, exit_code=4)
 

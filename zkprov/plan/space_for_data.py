@@ -10,7 +10,7 @@ from math import ceil
 
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.model.text.sizes import MIB, short_size
-from zkprov.plan.commands import command_of, overriding
+from zkprov.plan.commands import with_override
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 
@@ -37,9 +37,9 @@ class Space:
         self._size = size
         self._proven = min(proven, default=None)
 
-    def refusal(self, starts: Sequence[NextStart], plan: Plan) -> Refusal | None:
-        command = command_of(plan)
-        forced = (overriding(plan, RULE), "if you know that the estimate is too high")
+    def refusal(self, starts: Sequence[NextStart], plan: Plan, command: str) -> Refusal | None:
+        """`command`: what to type again."""
+        forced = (with_override(command, plan, RULE), "if you know that the estimate is too high")
         if small := [start for start in starts if self._lacks_memory(start)]:
             evidence = (self._heap_needed(), *(f"{s.host} has {_mib(s.memory)} of memory" for s in small))
             more = ("", f"give {_names(small)} more than {_mib(self._ample)} of memory, then:")

@@ -13,8 +13,10 @@ from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, Star
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
 from zkprov.model.survey.facts import Fact
-from zkprov.plan.plan import REPAIR, ROLLING, START, Plan, Refusal
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import as_command
+from zkprov.plan.restarts import releases_before
 from zkprov.plan.step import FORMER, Step, StepKind
 
 OTHER_RELEASE = "other-release"
@@ -45,7 +47,7 @@ def start_of_step(plan: Plan, step: Step) -> PlannedStart:
         new_flags="jvm_flags" in step.files,
         as_before_adoption=bool(step.layout),
     )
-    former = plan.runs(step.number).get(step.server, "")
+    former = releases_before(plan, step.number).get(step.server, "")
     return PlannedStart(step.host, change, installs=step.layout not in ("", FORMER), former=former)
 
 
@@ -79,7 +81,7 @@ def not_accepted(verdict: StartVerdict, plan: Plan) -> StartVerdict:
     """The verdict without the obstacles that the operator has accepted."""
     if NEXT_START in plan.options.accepted:
         verdict = verdict.without(*READ_FROM_HOST)
-    if plan.kind == REPAIR:
+    if plan.kind == PlanKind.REPAIR:
         return _in_repair(verdict)
     return verdict.without(StartPart.RELEASE) if OTHER_RELEASE in plan.options.accepted else verdict
 
@@ -137,10 +139,10 @@ def _refuse(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
         if any(x.part in READ_FROM_HOST for verdict in failed.values() for x in verdict.obstacles):
             ways.append(("", f"if you know that it would start, add --accept {NEXT_START}"))
         return Refusal("R8", f"{names} would not start again.", evidence, tuple(ways), exit_code=4)
-    if plan.kind in (ROLLING, START):
+    if plan.kind in (PlanKind.RESTART, PlanKind.START):
         only = ",".join(member.host for member in plan.restarted)
         flags = " --config" * plan.options.configure + " --reboot" * plan.options.reboot
         ways.append((f"zkprov restart --only {only}{flags} --accept {OTHER_RELEASE}", "if you want that release"))
-    if plan.kind == REPAIR:
+    if plan.kind == PlanKind.REPAIR:
         ways.append(("zkprov adopt", "again, when this is fixed"))
     return Refusal("R8", f"{names} would start another release.", evidence, tuple(ways), exit_code=4)

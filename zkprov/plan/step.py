@@ -135,7 +135,7 @@ class Step(msgspec.Struct, frozen=True):
             StepKind.PROMOTE: f"make {name} a voter",
             StepKind.SETTLE: f"wait until stable for {short_duration(self.wait_s)}",
             # `host` may be the one of the next joiner
-            StepKind.SEASON: f"wait {short_duration(self.wait_s)}: server {self.server} is a newcomer",
+            StepKind.SEASON: self.season_title(f"server {self.server}"),
             StepKind.HAND_OVER: f"hand over leadership from {name}",
             StepKind.DEMOTE: f"make {name} an observer",
             StepKind.REMOVE: f"remove {name}",
@@ -175,6 +175,10 @@ class Step(msgspec.Struct, frozen=True):
                 other += " by its former unit" * (self.layout == FORMER)
                 return f"{first}{self.act} {name}" + (f" with {other}" if other else "")
         return fixed[self.kind]
+
+    def season_title(self, newcomer: str) -> str:
+        """The title of a wait for the newcomer with this name."""
+        return f"wait {short_duration(self.wait_s)}: {newcomer} is a newcomer"
 
     @property
     def writes_drop_in(self) -> bool:

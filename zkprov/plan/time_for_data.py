@@ -20,7 +20,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.commands import overriding
+from zkprov.plan.commands import with_override
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step import Step, StepKind
@@ -135,7 +135,7 @@ class Timing:
         ways = [("", self._set_limit(_shortest(short))), (raising, "applies that to all members, the leader last")]
         if not command.startswith(raising):
             ways.append((command, "again, after that"))
-        ways.append((overriding(self._plan, RULE), "if you know that the estimate is too high"))
+        ways.append((with_override(command, self._plan, RULE), "if you know that the estimate is too high"))
         return tuple(ways)
 
     @property

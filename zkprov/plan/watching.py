@@ -14,7 +14,8 @@ from zkprov.model.survey.client_look import ClientLook
 from zkprov.model.text.durations import short_duration
 from zkprov.model.waits import Wait
 from zkprov.plan.brokers import takes_members
-from zkprov.plan.plan import CONVERSION, HEAL, REPAIR, START, Plan
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
 from zkprov.plan.step import StepKind
 
 STOPPING = frozenset({StepKind.RESTART, StepKind.RETIRE, StepKind.MOVE})
@@ -30,7 +31,7 @@ AT_A_LOSS = {
 
 def watches_clients(plan: Plan) -> bool:
     """A plan that begins without a quorum has no clients to compare."""
-    return plan.kind not in (HEAL, REPAIR, CONVERSION, START)
+    return plan.kind not in (PlanKind.HEAL, PlanKind.REPAIR, PlanKind.CONVERT, PlanKind.START)
 
 
 def stops_servers(plan: Plan) -> bool:

@@ -5,13 +5,17 @@ from __future__ import annotations
 import pytest
 
 from zkprov.operations.registry import HANDLERS
-from zkprov.plan.plan import CONVERSION, REPAIR, START
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import SPLIT_STEPS
 
 
 @pytest.mark.parametrize("kind", HANDLERS)
 def test_steps_without_a_quorum_need_a_run_of_their_own(kind: str) -> None:
-    without_quorum = bool(HANDLERS[kind].steps.keys() & SPLIT_STEPS) or kind in (CONVERSION, REPAIR, START)
+    without_quorum = bool(HANDLERS[kind].steps.keys() & SPLIT_STEPS) or kind in (
+        PlanKind.CONVERT,
+        PlanKind.REPAIR,
+        PlanKind.START,
+    )
     assert without_quorum is (HANDLERS[kind].own_run is not None)
 
 

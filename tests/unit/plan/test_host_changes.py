@@ -8,7 +8,8 @@ from tests.support.surveys import disk_of, healthy
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.host_changes import with_host_changes
-from zkprov.plan.plan import ROLLING, Options, Plan, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options, Plan, Restarted
 from zkprov.plan.step import Step, StepKind
 from zkprov.reports.plan import host_changes_text
 
@@ -18,7 +19,7 @@ MEMBERS = parse_members("server.1=zk1:2888:3888;2181\nserver.2=zk2:2888:3888;218
 def changes(*, connection="ssh", pointer="", kind=StepKind.RESTART, without_unit=frozenset(), **step):
     """The lines of a plan that restarts zk1."""
     steps = (Step(1, kind, 1, "zk1", MEMBERS, MEMBERS, 0, **step),)
-    plan = Plan("a1", ROLLING, "kafka", 0.0, "ops", "1", MEMBERS, 2, "", (), steps, Options())
+    plan = Plan("a1", PlanKind.RESTART, "kafka", 0.0, "ops", "1", MEMBERS, 2, "", (), steps, Options())
     plan = msgspec.structs.replace(plan, restarted=(Restarted("zk1", MEMBERS.get(1), True),))
     inventory = inventory_of(*(InventoryHost(name, name, connection=connection) for name in ("zk1", "zk2")))
     made = healthy(2)

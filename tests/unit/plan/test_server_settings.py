@@ -20,6 +20,7 @@ from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import Digests, Outcome
 from zkprov.model.survey.server_settings import shortest_session_s
 from zkprov.operations.add_node.member_defaults import with_defaults
+from zkprov.operations.registry import traits_of
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.server_settings import with_server_settings
 
@@ -33,7 +34,8 @@ def with_settings(made: FakeSurvey, settings: dict[str, str], ids: Iterable[int]
 
 
 def fitted(made: FakeSurvey) -> Plan | Refusal:
-    return with_server_settings(plan(base=made.live), made.topology)
+    planned = plan(base=made.live)
+    return with_server_settings(planned, made.topology, traits_of(planned).command(planned))
 
 
 def test_a_voter_that_forbids_ephemeral_znodes_prevents_a_plan() -> None:

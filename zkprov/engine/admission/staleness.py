@@ -15,9 +15,10 @@ from zkprov.hosts.own_files import same_own_files
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.already_done import find_final_list, other_releases, why_other_history
-from zkprov.plan.plan import ADOPTION, DOWNGRADE, RENEWAL, REVERT, ROLLING, SWITCHING, Plan
+from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import StepKind
+from zkprov.plan.traits import Traits
 from zkprov.system.clock import sleep
 
 REST_S = 2.0
@@ -33,7 +34,7 @@ def check_rendering(ensemble: Ensemble, plan: Plan, survey: Survey) -> None:
             render_joiner(ensemble, step.host, plan.joiner(step.server).server, step.before, release)
 
 
-def check_unchanged(ensemble: Ensemble, plan: Plan, survey: Survey, *, waited: bool = False) -> None:
+def check_unchanged(ensemble: Ensemble, plan: Plan, traits: Traits, survey: Survey, *, waited: bool = False) -> None:
     """Raises `StaleError` if the ensemble has changed since the plan was made, or the inventory or the templates.
 
     `waited`: whether the run has waited for another one
@@ -44,37 +45,24 @@ def check_unchanged(ensemble: Ensemble, plan: Plan, survey: Survey, *, waited: b
     if live is None:
         raise NotHealthyError("no server reports the configuration", place=plan.ensemble, remedy="zkprov status")
     # if the other run has handed over leadership, the version is higher, but nothing else has changed
-    later = waited and plan.fits_later_versions
+    later = waited and traits.fits_later_versions
     if not (live.same_list(plan.base) if later else live.same_config(plan.base)):
         made_for = f"the plan was made for {plan.base} (config {plan.base.version_hex})"
-        raise _outdated(plan, f"the members are {live} (config {live.version_hex}), but {made_for}")
+        raise _outdated(plan, traits, f"the members are {live} (config {live.version_hex}), but {made_for}")
     _check_same_history(plan, survey)
     if others := other_releases(plan, topology):
-        raise _outdated(plan, "; ".join(others))
+        raise _outdated(plan, traits, "; ".join(others))
     now = digests(topology)
     planned = renewed(plan.zoo_cfgs, survey)
     if other := [x.host for x in plan.restarted if planned.get(x.server.id) not in (None, now.get(x.server.id))]:
         what = f"zoo.cfg of {', '.join(other)} has changed since the plan was made"
-        raise _outdated(plan, what, first="find out who changed it, then ")
+        raise _outdated(plan, traits, what, first="find out who changed it, then ")
 
 
-def _outdated(plan: Plan, why: str, first: str = "") -> StaleError:
-    return StaleError(why, place=f"plan {plan.id}", remedy=f"{first}make a new plan: zkprov plan {_request(plan)}")
-
-
-def _request(plan: Plan) -> str:
-    """What to type after `zkprov plan` for the same change. `…` stands for options that the plan does not tell."""
-    hosts = ",".join(x.host for x in plan.restarted)
-    if plan.kind == ROLLING:
-        return f"restart --only {hosts}{' --config' * plan.options.configure}{' --reboot' * plan.options.reboot}"
-    if plan.kind == REVERT:
-        return "adopt --revert"
-    if plan.kind in SWITCHING:
-        release = next(s.release for s in reversed(plan.steps) if s.release)
-        return f"{plan.kind} --to {release}{' --reason …' * (plan.kind == DOWNGRADE)}"
-    if plan.kind == RENEWAL:
-        return f"replace {hosts} --same-host"
-    return plan.kind if plan.kind == ADOPTION else f"{plan.kind} …"
+def _outdated(plan: Plan, traits: Traits, why: str, first: str = "") -> StaleError:
+    """`first`: what the operator must do before making a new plan."""
+    remedy = f"{first}make a new plan: zkprov plan {traits.plan_arguments(plan)}"
+    return StaleError(why, place=f"plan {plan.id}", remedy=remedy)
 
 
 def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, standing: RunDocument | None) -> Result | None:
@@ -124,7 +112,7 @@ def _check_same_history(plan: Plan, survey: Survey) -> None:
         )
 
 
-def check_same_place(ensemble: Ensemble, standing: RunDocument) -> None:
+def check_same_place(ensemble: Ensemble, standing: RunDocument, traits: Traits) -> None:
     """Raises `StaleError` if the inventory lacks a host that `abort` must change, or has another address for the joiner.
 
     A server that is being removed may already be missing there.
@@ -139,13 +127,13 @@ def check_same_place(ensemble: Ensemble, standing: RunDocument) -> None:
             remedy=f"put {gone} back into the inventory as it was, then: zkprov abort",
         )
     # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts
-    if not step.undone_on_host or (plan.rolls and ensemble.inventory.has_digest(plan.inventory_digest)):
+    if not step.undone_on_host or (traits.rolls and ensemble.inventory.has_digest(plan.inventory_digest)):
         return
     host = ensemble.inventory_host(step.host)
     meant = standing.plan.server(step.server)
     port, ours = (part.port if part else None for part in (meant.client, host.client_part))
     # a static configuration usually has no client ports
-    silent = standing.plan.rolls and meant.client is None
+    silent = traits.rolls and meant.client is None
     if host.server_address not in meant.addresses or (port != ours and not silent):
         raise StaleError(
             f"{step.host} is at {host.server_address} (client {host.client}) in the inventory, but the plan has {meant.line}",

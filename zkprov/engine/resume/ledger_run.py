@@ -13,7 +13,7 @@ from zkprov.engine.resume.run_origin import as_recorded, same_change, why_unconf
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.text.shell import shell_command
-from zkprov.plan.bounds import misplaced_server, out_of_bounds
+from zkprov.plan.bounds import Bounds, misplaced_server, out_of_bounds
 
 if TYPE_CHECKING:
     from zkprov.engine.handler import Handler
@@ -84,8 +84,8 @@ class Acceptance:
         if found.run != found.plan.id:
             return "its id differs from the id of its plan"
         handler = self._handlers.get(found.plan.kind)
-        steps = handler.steps.keys() if handler is not None else ()
-        return out_of_bounds(found.plan, found.head, found.attempt, self._ensemble.inventory, steps)
+        bounds = handler.bounds if handler is not None else Bounds()
+        return out_of_bounds(found.plan, found.head, found.attempt, self._ensemble.inventory, bounds)
 
     def _within_bounds(self, found: RunDocument) -> RunDocument:
         if flaw := self.flaw(found):
@@ -102,7 +102,7 @@ class Acceptance:
         survey = self._ensemble.last or self._ensemble.survey()
         flaw = misplaced_server(plan, topology_of(survey), self._ensemble.inventory)
         try:
-            plan = handler_of(plan, self._handlers).known(plan, survey, self._ensemble.inventory)
+            plan = handler_of(plan, self._handlers).without_forgeries(plan, survey, self._ensemble.inventory)
         except ValueError as error:
             flaw = flaw or str(error)
         if flaw:

@@ -19,6 +19,7 @@ from zkprov.ensemble.surveys.moved_members import look_where_they_are
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 
@@ -47,13 +48,13 @@ def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
         return False
     if adds_second_voter(step):
         return isinstance(awaited_vote(topology_of(survey), step.before, step.after, step.host), AwaitedVote)
-    return plan.rolls and step.kind is StepKind.RESTART and can_start(plan, step, survey)
+    return step.kind is StepKind.RESTART and can_start(plan, step, survey)
 
 
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
     """The members that need not serve when the run is resumed at `step`, because it starts them or does without them."""
     starts = step.kind in (StepKind.RESTART, StepKind.RETURN)
-    return plan.excused(step.number) | ({step.server} if starts else set())
+    return excused_ids(plan, step.number) | ({step.server} if starts else set())
 
 
 def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, touches_hosts: bool = True) -> Survey:
@@ -81,7 +82,7 @@ def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, t
             if not aborts:
                 run.ensure_alone()
                 survey = start_second_voter(run, step, survey)
-        elif run.plan.rolls and step.kind is StepKind.RESTART:
+        elif run.traits.rolls and step.kind is StepKind.RESTART:
             run.ensure_alone()
             survey = start_stopped(run, step, survey)
     if run.plan.reconfigures:

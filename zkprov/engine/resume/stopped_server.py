@@ -19,6 +19,7 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
+from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step, StepKind
 
 
@@ -64,12 +65,12 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
             host.fence(run.plan.id, run.attempt)
             facts = survey.by_name(member.host)
             in_hand = member.server.id == step.server
-            former = run.plan.former(step) if in_hand and step.begun else ""
+            former = former_release_of(run.plan, step) if in_hand and step.begun else ""
             if former and next_start_differs(host, step, former, run.plan.id):
                 live = topology_of(survey).live or run.plan.base
                 restore_next_start(host, step, former, live, run.plan.id, run.attempt)
                 results.append(f"{member.host} is back on {former}")
-            if not run.plan.keeps_files and host.has_replaced_files(run.plan.id):
+            if not run.traits.keeps_files(run.plan) and host.has_replaced_files(run.plan.id):
                 host.put_back(run.plan.id, run.attempt)
                 results.append(f"{member.host} has its former files again")
             if why := why_not_start(facts.disk.value if facts else None, member.server):
@@ -77,7 +78,7 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
                 continue
             why = f"this run stopped {member.host}" if in_hand else f"{member.host}, which this run restarted, is down"
             run.events.emit("mend", what=f"no member serves; {why}: start {member.host}")
-            report_other_release(run, member.host, run.plan.runs(step.number).get(member.server.id, ""))
+            report_other_release(run, member.host, releases_before(run.plan, step.number).get(member.server.id, ""))
             host.start()
             awaited = True
             results.append(f"{member.host} was started")

@@ -20,6 +20,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
+from zkprov.plan.traits import Traits
 from zkprov.system.clock import Clock
 from zkprov.system.tasks import at_once
 
@@ -39,6 +40,8 @@ class RunContext(Protocol):
     clock: Clock
     stop: threading.Event
     readers: list[Callable[[Event], None]]
+
+    def traits_of(self, plan: Plan) -> Traits: ...
 
 
 class BaseRun:
@@ -86,6 +89,10 @@ class PlanRun(BaseRun):
     @property
     def meters(self) -> Meters:
         return Meters(self.events, self.clock)
+
+    @property
+    def traits(self) -> Traits:
+        return self._context.traits_of(self.plan)
 
     def announce(self) -> None:
         """Emits the first event of a run."""
@@ -170,7 +177,8 @@ class ActiveRun(PlanRun):
         super().__init__(plan, context, attempt)
         self.client = client
         self.ledger = ledger
-        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop, unneeded=plan.unneeded)
+        unneeded = self.traits.unneeded_gates(plan)
+        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop, unneeded=unneeded)
         self.canary: RunCanary | None = None
         self.first = 1
         """The number of the first step of this attempt."""

@@ -39,6 +39,7 @@ from zkprov.model.release.release import Release
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums
 from zkprov.plan.admission import joiner_of, why_id_not_new
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
 from zkprov.plan.plan import Joiner, Plan, Refusal
@@ -113,7 +114,7 @@ def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan 
         refusal = refusal or refuse_observers_without_follower(health.topology, planner.list, request.hosts)
     if refusal:
         return refusal
-    plan = plan_of(health, live, inventory, request, kind="add", steps=planner.steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.ADD, steps=planner.steps)
     return msgspec.structs.replace(
         plan,
         joiners=tuple(joiners),

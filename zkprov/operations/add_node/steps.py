@@ -226,7 +226,7 @@ class AddHandler(Handler):
                 run.gates.pause(GLANCE_S)
         return super().give_up(run, step, undone)
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return f"{server_name(run.plan, step.server)} is a voter and remains one"
 
     def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:

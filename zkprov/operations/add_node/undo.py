@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.undo import config_line_of
@@ -14,7 +15,7 @@ TRIES = 3
 """How often the removal of a joiner is requested."""
 
 
-def undo_joiner(run: ActiveRun, step: Step, asked: bool) -> str | None:
+def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Returns what was undone, in words; None if the joiner is a voter."""
     admitted = step.kind is not StepKind.START or run.attempt > 0
     head = run.plan.first_step(step).number
@@ -39,7 +40,7 @@ def undo_joiner(run: ActiveRun, step: Step, asked: bool) -> str | None:
         run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
         if run.stop.is_set():
             raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
-    return _release_host(run, step, admitted=admitted, head=head, asked=asked)
+    return _release_host(run, step, admitted=admitted, head=head, asked=cause is UndoCause.ABORT)
 
 
 def _release_host(run: ActiveRun, step: Step, *, admitted: bool, head: int, asked: bool) -> str:

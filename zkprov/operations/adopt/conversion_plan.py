@@ -32,7 +32,8 @@ from zkprov.model.survey.facts import Conf, Outcome, ServerFacts, Survey
 from zkprov.operations.adopt.findings import AdoptionGaps, find_gaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
 from zkprov.operations.adopt.plan import COMMAND, ZOO_CFG, files_made_private, refuse_obstacles
-from zkprov.plan.plan import CONVERSION, REPAIRING_FORMAT, Plan, Refusal, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.step import Step, StepKind
 
@@ -88,7 +89,7 @@ def plan_conversion(survey: Survey, inventory: Inventory, request: ConversionReq
     steps = _steps(host, live, change, files=(ZOO_CFG, MYID) if writes_myid else (ZOO_CFG,))
     myid = [f"the id {server.id} in {host.data_dir}/myid: {host.name}"] if writes_myid else []
     plan = msgspec.structs.replace(
-        plan_of(health, live, inventory, request, kind=CONVERSION, steps=steps),
+        plan_of(health, live, inventory, request, kind=PlanKind.CONVERT, steps=steps),
         format=REPAIRING_FORMAT,
         leader=-1,
         restarted=(Restarted(host.name, server, up=True),),

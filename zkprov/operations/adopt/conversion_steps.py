@@ -14,8 +14,9 @@ from zkprov.checks.cluster.server_reports import is_standalone, leads
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.run.active_run import PlanRun, RunContext
+from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.runner import Runner
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_of
@@ -32,6 +33,7 @@ from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
+from zkprov.plan.restarts import former_release_of
 from zkprov.plan.start_checks import start_of_step
 from zkprov.plan.step import Step, StepKind
 
@@ -42,11 +44,11 @@ def serves_as_member(facts: ServerFacts) -> bool:
     return leads(facts) and not is_standalone(facts)
 
 
-class ConversionSteps(PlanRun):
+class ConversionSteps(QuorumlessRun):
     """`restart`: the step with the outage."""
 
-    def __init__(self, plan: Plan, context: RunContext) -> None:
-        super().__init__(plan, context)
+    def __init__(self, plan: Plan, runner: Runner) -> None:
+        super().__init__(plan, runner)
         self.restart = next(step for step in plan.steps if step.kind is StepKind.RESTART)
         self.name = self.restart.host
         self.outage_s = 0.0
@@ -150,7 +152,7 @@ class ConversionSteps(PlanRun):
             return stopped_at
 
         if step.writes_drop_in and host.is_active() and not self._is_switched():
-            host.note_layout(self.plan.former(step), run, attempt)
+            host.note_layout(former_release_of(self.plan, step), run, attempt)
         self.checkpoint()
         stopped_at = self.clock.monotonic()
         host.stop(STOP_S)
@@ -184,7 +186,7 @@ class ConversionSteps(PlanRun):
                 host.stop(STOP_S)
                 self.files.forget_dynamic_config(run, attempt)
             if is_switched:
-                restore_next_start(host, step, self.plan.former(step), self.plan.base, run, attempt)
+                restore_next_start(host, step, former_release_of(self.plan, step), self.plan.base, run, attempt)
             host.put_back(run, attempt, running=keeps_running)
             if MYID in step.files:
                 self.files.restore_myid(step.server, run, attempt)
@@ -197,7 +199,9 @@ class ConversionSteps(PlanRun):
     def _is_switched(self) -> bool:
         """Whether this run has changed which release the next start runs."""
         step = self.restart
-        return bool(step.release) and next_start_differs(self.host, step, self.plan.former(step), self.plan.id)
+        return bool(step.release) and next_start_differs(
+            self.host, step, former_release_of(self.plan, step), self.plan.id
+        )
 
     def _await(self, is_back: Callable[[ServerFacts], bool], verb: str, since: float) -> None:
         """Raises `GateFailed` if the server exits, or is not back in time. `since`: a time before its start."""

@@ -39,7 +39,8 @@ from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
 from zkprov.operations.proved_steps import as_proofs, make_step, unproved, with_wait
 from zkprov.operations.restart.plan import RestartRequest, plan_restart
 from zkprov.operations.upgrade.release_switch import first_start_notes, settings_of_first_start
-from zkprov.plan.plan import ADOPTION, REPAIRING_FORMAT, STARTING_FORMAT, Options, Plan, Refusal
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import REPAIRING_FORMAT, STARTING_FORMAT, Options, Plan, Refusal
 from zkprov.plan.provenance import plan_of, with_backup
 from zkprov.plan.refusals import AGAIN, as_command, refusal_for, why_state_forbids
 from zkprov.plan.step import Step, StepKind
@@ -83,7 +84,7 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
     if not lacks.restarts and change.old is None:
         if (stop := why_state_forbids(health, COMMAND)) or not lacks.ledger:
             return stop or change.postponed
-        plan = plan_of(health, live, inventory, request, kind=ADOPTION, steps=(_last(health, live),))
+        plan = plan_of(health, live, inventory, request, kind=PlanKind.ADOPT, steps=(_last(health, live),))
         return msgspec.structs.replace(plan, missing=lacks.lines, notes=(*lacks.notes, *change.notes))
     mixed = health.gate("release")
     if mixed.stops:
@@ -178,7 +179,7 @@ def _adopting(roll: Plan, health: Health, live: Members, lacks: AdoptionGaps, ch
         roll = msgspec.structs.replace(roll, releases=releases, format=known)
     return msgspec.structs.replace(
         roll,
-        kind=ADOPTION,
+        kind=PlanKind.ADOPT,
         steps=numbered,
         restarted=restarted,
         missing=(*change.lines, *lacks.lines),

@@ -48,7 +48,8 @@ from zkprov.operations.adopt.repair_findings import (
     to_stop_first,
     with_outdated,
 )
-from zkprov.plan.plan import REPAIR, REPAIRING_FORMAT, Plan, Refusal, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
 from zkprov.plan.refusals import why_state_forbids
 from zkprov.plan.step import Step, StepKind
@@ -104,7 +105,7 @@ def plan_repair(health: Health, inventory: Inventory, request: RepairRequest) ->
         return refusal
 
     steps = _restart_together(topology, config, members) if together else _restart_in_turn(config, members)
-    plan = plan_of(health, config, inventory, request, kind=REPAIR, steps=_numbered(steps))
+    plan = plan_of(health, config, inventory, request, kind=PlanKind.REPAIR, steps=_numbered(steps))
     return msgspec.structs.replace(
         plan,
         format=REPAIRING_FORMAT,

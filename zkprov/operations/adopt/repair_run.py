@@ -2,50 +2,34 @@
 
 from __future__ import annotations
 
-import contextlib
-
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import how_to_reach
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
-from zkprov.engine.admission.open_run import unfinished
-from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.admission.write_access import paused
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_of, stop_text
-from zkprov.engine.runner import Runner
 from zkprov.engine.steps.closing_events import emit_run_ended
-from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
-from zkprov.model.survey.ledger_entries import OpenRun
+from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.operations.adopt.plan import COMMAND
 from zkprov.operations.adopt.repair_request import request_repair
 from zkprov.operations.adopt.repair_steps import RepairSteps
-from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
-from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind
 
 
 class RepairRun(RepairSteps):
     """A repair from its beginning to its end."""
 
-    def __init__(self, runner: Runner, plan: Plan) -> None:
-        super().__init__(plan, runner)
-        self.runner = runner
-
-    def apply(self) -> Result:
-        """Run the plan, if the same one would be made now. Raises a `ZkprovError` only if nothing was begun."""
+    def admit(self) -> Result | None:
+        """The run may begin if the same plan would be made now."""
         plan = self.plan
-        check_same_sources(self.ensemble, plan)
-        check_options(plan.options, self.ensemble.inventory)
-        before = self.journal.get_run(plan.id)
-        if before is not None and before.state in OPEN_STATES:
-            raise _unfinished(before)
         self.runner.check_free(plan)
 
         survey = self.ensemble.whole_survey()
@@ -59,35 +43,20 @@ class RepairRun(RepairSteps):
         if not isinstance(fresh, Plan) or _acts_of(fresh) != _acts_of(planned):
             what = "the members or their zoo.cfg have changed since the plan was made"
             raise StaleError(what, place=f"plan {plan.id}", remedy="make a new plan: zkprov plan adopt")
-        if self.stop.is_set():
-            raise InterruptedRun("stopped by a signal before the run began")
-        self.attempt = before.attempt + 1 if before is not None else 0
-        return self._run_from(1)
+        self.check_no_signal()
+        return None
 
-    def resume(self, record: Run, only: str = "") -> Result:
-        """Continue with the interrupted step. Raises `BusyError` if `only` names another run."""
-        if only not in ("", record.id):
-            raise _unfinished(record)
-        self.runner.take_process_lock(record.id, record.attempt)
-        check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
-        self.runner.check_free(self.plan)
-        self.attempt = record.attempt + 1
-        return self._run_from(record.head)
-
-    def abort(self, record: Run) -> Result:
+    def give_up(self, record: Run) -> Result:
         """End the run. What it has written stays, and a restart of all members is completed first."""
-        self.runner.take_process_lock(record.id, record.attempt)
-        self.attempt = record.attempt + 1
-        self.runner.begin(self.plan, record.head, self.attempt)
         evidence = list[str]()
         if step := self._restart_to_complete(record.head):
             try:
                 self.act(step)
             except (GateFailed, ZkprovError) as error:
                 evidence.append(f"the members were not restarted: {error}")
-        left = self._release_hosts()
+        left = self.release_hosts()
         evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
-        self.journal.finish(self.plan.id, State.ABORTED, self.clock.now())
+        self.record_end(State.ABORTED)
         headline = f"Aborted run {self.plan.id}."
         stands = "the repair may be incomplete; restart no server"
         survey = self.ensemble.survey(clients=False)
@@ -117,27 +86,20 @@ class RepairRun(RepairSteps):
             return None
         return step
 
-    def _run_from(self, first: int) -> Result:
+    def carry_out(self, first: int) -> Result:
         plan = self.plan
-        self.runner.begin(plan, first, self.attempt)
-        self.current_step = plan.steps[first - 1]
         try:
-            if self.attempt == 0:
-                self.announce()
-            else:
-                self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=plan.made_by)
-            self.take_steps(first, len(plan.steps))
-            if left := self._release_hosts():
-                what = f"{', '.join(left)} could not be reached and still has this run's fence"
-                raise InterruptedRun(what, remedy=how_to_reach(left)[0])
+            with self.recording_crash():
+                self.announce_attempt(first)
+                self.take_steps(first, len(plan.steps))
+                if left := self.release_hosts():
+                    what = f"{', '.join(left)} could not be reached and still has this run's fence"
+                    raise InterruptedRun(what, remedy=how_to_reach(left)[0])
         except (GateFailed, ZkprovError) as error:
             return self._stopped_result(error)
-        except Exception:
-            self._record_stop()
-            raise
         finally:
             self.ensemble.forget_survey()
-        self.journal.finish(plan.id, State.DONE, self.clock.now())
+        self.record_end(State.DONE)
         headline = f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired."
         return emit_run_ended(self, Result(plan.id, State.DONE, 0, headline))
 
@@ -149,25 +111,18 @@ class RepairRun(RepairSteps):
         following = ["zkprov abort", COMMAND] if isinstance(wrong, StaleError) else remedy_of(wrong).splitlines()
         if not any(way.startswith(("zkprov resume", "zkprov abort")) for way in following):
             following += ["zkprov resume", "zkprov abort"]
-        self._record_stop()
+        self.try_record_end(State.STOPPED)
         stands = "the repair is incomplete; restart no server"
         result = Result(self.plan.id, State.STOPPED, 7, headline, evidence, stands=stands, next=tuple(following))
         return emit_run_ended(self, result, step=step.number)
 
-    def _record_stop(self) -> None:
-        with contextlib.suppress(ZkprovError):
-            self.journal.finish(self.plan.id, State.STOPPED, self.clock.now())
-
-    def _release_hosts(self) -> list[str]:
+    def release_hosts(self) -> list[str]:
         """Remove the run's fences and its copies of zoo.cfg. Returns the hosts that could not be reached."""
         left = []
         for name in self.plan.hosts:
             host = self.ensemble.host(name)
             try:
-                if host.fenced_by() == self.plan.id:
-                    host.fence(self.plan.id, self.attempt)
-                    host.drop_replaced_files(self.plan.id, self.attempt)
-                    host.unfence(self.plan.id, self.attempt)
+                self.release_with_copies(host)
             except ZkprovError:
                 left.append(name)
         return left
@@ -176,7 +131,3 @@ class RepairRun(RepairSteps):
 def _acts_of(plan: Plan) -> bytes:
     """What a plan does, and to which files."""
     return msgspec.json.encode((plan.base, plan.steps, plan.restarted, plan.lacks, plan.zoo_cfgs))
-
-
-def _unfinished(record: Run) -> BusyError:
-    return unfinished(OpenRun(record.id, record.head), "the journal")

@@ -16,9 +16,11 @@ from zkprov.checks.gates.next_start import GATE as NEXT_START
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.run.active_run import LOOK_S, PlanRun, RunContext
+from zkprov.engine.quorumless_run import QuorumlessRun
+from zkprov.engine.run.active_run import LOOK_S
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.runner import Runner
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.reconfiguration import agreement
@@ -43,11 +45,11 @@ from zkprov.system.tasks import at_once
 REPAIRED = "R10 zoo.cfg"
 
 
-class RepairSteps(PlanRun):
+class RepairSteps(QuorumlessRun):
     """The steps. `plan.base` is the configuration that the members return to; without a version, ZooKeeper gives it one."""
 
-    def __init__(self, plan: Plan, context: RunContext) -> None:
-        super().__init__(plan, context)
+    def __init__(self, plan: Plan, runner: Runner) -> None:
+        super().__init__(plan, runner)
         self._pause_s = 0.0
         """For how long the present step has stopped writes at most, in seconds."""
 

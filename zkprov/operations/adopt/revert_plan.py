@@ -20,8 +20,9 @@ from zkprov.model.release.upgrade_path import may_step
 from zkprov.operations.proved_steps import with_wait
 from zkprov.operations.restart.plan import RestartRequest, in_restart_order, notes_of, restart_step, why_no_quorum_left
 from zkprov.operations.upgrade.plan import unreadable_features
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import names_in
-from zkprov.plan.plan import REVERT, STARTING_FORMAT, Plan, Refusal, Restarted
+from zkprov.plan.plan import STARTING_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of, with_backup
 from zkprov.plan.refusals import AGAIN, refusal_for, why_state_forbids
 from zkprov.plan.step import FORMER, Step
@@ -64,7 +65,7 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
         given = {"release": former, "layout": FORMER, "undo": undo}
         step = restart_step(health, live, member, here, len(steps) + 1, hands_over=False, **given)
         steps += with_wait(step, request.options.settle_s)
-    plan = plan_of(health, live, inventory, request, kind=REVERT, steps=steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.REVERT, steps=steps)
     notes = (
         *notes_of(health, live, restarted, here, "the former unit may be unable to write a new configuration", request),
         "the settings in zoo.cfg and the dynamic configuration stay; with the same members they behave like the former ones",

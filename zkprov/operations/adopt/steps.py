@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
 from functools import partial
 
 import msgspec
@@ -12,8 +11,8 @@ from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.abort import aborted_result
-from zkprov.engine.handler import StepHandler, nothing_to_undo
+from zkprov.engine.abort import Abort, ServerState, aborted_result
+from zkprov.engine.handler import StepHandler, Summary, UndoCause, nothing_to_undo
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
@@ -40,6 +39,7 @@ from zkprov.operations.restart.releases import allowed_releases
 from zkprov.operations.restart.steps import RollingHandler, restart
 from zkprov.operations.upgrade.steps import UpgradeHandler, install_releases
 from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import former_release_of
 from zkprov.plan.step import Step, StepKind
 
 
@@ -115,7 +115,7 @@ class ZooCfgLines(RenderedFiles):
     def before_stop(self, run: ActiveRun, health: Health, host: Host, step: Step) -> None:
         check_uses_zoo_cfg(run, health, host, step.server)
         if step.writes_drop_in:
-            host.note_layout(run.plan.former(step), run.plan.id, run.attempt)
+            host.note_layout(former_release_of(run.plan, step), run.plan.id, run.attempt)
 
     def check(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> None:
         host.check_files({ZOO_CFG: ""}, run.plan.id, run.attempt)
@@ -192,13 +192,13 @@ STEPS = {
 class RevertHandler(UpgradeHandler):
     """For plans that start members again as before their adoption."""
 
-    def summary(self, run: ActiveRun) -> tuple[str, tuple[str, ...]]:
-        return "all are started as before the adoption", ()
+    def summary(self, run: ActiveRun) -> Summary:
+        return Summary("all are started as before the adoption")
 
-    def aborted(self, run: ActiveRun, step: Step, live: Members, undone: str | None, fenced: Sequence[str]) -> Result:
-        result = RollingHandler.aborted(self, run, step, live, undone, fenced)
+    def aborted(self, run: ActiveRun, abort: Abort) -> Result:
+        result = RollingHandler.aborted(self, run, abort)
         following = (*result.next, "zkprov adopt --revert", "zkprov adopt")
-        return msgspec.structs.replace(result, stands=f"{result.stands}; {self.turns(run, step)}", next=following)
+        return msgspec.structs.replace(result, stands=f"{result.stands}; {self.turns(run, abort.step)}", next=following)
 
 
 class AdoptHandler(RollingHandler):
@@ -210,15 +210,15 @@ class AdoptHandler(RollingHandler):
         run.gates.releases = allowed_releases(run, step)
         return super().prepare(run, stuck_members_first(run, step) if step.kind is StepKind.RESTART else step)
 
-    def undo(self, run: ActiveRun, step: Step, asked: bool) -> str | None:
-        return undo_adoption(run, step, asked)
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+        return undo_adoption(run, step, cause)
 
     def before_repair(self, run: ActiveRun) -> list[str]:
         # a member that was away when the configuration became dynamic has a static zoo.cfg too, until it rejoins
         topology = topology_of(run.ensemble.survey(clients=False))
         return [how_to_bring_back(topology)] if not_serving(topology) else super().before_repair(run)
 
-    def known(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
+    def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
         hosts = {x.server.id: x.host for x in plan.restarted}
         return msgspec.structs.replace(plan, lacks=known_settings(plan.lacks, hosts, survey, inventory))
 
@@ -232,14 +232,15 @@ class AdoptHandler(RollingHandler):
                     host.drop_replaced_files(run.plan.id, run.attempt)
         return live
 
-    def aborted(self, run: ActiveRun, step: Step, live: Members, undone: str | None, fenced: Sequence[str]) -> Result:
-        unfinished = unfinished_adoption(run.plan, step, undone)
+    def aborted(self, run: ActiveRun, abort: Abort) -> Result:
+        step = abort.step
+        unfinished = unfinished_adoption(run.plan, step, abort.undone)
         keep = run.keeps_what_was_written
         serves = not step.host or run.ensemble.quick_look(step.host).serving
         needs: tuple[str, ...] = () if serves else (log_of(run.ensemble.inventory_host(step.host)),)
         needs += (f"zkprov restart --only {','.join(keep)}",) if keep else ()
         more = ("zkprov adopt",) if unfinished else ()
-        result = aborted_result(run, live, undone, fenced, stands=unfinished, needs=needs, more=more)
+        result = aborted_result(run, abort, ServerState(unfinished, needs, more))
         if serves:
             return result
         return msgspec.structs.replace(result, stands=f"{result.stands}; {step.host} does not serve")

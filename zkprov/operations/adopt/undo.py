@@ -9,18 +9,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.operations.restart.undo import restart_as_before
 from zkprov.plan.plan import Plan, Restarted
+from zkprov.plan.restarts import has_stopped_no_server
 from zkprov.plan.step import Step, StepKind
 
 
-def undo_adoption(run: ActiveRun, step: Step, asked: bool) -> str | None:
+def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Returns what was undone, in words; None if the new settings must stay."""
     if step.kind is StepKind.BACKUP:
         return ""
-    if run.plan.stopped_nobody:
+    if has_stopped_no_server(run.plan):
         return _put_back(run, run.plan.restarted)
     if step.kind is not StepKind.RESTART:
         return None
@@ -29,7 +31,7 @@ def undo_adoption(run: ActiveRun, step: Step, asked: bool) -> str | None:
     back = not static or _still_static(run)
     host = run.ensemble.host(step.host)
     written = host.has_replaced_files(run.plan.id)
-    done = restart_as_before(run, step, asked=asked, back=back)
+    done = restart_as_before(run, step, asked=cause is UndoCause.ABORT, back=back)
     if not static or any(s.begun for s in run.plan.steps if s.number != step.number):
         return done
     if done is not None and written and not host.has_replaced_files(run.plan.id) and _still_static(run):
@@ -81,7 +83,9 @@ def _still_static(run: ActiveRun) -> bool:
 
 def unfinished_adoption(plan: Plan, step: Step, undone: str | None) -> str:
     """The state of an adoption that was aborted at `step`, in words; empty if all of it was undone."""
-    if plan.stopped_nobody or (undone is not None and not any(s.begun for s in plan.steps if s.number != step.number)):
+    if has_stopped_no_server(plan) or (
+        undone is not None and not any(s.begun for s in plan.steps if s.number != step.number)
+    ):
         return ""
     roll = [s for s in plan.steps if s.kind is StepKind.RESTART]
     begun = ", ".join(s.host for s in roll if s.begun)

@@ -27,7 +27,8 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
-from zkprov.plan.plan import GRANT, Options
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options
 from zkprov.plan.provenance import Provenance, Request, plan_of
 from zkprov.plan.run_state import State
 
@@ -69,7 +70,7 @@ class GrantRecord:
     ) -> None:
         """`notes`: the planned changes, in words. Raises BadInput if the journal cannot be written."""
         request = Request(Provenance(secrets.token_hex(3), time.time(), who, __version__), Options())
-        plan = plan_of(health, live, inventory, request, kind=GRANT, steps=())
+        plan = plan_of(health, live, inventory, request, kind=PlanKind.GRANT, steps=())
         self.plan = msgspec.structs.replace(plan, notes=tuple(notes))
         self._journal = journal
         self._inventory = inventory
@@ -78,13 +79,13 @@ class GrantRecord:
 
     def __enter__(self) -> GrantRecord:
         # an interrupted grant has ended, because this one completes it
-        for left in self._journal.runs(self.plan.ensemble, (State.RUNNING,), kinds=(GRANT,)):
+        for left in self._journal.runs(self.plan.ensemble, (State.RUNNING,), kinds=(PlanKind.GRANT,)):
             self._journal.finish(left.id, State.ABORTED, time.time())
         self._journal.begin(self.plan, self._inventory.path, self.plan.made_by, time.time())
         self._events.emit(
             "run.begun",
             plan=self.plan.id,
-            kind_of=GRANT,
+            kind_of=self.plan.kind,
             who=self.plan.made_by,
             ensemble=self.plan.ensemble,
             base=self.plan.base.version_hex,

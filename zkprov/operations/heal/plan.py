@@ -25,7 +25,8 @@ from zkprov.model.text.durations import short_duration
 from zkprov.operations.heal.fencing import Fencing, HealRequest
 from zkprov.operations.heal.proposal import Proposal, histories_differ, identity_text
 from zkprov.plan.brokers import CLIENT_NOTE, brokers_elsewhere
-from zkprov.plan.plan import HEAL, Plan, Refusal, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of
 from zkprov.plan.step import Proof, Step, StepKind
 
@@ -122,7 +123,7 @@ class _HealPlanner(Fencing):
             for f in topology.members
             if not f.serving and f.name not in known and (s := member_at(self.members, f)) is not None
         )
-        made = plan_of(health, self.members, self.inventory, self.request, kind=HEAL, steps=self._steps(split))
+        made = plan_of(health, self.members, self.inventory, self.request, kind=PlanKind.HEAL, steps=self._steps(split))
         leader = next((f.id for f in self.survey.servers if f.name == self.kept.leader), None)
         return msgspec.structs.replace(
             made,

@@ -9,15 +9,13 @@ import msgspec
 
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.admission.write_access import paused
-from zkprov.engine.handler import Handler, StepHandler, only_without_leader
+from zkprov.engine.handler import Handler, StepHandler, UndoCause, only_without_leader
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_of, stop_text
-from zkprov.engine.runner import Runner
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import live_of
@@ -29,61 +27,42 @@ from zkprov.operations.heal.request import look_at_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
 from zkprov.operations.heal.steps import HealSteps
 from zkprov.operations.replace_node.new_disk_steps import bring_back
-from zkprov.plan.options import check_options
-from zkprov.plan.plan import Plan
-from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS, Step, StepKind
 
 
 class HealRun(HealSteps):
     """A repair from its beginning to its end. The runner carries out the steps that need a quorum."""
 
-    def __init__(self, runner: Runner, plan: Plan) -> None:
-        super().__init__(plan, runner)
-        self.runner = runner
-
-    def apply(self) -> Result:
-        """Run the plan. Raises a ZkprovError only if nothing was begun."""
+    def admit(self) -> Result | None:
+        """The run may begin if there is still a split, and the kept side is not paused."""
         plan = self.plan
-        check_same_sources(self.ensemble, plan)
-        check_options(plan.options, self.ensemble.inventory)
-        before = next((r for r in self.journal.runs(plan.ensemble) if r.id == plan.id), None)
-        if before is not None and before.state in OPEN_STATES:
-            raise _unfinished(plan.id)
         self.runner.check_free(self.plan)
         if look_at_sides(self.ensemble) is None:
             headline = f"nothing to heal: there is one side, {plan.base}"
             nothing = nothing_to_heal(headline, self.ensemble, self.journal, plan.id)
             return msgspec.structs.replace(nothing, stands=f"members {plan.base}")
         self._check_not_paused()
-        if self.stop.is_set():
-            raise InterruptedRun("stopped by a signal before the run began")
-        self.attempt = before.attempt + 1 if before is not None else 0
-        return self._run_from(1)
+        self.check_no_signal()
+        return None
 
-    def resume(self, record: Run, only: str = "") -> Result:
-        """Continue with the interrupted step. Raises BusyError if `only` names another run."""
-        if only not in ("", record.id):
-            raise _unfinished(record.id)
-        self.runner.take_process_lock(record.id, record.attempt)
-        check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
-        self.runner.check_free(self.plan)
+    def admit_again(self) -> None:
+        super().admit_again()
         self._check_not_paused()
-        self.attempt = record.attempt + 1
-        return self._run_from(record.head)
 
-    def abort(self, record: Run) -> Result:
+    def unfinished_error(self, record: Run) -> BusyError:
+        remedy = "zkprov resume\nzkprov abort    ends it instead"
+        return BusyError(f"run {record.id} is unfinished", place="the journal", remedy=remedy)
+
+    def give_up(self, record: Run) -> Result:
         """End the run and release the hosts. A server that the run has stopped stays fenced, with its data aside."""
-        self.runner.take_process_lock(record.id, record.attempt)
         plan = self.plan
-        self.attempt = record.attempt + 1
-        self.runner.begin(plan, record.head, self.attempt)
         self.current_step = plan.steps[min(max(record.head, 1), len(plan.steps)) - 1]
         stays_in_ledger = self.current_step.kind not in SPLIT_STEPS and not self._end_in_ledger(record)
         with contextlib.suppress(ZkprovError):  # then `stands` says that the server may be disabled
             self.complete_fence()
-        left = self._unfence()
-        self.journal.finish(plan.id, State.ABORTED, self.clock.now())
+        left = self.release_hosts()
+        self.record_end(State.ABORTED)
         stands = self.stands + "".join(f"; {name} could not be reached and still has this run's fence" for name in left)
         evidence: tuple[str, ...] = ()
         with contextlib.suppress(ZkprovError):  # the next heal names these disks too
@@ -110,29 +89,21 @@ class HealRun(HealSteps):
         self.runner.end_in_ledger(self.plan, record.head, self.attempt)
         return True
 
-    def _run_from(self, first: int) -> Result:
+    def carry_out(self, first: int) -> Result:
         """Carry out the plan from step `first` on."""
         plan = self.plan
-        self.runner.begin(plan, first, self.attempt)
-        self.current_step = plan.steps[first - 1]
         rest = next(s.number for s in plan.steps if s.kind not in SPLIT_STEPS)
         try:
-            if self.attempt == 0:
-                self.announce()
-            else:
-                self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=plan.made_by)
-            self.take_steps(first, rest - 1)
+            with self.recording_crash():
+                self.announce_attempt(first)
+                self.take_steps(first, rest - 1)
         except (GateFailed, ZkprovError) as error:
             return self._stopped_result(error)
-        except Exception:
-            with contextlib.suppress(ZkprovError):
-                self.journal.finish(plan.id, State.STOPPED, self.clock.now())
-            raise
         try:
             plan = self.plan  # the steps may have found more brokers on the other sides
             self.journal.advance(plan.id, max(first, rest), plan)
             complete = partial(with_disk_notes_at_end, plan, ensemble=self.ensemble, journal=self.journal)
-            return self.runner.continue_heal(plan, max(first, rest), self.attempt, complete)
+            return self.runner.continue_with_quorum(plan, max(first, rest), self.attempt, complete)
         except ZkprovError as error:
             return self._stopped_result(error, fenced=True)
 
@@ -156,28 +127,15 @@ class HealRun(HealSteps):
             # the sides are others now, so this plan cannot continue
             following = ["zkprov abort", "zkprov heal"]
         if not (self.touched or fenced or interrupted):
-            self._unfence()
+            self.release_hosts()
             state = State.ABORTED
             stands = "no server was stopped"
             following = [remedy]
             code = 4 if isinstance(wrong, GateFailed) else wrong.exit_code
-        with contextlib.suppress(ZkprovError):
-            self.journal.finish(plan.id, state, self.clock.now())
+        self.try_record_end(state)
         steps = tuple(dict.fromkeys(line for text in following for line in text.splitlines()))
         result = Result(plan.id, state, code, headline, evidence, stands=stands, next=steps)
         return emit_run_ended(self, result, step=self.events.step)
-
-    def _unfence(self) -> list[str]:
-        """Release all hosts. Returns those that could not be reached."""
-        left = []
-        for name in self.plan.hosts:
-            try:
-                host = self.ensemble.host(name)
-                if host.fenced_by() == self.plan.id:
-                    host.unfence(self.plan.id, self.attempt)
-            except ZkprovError:
-                left.append(name)
-        return left
 
     def _check_not_paused(self) -> None:
         survey = self.ensemble.last or self.ensemble.survey(clients=False)
@@ -185,12 +143,6 @@ class HealRun(HealSteps):
         reasons = (f.ledger.value.paused for f in survey.servers if f.name in kept and f.ledger.value)
         if reason := next(filter(None, reasons), ""):
             raise paused(reason)
-
-
-def _unfinished(run: str) -> BusyError:
-    return BusyError(
-        f"run {run} is unfinished", place="the journal", remedy="zkprov resume\nzkprov abort    ends it instead"
-    )
 
 
 DIGEST_S = 2.0
@@ -253,8 +205,8 @@ STEPS = {
 class HealHandler(Handler):
     """For repairs that have one leader again."""
 
-    def undo(self, run: ActiveRun, step: Step, asked: bool) -> None:
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> None:
         """Nothing is undone: `resume` continues with the present servers."""
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return run.stands or "the other side is fenced; the members of the kept side are not all back yet"

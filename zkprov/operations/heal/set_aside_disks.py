@@ -32,7 +32,8 @@ from zkprov.operations.heal.plan import split_of
 from zkprov.operations.heal.proposal import histories_differ
 from zkprov.plan.bounds import unsafe_name_in
 from zkprov.plan.brokers import CLIENT_NOTE
-from zkprov.plan.plan import HEAL, Plan
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind
 
@@ -166,7 +167,7 @@ def set_aside_by(run: Run, ensemble: Ensemble, journal: Journal) -> list[SetAsid
 
 def _aborted_heals(ensemble: Ensemble, journal: Journal, plan: Plan | None = None) -> list[Run]:
     """The repairs that were aborted since the last successful one, newest first. `plan`: only those before this one."""
-    runs = journal.runs(ensemble.inventory.ensemble, kinds=(HEAL,))
+    runs = journal.runs(ensemble.inventory.ensemble, kinds=(PlanKind.HEAL,))
     own = next((n for n, r in enumerate(runs, 1) if plan is not None and r.id == plan.id), 0)
     return [r for r in takewhile(lambda r: r.state is not State.DONE, runs[own:]) if r.state not in OPEN_STATES]
 
@@ -357,7 +358,7 @@ def _side(sides: Sequence[LostSide], letter: str) -> LostSide:
 
 def _heals(named: str, ensemble: Ensemble, journal: Journal) -> Sequence[Run]:
     """The repairs that are meant, newest first; one if its id is given. Raises `BadInput` if there is none."""
-    known = list(journal.runs(ensemble.inventory.ensemble, kinds=(HEAL,)))
+    known = list(journal.runs(ensemble.inventory.ensemble, kinds=(PlanKind.HEAL,)))
     if named == LAST or not any(run.id.startswith(named) for run in known):
         # it may have run on another machine
         known += [run for run in _in_ledger(ensemble) if run.id not in {r.id for r in known}]
@@ -388,7 +389,7 @@ def _in_ledger(ensemble: Ensemble) -> tuple[Run, ...]:
         return ()
     except ZkprovError as error:
         raise BadInput(f"the last run in the ensemble cannot be read: {error}", remedy=error.remedy) from None
-    if found is None or found.plan.kind != HEAL or found.plan.split is None:
+    if found is None or found.plan.kind != PlanKind.HEAL or found.plan.split is None:
         return ()
     plan = found.plan
     if unsafe_name_in(plan):  # any client may have written it, and its names become parts of paths
@@ -397,5 +398,17 @@ def _in_ledger(ensemble: Ensemble) -> tuple[Run, ...]:
     name = ensemble.inventory.ensemble
     path = ensemble.inventory.path
     return (
-        Run(plan.id, name, HEAL, path, plan, found.who, plan.made_at, None, found.state, found.head, found.attempt),
+        Run(
+            plan.id,
+            name,
+            PlanKind.HEAL,
+            path,
+            plan,
+            found.who,
+            plan.made_at,
+            None,
+            found.state,
+            found.head,
+            found.attempt,
+        ),
     )

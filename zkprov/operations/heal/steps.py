@@ -21,9 +21,10 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict
-from zkprov.engine.run.active_run import PlanRun, RunContext
+from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.runner import Runner
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.reconfiguration import check_one_quorum
@@ -52,13 +53,13 @@ ELECTION_S = 10.0
 """How long the kept side may take to elect a leader. After that, its servers that do not serve are restarted."""
 
 
-class HealSteps(PlanRun):
+class HealSteps(QuorumlessRun):
     """The steps up to the election."""
 
     current_step: Step
 
-    def __init__(self, plan: Plan, context: RunContext) -> None:
-        super().__init__(plan, context)
+    def __init__(self, plan: Plan, runner: Runner) -> None:
+        super().__init__(plan, runner)
         self.members: Members = plan.base
         self.current_step = plan.steps[0]
         self.acted = False

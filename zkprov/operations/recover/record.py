@@ -10,7 +10,8 @@ from zkprov.engine.journal.events import Events
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
-from zkprov.plan.plan import RECOVERY, RESTORE, Options, Plan, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options, Plan, Restarted
 from zkprov.plan.run_state import State
 
 
@@ -47,7 +48,7 @@ def _as_plan(runner: Runner, run: str, recovery: Recovery, options: Options) -> 
     """Its notes have what the operator has confirmed, and what was lost."""
     return Plan(
         id=run,
-        kind=RESTORE if recovery.restore else RECOVERY,
+        kind=PlanKind.RESTORE.value if recovery.restore else PlanKind.RECOVER.value,
         ensemble=recovery.ensemble,
         made_at=runner.clock.now(),
         made_by=runner.who,

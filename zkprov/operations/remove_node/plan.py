@@ -33,6 +33,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.observer_masters import refuse_observers_without_follower
 from zkprov.plan.plan import Leaver, Options, Plan, Refusal
@@ -82,7 +83,7 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
         return refusal_for(why_not, request.command)
     if len(live.voters) > 1 and (refusal := refuse_observers_without_follower(health.topology, walk.list)):
         return refusal
-    plan = plan_of(health, live, inventory, request, kind="remove", steps=walk.steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.REMOVE, steps=walk.steps)
     notes = notes_of(health, request.options, walk.leavers)
     young = tuple(sorted(walk.newcomers))
     plan = msgspec.structs.replace(plan, leavers=tuple(walk.leavers), unseasoned=young, notes=notes)

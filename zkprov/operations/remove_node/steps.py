@@ -13,7 +13,8 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.handler import StepHandler
+from zkprov.engine.abort import ServerState
+from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
@@ -32,7 +33,6 @@ from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, Led
 from zkprov.model.text.durations import short_duration
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
-from zkprov.operations.add_node.steps import AddHandler
 from zkprov.operations.remove_node.undo import undo_leaver
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.step import LEAVING, Step, StepKind
@@ -265,20 +265,23 @@ STEPS = {
 }
 
 
-class RemoveHandler(AddHandler):
-    """For plans that remove servers, also if they add others first."""
+class RemoveHandler(Handler):
+    """For plans that remove servers."""
 
-    def summary(self, run: ActiveRun) -> tuple[str, tuple[str, ...]]:
+    def is_responsible(self, plan: Plan, step: Step) -> bool:
+        return step.server in plan.leaving
+
+    def summary(self, run: ActiveRun) -> Summary:
         """What to change in the inventory. That of a lab stays as it is."""
-        final = run.plan.final.ids
-        read = run.ensemble.inventory
-        gone = [x.host for x in run.plan.leavers if x.host and x.server.id not in final]
-        clean = f"remove {' and '.join(gone)} from {read.path}, or add-node --all-missing adds it again"
-        return "", (clean,) if gone and not read.lab else ()
+        members = run.plan.final.ids
+        inventory = run.ensemble.inventory
+        gone = [leaver.host for leaver in run.plan.leavers if leaver.host and leaver.server.id not in members]
+        if not gone or inventory.lab:
+            return Summary()
+        clean_up = f"remove {' and '.join(gone)} from {inventory.path}, or add-node --all-missing adds it again"
+        return Summary(next=(clean_up,))
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
-        if step.server not in run.plan.leaving:
-            return super().left_standing(run, step)
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         name = server_name(run.plan, step.server)
         if step.kind in LEAVING:
             with contextlib.suppress(ZkprovError):
@@ -288,14 +291,11 @@ class RemoveHandler(AddHandler):
         return f"{name} is no longer a member{rest}"
 
     def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
-        leavers = [x.host or str(x.server.id) for x in plan.leavers if x.server.id in live.ids]
-        new = [j.host for j in plan.joiners if j.server.id not in live.ids]
-        if leavers and new:
-            return (f"zkprov replace-node {leavers[0]} {new[0]}",)
-        return super().left_to_do(plan, live) or ((f"zkprov remove-node {' '.join(leavers)}",) if leavers else ())
+        names = names_still_to_remove(plan, live)
+        return (f"zkprov remove-node {' '.join(names)}",) if names else ()
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        if undone is not None or step.server not in run.plan.leaving:
+        if undone is not None:
             return super().give_up(run, step, undone)
         removed = step.server not in run.ledger.live().ids
         if removed and _own_entry(run, step.server, ledger_in(run.gates.health().topology)) is None:
@@ -303,11 +303,15 @@ class RemoveHandler(AddHandler):
             run.ledger.retire(_new_entry(run, run.plan.leaver(step.server), None))
         return run.ledger.live()
 
-    def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
-        if step.server not in run.plan.leaving:
-            return super().how_it_stands(run, step, live)
+    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
         if step.server in live.ids:
-            return "remains an observer", (), ()
-        runs = run.ensemble.inventory.host(step.host) is not None and run.ensemble.quick_look(step.host).up
+            return ServerState("remains an observer")
+        is_running = run.ensemble.inventory.host(step.host) is not None and run.ensemble.quick_look(step.host).up
         stop = f"zkprov remove-node {step.host}  stops it and moves its data aside"
-        return "is no longer a member; its disk is recorded (zkprov retired list)", (), (stop,) if runs else ()
+        text = "is no longer a member; its disk is recorded (zkprov retired list)"
+        return ServerState(text, more=(stop,) if is_running else ())
+
+
+def names_still_to_remove(plan: Plan, live: Members) -> list[str]:
+    """How a command names the leavers that are still members."""
+    return [leaver.host or str(leaver.server.id) for leaver in plan.leavers if leaver.server.id in live.ids]

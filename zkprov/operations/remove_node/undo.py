@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.undo import config_line_of, give_vote_back
 from zkprov.plan.step import Step
 
 
-def undo_leaver(run: ActiveRun, step: Step, asked: bool) -> str | None:
-    """Give the server its vote back, if the operator `asked` to undo the run. None if it stays removed or an observer."""
+def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    """Give the server its vote back, if the operator aborts the run. None if it stays removed or an observer."""
     run.fence(step.number)
     live = run.ledger.live()
     meant = run.plan.server(step.server)
@@ -18,4 +19,4 @@ def undo_leaver(run: ActiveRun, step: Step, asked: bool) -> str | None:
         return None
     if present.role is meant.role:
         return NOTHING_CHANGED
-    return give_vote_back(run, step, live, meant) if asked else None
+    return give_vote_back(run, step, live, meant) if cause is UndoCause.ABORT else None

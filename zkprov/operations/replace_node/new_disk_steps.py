@@ -15,6 +15,7 @@ from zkprov.checks.cluster.topology import release_of
 from zkprov.checks.gates.own_disk import why_not_new
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -31,6 +32,7 @@ from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.steps import preflight
 from zkprov.operations.replace_node.undo import server_state, undo_return
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 
@@ -49,7 +51,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
         _configure_and_start(run, host, step, meant, health)
         await_serving(run, host, step)
     run.stands = f"{step.host} runs on its new disk"
-    run.gates.leaving = run.plan.excused(step.number + 1)
+    run.gates.leaving = excused_ids(run.plan, step.number + 1)
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
     run.gates.keep_last()
     run.record_intent(step)
@@ -78,7 +80,7 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, meant: Server, 
         run.events.emit("act", what=f"{step.host}: its former files were moved to {where}")
     live = live_of(health)
     check_one_quorum(health.topology, live, live, meant)
-    preflight(run, step, health, meant, run.plan.excused(step.number))
+    preflight(run, step, health, meant, excused_ids(run.plan, step.number))
     files = render_member(run.ensemble, step.host, meant, live, release_of(health.topology))
     run.events.emit("act", what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start")
     run.meters.start("installing", step.host)
@@ -109,11 +111,11 @@ STEPS = {StepKind.RETURN: StepHandler(bring_back, undo_return, hooks="local")}
 class NewDiskHandler(Handler):
     """For plans that bring a member back on a new disk."""
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
-        return run.stands or f"{step.host} {server_state(run, step)[0]}"
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
+        return run.stands or f"{step.host} {server_state(run, step).text}"
 
     def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
         return tuple(f"zkprov replace-node {member.host} --same-host" for member in plan.restarted)
 
-    def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
-        return *server_state(run, step), ()
+    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
+        return server_state(run, step)

@@ -30,8 +30,9 @@ from zkprov.operations.add_node.plan import notes_of as notes_of_the_new
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
 from zkprov.operations.remove_node.plan import RemovePlanner, notes_of, why_not_remove
 from zkprov.plan.admission import why_id_not_new, why_other_release
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import failures, listed, names_in, quorum_size
-from zkprov.plan.plan import RENEWAL, WHILE_DOWN_FORMAT, Joiner, Options, Plan, Refusal, Restarted
+from zkprov.plan.plan import WHILE_DOWN_FORMAT, Joiner, Options, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.quorum_groups import group_notes
 from zkprov.plan.refusals import AGAIN, refusal_for, why_state_forbids
@@ -82,7 +83,9 @@ def _in_and_out(health: Health, inventory: Inventory, request: ReplaceRequest) -
         return refusal_for(stop, request.command)
     notes = (*added.notes, *notes_of(health, _without_overrides(request), walk.leavers))
     leavers = tuple(walk.leavers)
-    return msgspec.structs.replace(added, kind="replace", steps=tuple(walk.steps), leavers=leavers, notes=notes)
+    return msgspec.structs.replace(
+        added, kind=PlanKind.REPLACE.value, steps=tuple(walk.steps), leavers=leavers, notes=notes
+    )
 
 
 def _out_and_in(health: Health, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
@@ -105,7 +108,7 @@ def _out_and_in(health: Health, inventory: Inventory, request: ReplaceRequest) -
     walk = AddPlanner(health, out.list, request, out.steps)
     if refusal := walk.add(joiner):
         return refusal
-    plan = plan_of(health, live, inventory, request, kind="replace", steps=walk.steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.REPLACE, steps=walk.steps)
     notes = (*group_notes([joiner], walk.steps), *notes_of_the_new(health, request))
     notes += notes_of(health, _without_overrides(request), out.leavers)
     young = tuple(n.id for n in walk.first_newcomers)
@@ -237,7 +240,7 @@ def _plan(
         ways = (("zkprov prove", "shows which servers could elect a leader"),)
         return Refusal("R1", f"two quorums could exist while {host} comes back.", states, ways)
     steps = with_wait(step, request.options.settle_s)
-    plan = plan_of(health, live, inventory, request, kind=RENEWAL, steps=steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.NEW_DISK, steps=steps)
     notes = [f"until {host} is in sync, the ensemble tolerates {failures(tolerated_failures(live.quorums, here))}"]
     if server.votes:
         season = short_duration(request.options.season_s)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.health import check_health
+from zkprov.engine.abort import ServerState
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.server_start import log_of
@@ -12,16 +14,16 @@ from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.plan.step import Step
 
 
-def server_state(run: ActiveRun, step: Step) -> tuple[str, tuple[str, ...]]:
+def server_state(run: ActiveRun, step: Step) -> ServerState:
     """The state of the server after its name, in words, and the commands that it needs."""
     host = run.ensemble.inventory_host(step.host)
     if run.ensemble.quick_look(step.host).serving:
-        return "serves on its new disk", ()
+        return ServerState("serves on its new disk")
     again = f"zkprov replace-node {step.host} --same-host"
-    return "still does not serve", (log_of(host), again)
+    return ServerState("still does not serve", needs=(log_of(host), again))
 
 
-def undo_return(run: ActiveRun, step: Step, _asked: bool = False) -> str | None:
+def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Stop the member and move its new files aside. None if the others need it now, or if that fails."""
     run_id = run.plan.id
     host = run.ensemble.host(step.host)

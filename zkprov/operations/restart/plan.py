@@ -28,10 +28,10 @@ from zkprov.model.security.tls_mode import CHANGING
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.tls_rounds import Round
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import failures, listed, names_in, quorum_size
 from zkprov.plan.plan import (
     REBOOTING_FORMAT,
-    ROLLING,
     STARTING_FORMAT,
     WHILE_DOWN_FORMAT,
     Options,
@@ -109,7 +109,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     )
     steps = _steps(health, live, restarted, None if why_not or leader is None else leader.id, here, request)
     notes = list(notes_of(health, live, restarted, here, why_not if leader is not None else "", request))
-    plan = plan_of(health, live, inventory, request, kind=ROLLING, steps=steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.RESTART, steps=steps)
     known = REBOOTING_FORMAT if request.options.reboot else plan.format
     if len(request.rounds) > 1:
         known = STARTING_FORMAT

@@ -12,14 +12,15 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import ZkprovError
 from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import former_release_of, owning_step, releases_before, switches_release
 from zkprov.plan.step import Step, StepKind
 
 
 def allowed_releases(run: ActiveRun, step: Step) -> Mapping[int, frozenset[str]] | None:
     """Id → the releases that the member may run during the step. After a resume, the step's server may run the old or the new one."""
-    if not run.plan.switches:
+    if not switches_release(run.plan):
         return None
-    found = {i: frozenset({release}) for i, release in run.plan.runs(step.number).items()}
+    found = {i: frozenset({release}) for i, release in releases_before(run.plan, step.number).items()}
     if step.release and step.kind is StepKind.RESTART and run.attempt > 0 and step.number == run.first:
         found[step.server] |= {step.release}
     return found
@@ -30,9 +31,9 @@ def runs_now(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, str]:
 
     If the step's server does not answer, it is the release of its next start.
     """
-    step = plan.owner(step)
+    step = owning_step(plan, step)
     reported = {i: str(release) for i, release in running_releases(topology_of(ensemble.survey(clients=False))).items()}
-    found = plan.runs(step.number)
+    found = releases_before(plan, step.number)
     if step.kind is StepKind.RESTART and step.server not in reported:
         with contextlib.suppress(ZkprovError):
             found[step.server] = ensemble.host(step.host).current() or found[step.server]
@@ -42,4 +43,4 @@ def runs_now(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, str]:
 def runs_it_already(run: ActiveRun, step: Step, health: Health) -> bool:
     """Whether an interrupted attempt has already switched the step's server to the new release."""
     running = running_releases(health.topology).get(step.server)
-    return bool(step.release) and str(running) == step.release != run.plan.former(step)
+    return bool(step.release) and str(running) == step.release != former_release_of(run.plan, step)

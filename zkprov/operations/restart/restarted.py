@@ -7,6 +7,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.steps.former_release import next_start_differs
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.restarts import former_release_of
 from zkprov.plan.step import Step
 
 STOPPED = "stopped"
@@ -33,7 +34,7 @@ def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:
         return False
     host = run.ensemble.host(step.host)
     try:
-        if step.release and not next_start_differs(host, step, run.plan.former(step), run.plan.id):
+        if step.release and not next_start_differs(host, step, former_release_of(run.plan, step), run.plan.id):
             return False
         if step.files or step.settings:
             return step.files_written and host.has_replaced_files(run.plan.id)

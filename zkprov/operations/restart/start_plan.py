@@ -23,7 +23,8 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.restart.start_rule import STATUS, Extent, Start, why_data_could_be_lost
-from zkprov.plan.plan import START, WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
 from zkprov.plan.refusals import AGAIN, as_command, refuse_by_gate
 from zkprov.plan.step import Step, StepKind
@@ -65,7 +66,9 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     if refusal := why_data_could_be_lost(start, request.options.accepted):
         return refusal
     order = start.order
-    plan = plan_of(health, live, inventory, request, kind=START, steps=_steps(health, live, order, start.running))
+    plan = plan_of(
+        health, live, inventory, request, kind=PlanKind.START, steps=_steps(health, live, order, start.running)
+    )
     started = tuple(Restarted(topology.name_of(i), server, False) for i in order if (server := live.get(i)))
     notes = tuple(_notes(start))
     unchecked = tuple(_unchecked(topology, live, request))

@@ -5,7 +5,6 @@ It has nothing to undo. So a failure ends it, and only a killed or interrupted r
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable
 
 import msgspec
@@ -17,50 +16,36 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.engine.admission.left_fences import holder_after_release
-from zkprov.engine.admission.open_run import idle_run_on, unfinished
-from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
-from zkprov.engine.run.active_run import LOOK_S, PlanRun
+from zkprov.engine.quorumless_run import QuorumlessRun
+from zkprov.engine.run.active_run import LOOK_S
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.runner import Runner
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.engine.steps.server_start import StartWatch
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import read_extents, request_start
 from zkprov.operations.restart.start_rule import Start, why_step_could_lose_data
-from zkprov.plan.commands import command_of
-from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
-from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 
 DATA_GATE = "R5 data"
 
 
-class StartRun(PlanRun):
+class StartRun(QuorumlessRun):
     """A start of members, from its beginning to its end."""
 
-    def __init__(self, runner: Runner, plan: Plan) -> None:
-        super().__init__(plan, runner)
-        self.runner = runner
-
-    def apply(self) -> Result:
-        """Run the plan, if the same one would be made now. Raises a `ZkprovError` only if nothing was begun."""
+    def admit(self) -> Result | None:
+        """The run may begin if the same plan would be made now."""
         plan = self.plan
-        check_same_sources(self.ensemble, plan)
-        check_options(plan.options, self.ensemble.inventory)
-        before = self.journal.get_run(plan.id)
-        if before is not None and before.state in OPEN_STATES:
-            raise unfinished(OpenRun(before.id, before.head), "the journal")
-
         if all(facts.serving for facts in self.ensemble.quick_looks(plan.hosts)):
             return Result(plan.id, State.DONE, 0, f"nothing to do: {', '.join(plan.hosts)} already started")
         self.ensemble.forget_survey()
@@ -68,24 +53,14 @@ class StartRun(PlanRun):
         fresh = request_start(self.ensemble, plan.hosts, plan.options, made)
         if not isinstance(fresh, Plan) or (fresh.base, fresh.restarted) != (plan.base, plan.restarted):
             what = "the members or their data have changed since the plan was made"
-            raise StaleError(what, place=f"plan {plan.id}", remedy=command_of(plan))
-        self.attempt = before.attempt + 1 if before is not None else 0
-        return self._run_from(1)
+            raise StaleError(what, place=f"plan {plan.id}", remedy=self.traits.command(plan))
+        return None
 
-    def resume(self, record: Run, only: str = "") -> Result:
-        """Continue with the interrupted step. Raises `BusyError` if `only` names another run."""
-        if only not in ("", record.id):
-            raise unfinished(OpenRun(record.id, record.head), "the journal")
-        self.runner.take_process_lock(record.id, record.attempt)
-        check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
-        self.attempt = record.attempt + 1
-        return self._run_from(record.head)
+    def admit_again(self) -> None:
+        """The hosts may have the fence of another run, which waits for these servers: see `_fenced_host`."""
 
-    def abort(self, record: Run) -> Result:
+    def give_up(self, record: Run) -> Result:
         """End the run. Servers that it has started keep running."""
-        self.runner.take_process_lock(record.id, record.attempt)
-        self.attempt = record.attempt + 1
-        self.runner.begin(self.plan, record.head, self.attempt)
         return self._end(Result(self.plan.id, State.ABORTED, 0, f"Aborted run {self.plan.id}."))
 
     def act(self, step: Step) -> tuple[str, float]:
@@ -104,15 +79,10 @@ class StartRun(PlanRun):
         self._await(host, lambda facts: facts.serving, since)
         return "serves", 0.0
 
-    def _run_from(self, first: int) -> Result:
+    def carry_out(self, first: int) -> Result:
         plan = self.plan
-        self.runner.begin(plan, first, self.attempt)
-        self.current_step = plan.steps[first - 1]
         try:
-            if self.attempt == 0:
-                self.announce()
-            else:
-                self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=plan.made_by)
+            self.announce_attempt(first)
             for name in plan.hosts:
                 self._fenced_host(name)
             self.take_steps(first, len(plan.steps))
@@ -156,7 +126,7 @@ class StartRun(PlanRun):
 
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""
-        watch = StartWatch(self, host, time_limit(self), since, then=command_of(self.plan))
+        watch = StartWatch(self, host, time_limit(self), since, then=self.traits.command(self.plan))
         while not is_ready(facts := self.ensemble.quick_look(host.name)):
             watch.check(facts)
             self.pause(watch.limit.pause_s(LOOK_S))
@@ -189,7 +159,7 @@ class StartRun(PlanRun):
     def _end(self, result: Result) -> Result:
         """Record the end, and release the hosts unless the run can be resumed. Adds the ensemble's state."""
         if result.state is not State.STOPPED:
-            left = (f"{name} could not be reached and still has this run's fence" for name in self._release_hosts())
+            left = (f"{name} could not be reached and still has this run's fence" for name in self.release_hosts())
             topology = topology_of(self.ensemble.survey(clients=False))
             if result.state is State.DONE and not any(facts.serving for facts in topology.members):
                 headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
@@ -202,21 +172,8 @@ class StartRun(PlanRun):
                 stands=_state_text(topology),
                 next=tuple(following) or ("zkprov status",),
             )
-        with contextlib.suppress(ZkprovError):
-            self.journal.finish(self.plan.id, result.state, self.clock.now())
+        self.try_record_end(result.state)
         return emit_run_ended(self, result)
-
-    def _release_hosts(self) -> list[str]:
-        """Remove this run's fences. Returns the hosts that could not be reached."""
-        left = []
-        for name in self.plan.hosts:
-            try:
-                host = self.ensemble.host(name)
-                if host.fenced_by() == self.plan.id:
-                    host.unfence(self.plan.id, self.attempt)
-            except ZkprovError:
-                left.append(name)
-        return left
 
 
 def _state_text(topology: Topology) -> str:

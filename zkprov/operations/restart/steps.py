@@ -19,6 +19,7 @@ from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -45,6 +46,8 @@ from zkprov.operations.restart.releases import allowed_releases, runs_it_already
 from zkprov.operations.restart.restarted import process_of, was_restarted
 from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
 from zkprov.operations.start_checks import check_start
+from zkprov.plan.excused import excused_ids
+from zkprov.plan.restarts import owning_step, releases_before
 from zkprov.plan.start_checks import start_of_step
 from zkprov.plan.step import Step, StepKind
 from zkprov.proof.prove import Proof
@@ -69,7 +72,7 @@ def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
 def _excused(run: ActiveRun, step: Step) -> frozenset[int]:
     """The ids that need not answer before the step: members that were down already, and one that an earlier attempt may have stopped."""
     resumed = run.attempt > 0 and step.number == run.first
-    return run.plan.excused(step.number) | (frozenset({step.server}) if resumed else frozenset())
+    return excused_ids(run.plan, step.number) | (frozenset({step.server}) if resumed else frozenset())
 
 
 def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
@@ -114,7 +117,7 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
         served = f"serves again after {short_duration(round(run.clock.monotonic() - stopped_at, 1))}"
     done = "rebooted" if step.reboots else "restarted"
     run.stands = f"{step.host} was {done}{_with_what(step)}"
-    run.gates.leaving = run.plan.excused(step.number + 1)
+    run.gates.leaving = excused_ids(run.plan, step.number + 1)
     run.gates.releases = allowed_releases(run, msgspec.structs.replace(step, number=step.number + 1))
     _restore_vote(run, step, meant)
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
@@ -137,7 +140,7 @@ def _new_release(run: ActiveRun, step: Step, health: Health) -> str:
     """`runs 3.9.5; ` if the release has changed, also if a hook has changed it; otherwise empty."""
     if step.release:
         return f"runs {step.release}; "
-    before = Release.read(run.plan.runs(step.number).get(step.server, ""))
+    before = Release.read(releases_before(run.plan, step.number).get(step.server, ""))
     now = running_releases(health.topology).get(step.server)
     return f"runs {now} instead of {before}; " if before and now and now != before else ""
 
@@ -305,35 +308,35 @@ class RollingHandler(Handler):
             return ""
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        restart_step = run.plan.owner(step)
+        restart_step = owning_step(run.plan, step)
         if undone is None and restart_step.kind is StepKind.RESTART:
             # its restart remains, but a former leader must not remain an observer
             return_vote(run, restart_step)
         return super().give_up(run, step, undone)
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return "; ".join(filter(None, (run.stands, self.turns(run, step))))
 
     def turns(self, run: ActiveRun, step: Step) -> str:
         """The members that were restarted, and those that were not."""
         restarts = [s for s in run.plan.steps if s.kind is StepKind.RESTART]
-        until = run.plan.owner(step).number
+        until = owning_step(run.plan, step).number
         done = ", ".join(s.host for s in restarts if s.number < until)
         left = ", ".join(s.host for s in restarts if s.number >= until)
         what = "rebooted" if any(s.reboots for s in restarts) else "restarted"
         return "; ".join(filter(None, (f"{what}: {done}" * bool(done), f"not yet: {left}" * bool(left))))
 
-    def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
+    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
         if step.kind is not StepKind.RESTART:
-            return super().how_it_stands(run, step, live)
+            return super().state_after_abort(run, step, live)
         member = live.get(step.server)
         meant = run.plan.server(step.server)
         if not run.ensemble.quick_look(step.host).serving:
             again = f"zkprov restart --only {step.host}"
-            return "does not serve", (log_of(run.ensemble.inventory_host(step.host)), again), ()
+            return ServerState("does not serve", needs=(log_of(run.ensemble.inventory_host(step.host)), again))
         if member is not None and meant.votes and not member.votes:
-            return "is an observer now", (f"zkprov set-role {step.host} participant",), ()
-        return f"serves{_with_what(step)}", (), ()
+            return ServerState("is an observer now", needs=(f"zkprov set-role {step.host} participant",))
+        return ServerState(f"serves{_with_what(step)}")
 
 
 class RestartHandler(RollingHandler):
@@ -344,7 +347,7 @@ class RestartHandler(RollingHandler):
         down = {f.name for f in topology_of(last).members if not f.serving} if last else set()
         if not down - {step.host}:
             return ()
-        until = run.plan.owner(step).number
+        until = owning_step(run.plan, step).number
         turns = [s for s in run.plan.steps if s.kind is StepKind.RESTART]
         left = [s.host for s in turns if s.number >= until and s.host not in down]
         options = run.plan.options

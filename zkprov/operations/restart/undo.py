@@ -7,6 +7,7 @@ from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
@@ -17,12 +18,14 @@ from zkprov.hosts.host import STOP_S, Host
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import cannot_be_taken_back
-from zkprov.plan.plan import SWITCHING
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
 
 
-def undo_restart(run: ActiveRun, step: Step, asked: bool) -> str | None:
-    """Like `restart_as_before`, but None if the host was rebooted, unless the operator `asked` to undo the run."""
+def undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    """Like `restart_as_before`, but None if the host was rebooted, unless the operator aborts the run."""
+    asked = cause is UndoCause.ABORT
     again = restart_as_before(run, step, asked=asked)
     return None if again and step.reboots and not asked and cannot_be_taken_back(run, step) else again
 
@@ -38,17 +41,21 @@ def restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool = T
         return _restart_as_before(run, step, asked=asked, back=back)
 
 
+def _was_never_stopped(run: ActiveRun, step: Step) -> bool:
+    """An upgrade fences all hosts when it installs releases, so there the fence does not prove that a server was stopped."""
+    switches = run.plan.kind in (PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT)
+    return switches and not run.plan.begun_step(step.number)
+
+
 def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -> str | None:
     run_id = run.plan.id
     host = run.ensemble.host(step.host)
     try:
-        # an upgrade fences all hosts when it installs releases, so the fence does not prove that this server was stopped
-        never_stopped = run.plan.kind in SWITCHING and not run.plan.begun_step(step.number)
-        if never_stopped or host.fenced_by() != run_id:
+        if _was_never_stopped(run, step) or host.fenced_by() != run_id:
             return NOTHING_CHANGED
         host.fence(run_id, run.attempt)
         written, active = host.has_replaced_files(run_id), host.is_active()
-        former = run.plan.former(step)
+        former = former_release_of(run.plan, step)
         switched = bool(former) and next_start_differs(host, step, former, run_id)
         installed = not switched or bool(step.layout) or former in host.releases()
     except (InterruptedRun, BusyError):
@@ -97,7 +104,7 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
         if why := why_not_start(facts.disk.value if facts else None, run.plan.server(step.server)):
             _not_undone(run, step, f"{why} (R5)")
             return None
-        report_other_release(run, step.host, run.plan.runs(step.number).get(step.server, ""))
+        report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
         if not _try_start(run, host, step, asked=asked):
             return None
     if not serves_in_time(run, host, step.host):

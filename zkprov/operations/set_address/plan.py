@@ -33,8 +33,9 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
-from zkprov.plan.plan import SET_ADDRESS, Moved, Options, Plan, Refusal
+from zkprov.plan.plan import Moved, Options, Plan, Refusal
 from zkprov.plan.provenance import Request, plan_of
 from zkprov.plan.refusals import AGAIN, bring_back, refusal_for, why_state_forbids
 from zkprov.plan.server_lines import refuse_several_addresses
@@ -82,7 +83,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
         return refusal_for(configuration_unknown(health), request.command)
     member = member_named(health.topology, request.host)
     if server.canonical == to.canonical and member.up:
-        return plan_of(health, live, inventory, request, kind=SET_ADDRESS, steps=())
+        return plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=())
     stop = why_state_forbids(health, request.command) or _cannot(health, live, server, inventory, request)
     if stop is None and not member.up:
         stop = _why_not_start(health, member, inventory, request, moved=server.canonical != to.canonical)
@@ -96,7 +97,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
     if refusal := refuse_two_quorums(step):
         return refusal
     steps = with_wait(step, request.options.settle_s)
-    plan = plan_of(health, live, inventory, request, kind=SET_ADDRESS, steps=steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=steps)
     notes = [f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items())]
     if len(to.addresses) < len(server.addresses):
         notes.insert(0, f"{request.host} keeps {len(to.addresses)} of its {len(server.addresses)} addresses")

@@ -8,6 +8,7 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -27,6 +28,7 @@ from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
 from zkprov.operations.start_checks import check_start
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Moved
 from zkprov.plan.start_checks import PlannedStart
 from zkprov.plan.step import Step, StepKind
@@ -43,7 +45,7 @@ def move(run: ActiveRun, step: Step) -> str:
     moved = run.plan.moved_server(step.server)
     deadline = time_limit(run).deadline
     samples = run.plan.options.samples
-    run.gates.leaving = run.plan.excused(step.number)
+    run.gates.leaving = excused_ids(run.plan, step.number)
     look_where_it_is(run.ensemble, run.plan, run.ledger.live())
     while True:
         health = run.gates.wait_until_passed(samples=samples)
@@ -62,7 +64,7 @@ def move(run: ActiveRun, step: Step) -> str:
                 _await_listening(run, step, moved.to)
     if not moved.up:
         start_there(run, step, health)
-        run.gates.leaving = run.plan.excused(step.number + 1)
+        run.gates.leaving = excused_ids(run.plan, step.number + 1)
     _await_listening(run, step, moved.to)
     health = run.gates.wait_until_passed(expect=step.after)
     live = live_of(health)
@@ -158,10 +160,10 @@ STEPS = {StepKind.MOVE: StepHandler(move, undo_move)}
 class AddressHandler(Handler):
     """For plans that change a member's ports or host name."""
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         with contextlib.suppress(ZkprovError):
-            return f"{step.host} {server_state(run, step, run.ledger.live())[0]}"
+            return f"{step.host} {server_state(run, step, run.ledger.live()).text}"
         return f"unknown whether {step.host} has its former address or the new one: see zkprov status"
 
-    def how_it_stands(self, run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
-        return *server_state(run, step, live), ()
+    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
+        return server_state(run, step, live)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from zkprov.engine.abort import ServerState
+from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
@@ -19,7 +21,7 @@ from zkprov.plan.step import Step
 TRIES = 3
 
 
-def undo_move(run: ActiveRun, step: Step, _asked: bool = False) -> str | None:
+def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Move the member back to its former address. None if that fails, or if it does not serve there.
 
     A server that has exited with the new address on its disk keeps it, because it would start there. So does one that was
@@ -79,14 +81,15 @@ def silent_places(run: ActiveRun, step: Step, at: Server) -> set[HostPort]:
     return set(wanted - listening_places(run.ensemble, step.host, wanted))
 
 
-def server_state(run: ActiveRun, step: Step, live: Members) -> tuple[str, tuple[str, ...]]:
+def server_state(run: ActiveRun, step: Step, live: Members) -> ServerState:
     """The state of a server that was not moved back, after its name, and the commands that it needs."""
     moved = run.plan.moved_server(step.server)
     present = live.get(step.server)
     where = f"is at {present.place} in the configuration" if present else "is not a member"
     if present is None or run.ensemble.quick_look(step.host).serving:
-        return where, ()
+        return ServerState(where)
     again = f"zkprov restart --only {step.host}  with this address in the inventory"
     if not moved.up:
         again = f"zkprov set-address {step.host}"
-    return f"{where}, but does not serve there", (log_of(run.ensemble.inventory_host(moved.host)), again)
+    log = log_of(run.ensemble.inventory_host(moved.host))
+    return ServerState(f"{where}, but does not serve there", needs=(log, again))

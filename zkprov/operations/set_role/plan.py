@@ -13,9 +13,10 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
-from zkprov.plan.plan import SET_ROLE, Joiner, Leaver, Plan, Refusal
+from zkprov.plan.plan import Joiner, Leaver, Plan, Refusal
 from zkprov.plan.provenance import Request, plan_of
 from zkprov.plan.quorum_groups import group_notes, margin, refuse_lone_quorum, seat_for
 from zkprov.plan.refusals import refusal_for, why_state_forbids
@@ -42,7 +43,7 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
     if live is None or server is None:
         return refusal_for(configuration_unknown(health), request.command)
     if server.role is request.role:
-        return plan_of(health, live, inventory, request, kind=SET_ROLE, steps=())
+        return plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=())
     if refusal := why_state_forbids(health, request.command):
         return refusal
     after = server.with_role(request.role)
@@ -68,7 +69,7 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
     if refusal := refuse_two_quorums(step):
         return refusal
     steps = with_wait(step, request.options.settle_s)
-    plan = plan_of(health, live, inventory, request, kind=SET_ROLE, steps=steps)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=steps)
     notes = tuple(f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items()))
     young = tuple(n.id for n in health.newcomers)
     if after.votes:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from zkprov.engine.handler import StepHandler
+from zkprov.engine.composed_handler import ComposedHandler
+from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED, server_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.model.cluster.members import Members
-from zkprov.operations.add_node.steps import promote
+from zkprov.operations.add_node.steps import AddHandler, promote
 from zkprov.operations.remove_node.steps import RemoveHandler, hand_over
 from zkprov.operations.remove_node.undo import undo_leaver
 from zkprov.plan.plan import Plan
@@ -21,7 +22,7 @@ def promote_member(run: ActiveRun, step: Step) -> str:
     return promote(run, step)
 
 
-def undo_promotion(run: ActiveRun, step: Step, asked: bool) -> str | None:
+def undo_promotion(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """None if the member has its vote already, because it then keeps it."""
     run.fence(step.number)
     present = config_line_of(run.plan, run.ledger.live(), step.server)
@@ -34,10 +35,12 @@ STEPS = {
 }
 
 
-class RoleHandler(RemoveHandler):
+class RoleHandler(ComposedHandler):
     """For plans that change a member's role. The members stay the same."""
 
-    def left_standing(self, run: ActiveRun, step: Step) -> str:
+    part_types = (RemoveHandler, AddHandler)
+
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         role = "an observer" if step.server in run.plan.leaving else "a voter"
         return f"{server_name(run.plan, step.server)} is {role} now"
 

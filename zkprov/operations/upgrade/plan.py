@@ -23,13 +23,14 @@ from zkprov.operations.upgrade.release_switch import (
     ways_to_one_release,
     who_runs,
 )
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
-from zkprov.plan.plan import DOWNGRADE, UPGRADE, Plan, Refusal
+from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import AGAIN
 
 
 class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
-    kind: ClassVar[str] = UPGRADE
+    kind: ClassVar[PlanKind] = PlanKind.UPGRADE
 
     @property
     def command(self) -> str:
@@ -109,7 +110,7 @@ UNCOMPRESSED = (
 
 
 class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
-    kind: ClassVar[str] = DOWNGRADE
+    kind: ClassVar[PlanKind] = PlanKind.DOWNGRADE
 
     @property
     def command(self) -> str:

@@ -32,6 +32,7 @@ from zkprov.operations.restart.plan import (
     why_no_handover,
     why_no_quorum_left,
 )
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of, with_backup
@@ -51,7 +52,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     `known`: the releases that all hosts can have
     """
 
-    kind: ClassVar[str]
+    kind: ClassVar[PlanKind]
     target: Release
     laid: Mapping[str, tuple[str, ...]]
     fixed: Mapping[str, str] = {}

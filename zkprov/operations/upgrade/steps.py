@@ -7,20 +7,20 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from zkprov.engine.abort import with_missing_members
-from zkprov.engine.handler import StepHandler, nothing_to_undo
+from zkprov.engine.abort import Abort, with_missing_members
+from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotSwitchable, ZkprovError
 from zkprov.model.release.release import Release
 from zkprov.operations.restart.releases import allowed_releases, runs_now
 from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
 from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import owning_step, releases_before, target_release
 from zkprov.plan.step import Step, StepKind
 
 
@@ -65,12 +65,12 @@ class UpgradeHandler(RollingHandler):
         run.gates.releases = allowed_releases(run, step)
         return super().prepare(run, step)
 
-    def summary(self, run: ActiveRun) -> tuple[str, tuple[str, ...]]:
+    def summary(self, run: ActiveRun) -> Summary:
         """The new release, and what to change in the inventory."""
-        target = next(s.release for s in reversed(run.plan.steps) if s.release)
+        target = target_release(run.plan)
         others = [h.name for h in run.ensemble.inventory.hosts if h.release != target]
         write = f"set zkprov_release: {target} in {run.ensemble.inventory.path}, or plan configure reports a difference"
-        return f"all run {target}", (write,) if others else ()
+        return Summary(f"all run {target}", next=(write,) if others else ())
 
     def turns(self, run: ActiveRun, step: Step) -> str:
         runs = _running_releases(run, step)
@@ -79,10 +79,10 @@ class UpgradeHandler(RollingHandler):
             for release in sorted(set(runs.values()))
         )
 
-    def aborted(self, run: ActiveRun, step: Step, live: Members, undone: str | None, fenced: Sequence[str]) -> Result:
+    def aborted(self, run: ActiveRun, abort: Abort) -> Result:
         """Adds the release of each member, and how to complete or roll back an upgrade."""
-        result = super().aborted(run, step, live, undone, fenced)
-        mixed, again = _releases(run.plan, runs_now(run.ensemble, run.plan, step))
+        result = super().aborted(run, abort)
+        mixed, again = _releases(run.plan, runs_now(run.ensemble, run.plan, abort.step))
         result = msgspec.structs.replace(result, stands=f"{result.stands}; {mixed}", next=(*result.next, *again))
         if not again:
             return result
@@ -94,7 +94,7 @@ def _running_releases(run: ActiveRun, step: Step) -> dict[int, str]:
     if not run.stop.is_set():
         with contextlib.suppress(ZkprovError):
             return runs_now(run.ensemble, run.plan, step)
-    return run.plan.runs(run.plan.owner(step).number)
+    return releases_before(run.plan, owning_step(run.plan, step).number)
 
 
 def _releases(plan: Plan, runs: Mapping[int, str]) -> tuple[str, tuple[str, ...]]:

@@ -19,7 +19,8 @@ from zkprov.model.errors import BadInput, BusyError
 from zkprov.operations.adopt.findings import OPENED, WHITELIST, known_settings
 from zkprov.operations.restart.plan import leader_last
 from zkprov.plan.bounds import misplaced_server
-from zkprov.plan.plan import ADOPTION, ROLLING, Options, Plan, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options, Plan, Restarted
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind
 
@@ -30,7 +31,7 @@ def roll(**changed: Any) -> Plan:
     three = members((1, 2, 3)).at_version(0)
     turns = tuple(Step(i, StepKind.RESTART, i, f"zk{i}", three, three, 1) for i in (1, 2, 3))
     restarted = tuple(Restarted(f"zk{i}", three.get(i) or server(i), up=True) for i in (1, 2, 3))
-    return plan(kind=ROLLING, ensemble=HERE.ensemble, joiners=(), steps=turns, restarted=restarted, **changed)
+    return plan(kind=PlanKind.RESTART, ensemble=HERE.ensemble, joiners=(), steps=turns, restarted=restarted, **changed)
 
 
 def found(made: Plan, head: int = 2, attempt: int = 0) -> RunDocument:
@@ -168,11 +169,11 @@ def test_an_adoption_writes_no_text_of_the_ledger(runner: Runner) -> None:
     written = {"reconfigEnabled": "true", WHITELIST: ", ".join(("ruok", *OPENED)), SUPER_DIGEST: HIDDEN}
     assert known_settings(evil, hosts, survey, HERE) == {1: written}
     runner.ensemble.last = survey
-    run = found(msgspec.structs.replace(roll(), kind=ADOPTION, lacks=evil))
+    run = found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=evil))
     assert runner.acceptance.restrict(run).plan.lacks == {1: written}
     for wrong in ({1: {"snapCount": "1"}}, {9: {"reconfigEnabled": "true"}}):
         with pytest.raises(BadInput, match="does not fit"):
-            runner.acceptance.restrict(found(msgspec.structs.replace(roll(), kind=ADOPTION, lacks=wrong)))
+            runner.acceptance.restrict(found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=wrong)))
 
 
 def test_a_client_cannot_say_that_a_run_of_this_machine_is_done(runner: Runner) -> None:

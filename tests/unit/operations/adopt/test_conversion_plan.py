@@ -49,7 +49,7 @@ def planned(*servers: ServerFacts, host: InventoryHost = HOST, **asked: Any) -> 
         survey_of(*servers), hosts, ConversionRequest(PROVENANCE, Options(backup=True), "zk1", **asked)
     )
     if isinstance(made, Plan):
-        assert not out_of_bounds(made, len(made.steps), 0, hosts, HANDLERS[made.kind].steps)
+        assert not out_of_bounds(made, len(made.steps), 0, hosts, HANDLERS[made.kind].bounds)
     return made
 
 

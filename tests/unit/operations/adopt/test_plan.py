@@ -20,7 +20,9 @@ from zkprov.operations.adopt.findings import find_gaps, members_behind
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt, stuck_first
 from zkprov.operations.adopt.undo import unfinished_adoption
 from zkprov.operations.restart.plan import leader_last
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.restarts import has_stopped_no_server
 from zkprov.plan.step import StepKind
 
 STATIC = ("static 3", "set reconfigEnabled=false")
@@ -61,7 +63,7 @@ def test_who_is_stuck_goes_first_and_the_leader_stays_last(settle_s: float) -> N
     assert all(turns(found)[n - 1] == ("restart", turns(found)[n][1]) for n in waits)
     assert [s.number for s in found.steps] == list(range(1, len(plan.steps) + 1))
     assert found.steps[0] == plan.steps[0] and found.steps[-1] == plan.steps[-1]
-    assert found.excused(2) == {2} and found.excused(len(found.steps)) == frozenset()
+    assert excused_ids(found, 2) == {2} and excused_ids(found, len(found.steps)) == frozenset()
     last = leader_last(found, 2, 2)
     assert [s for kind, s in turns(last) if kind == "restart"][-1] == 2
     assert last.steps[-1].kind is StepKind.ADOPT
@@ -72,9 +74,9 @@ def test_half_way() -> None:
     flag = plan.steps[0]
     first = plan.steps[1]
     second = plan.steps[2]
-    assert plan.stopped_nobody and unfinished_adoption(plan, flag, "zoo.cfg is as it was") == ""
+    assert has_stopped_no_server(plan) and unfinished_adoption(plan, flag, "zoo.cfg is as it was") == ""
     one = begun(plan, 1)
-    assert not one.stopped_nobody
+    assert not has_stopped_no_server(one)
     assert unfinished_adoption(one, second, "this step changed nothing") == (
         "restarted: zk1; not yet: zk2, zk3; the new lines in zoo.cfg remain on every host"
     )

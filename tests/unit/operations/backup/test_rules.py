@@ -22,6 +22,7 @@ from zkprov.model.repair.backup import Backup, LoadResult, ServerFigures, name_o
 from zkprov.operations.backup import result as backup_result
 from zkprov.operations.backup.manage import FoundBackups, choose_parts, create
 from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step import StepKind
 from zkprov.reports.backups import created, show
@@ -103,11 +104,11 @@ class TestPlans:
     @pytest.mark.parametrize("unwell", ["down", "behind"])
     def test_who_need_not_be_well_in_the_first_step_of_leaving_need_not_in_this(self, unwell: str) -> None:
         made = healthy(5).down(2) if unwell == "down" else healthy(5).reading(2, zxid=1)
-        assert plan(made, "zk2").excused(1) == {2} == plan(made, "zk2").excused(2)
+        assert excused_ids(plan(made, "zk2"), 1) == {2} == excused_ids(plan(made, "zk2"), 2)
 
     def test_of_several_that_leave_each_is_well_until_it_is_its_turn(self) -> None:
         made = plan(healthy(5), "zk1", "zk2")
-        assert made.excused(1) == made.excused(2) == {1}
+        assert excused_ids(made, 1) == excused_ids(made, 2) == {1}
 
     def test_a_member_without_a_backup_is_named(self) -> None:
         made = plan(healthy(5), "zk1", without="zk3")

@@ -150,7 +150,7 @@ def test_a_removal_that_was_given_up_is_finished_by_the_same_command() -> None:
     (step,) = plan.steps
     assert (step.kind, step.server, step.host) == (StepKind.RETIRE, 9, "zk9")
     assert step.before.same_list(step.after) and plan.leaver(9).host == "zk9"
-    assert out_of_bounds(plan, 1, 0, inventory(20), HANDLERS[plan.kind].steps) == ""
+    assert out_of_bounds(plan, 1, 0, inventory(20), HANDLERS[plan.kind].bounds) == ""
     gone = ensemble(members([1, 2, 3]), 1).ledger((1, 2, 3), retired=(msgspec.structs.replace(left, fate="wiped"),))
     assert isinstance(remove(gone, 9), Refusal)
 

@@ -12,7 +12,9 @@ from tests.support.surveys import FakeSurvey, disk_of, healthy, host, inventory
 from zkprov.checks.gates.own_disk import why_not_new, why_unread
 from zkprov.checks.verdict import Purpose
 from zkprov.model.survey.facts import Outcome
+from zkprov.operations.registry import traits_of
 from zkprov.operations.replace_node.plan import NewDiskRequest, plan_new_disk
+from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step import StepKind
 
@@ -95,5 +97,5 @@ def test_it_is_given_the_release_that_the_others_run() -> None:
 def test_the_plan() -> None:
     plan = planned()
     assert [s.kind for s in plan.steps] == [StepKind.RETURN] and plan.final.same_list(plan.base)
-    assert plan.excused(1) == {2} and plan.excused(2) == frozenset() and plan.hosts == ("zk2",)
-    assert not plan.reconfigures and plan.unneeded == frozenset()
+    assert excused_ids(plan, 1) == {2} and excused_ids(plan, 2) == frozenset() and plan.hosts == ("zk2",)
+    assert not plan.reconfigures and traits_of(plan).unneeded_gates(plan) == frozenset()

@@ -13,11 +13,13 @@ from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.model.host.boot import Boot
-from zkprov.operations.registry import HANDLERS
+from zkprov.operations.registry import HANDLERS, traits_of
 from zkprov.operations.restart.plan import RestartRequest, leader_last, plan_restart
 from zkprov.operations.restart.tls_rounds import Round
 from zkprov.plan.bounds import out_of_bounds
-from zkprov.plan.plan import REBOOTING_FORMAT, ROLLING, STARTING_FORMAT, Options, Plan, Refusal
+from zkprov.plan.excused import excused_ids
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import REBOOTING_FORMAT, STARTING_FORMAT, Options, Plan, Refusal
 from zkprov.plan.step import StepKind
 
 
@@ -70,9 +72,11 @@ def test_nobody_is_stopped_whom_the_rest_needs(data: st.DataObject) -> None:
     handing = [s.server for s in plan.steps if s.hands_over]
     assert handing == ([leader] if leader in asked and count > 2 else [])
     assert all(s.proof == "one quorum" for s in plan.steps if s.hands_over)
-    assert plan.reconfigures == bool(handing) and plan.unneeded == (frozenset() if handing else {"dynamic", "release"})
+    assert plan.reconfigures == bool(handing) and traits_of(plan).unneeded_gates(plan) == (
+        frozenset() if handing else {"dynamic", "release"}
+    )
     for number, step in enumerate(plan.steps, 1):
-        assert plan.excused(number) == down - {s.server for s in plan.steps[: number - 1]}, step
+        assert excused_ids(plan, number) == down - {s.server for s in plan.steps[: number - 1]}, step
 
 
 @given(st.data())
@@ -114,7 +118,7 @@ def test_a_list_that_may_not_be_changed_is_left_as_it_is(flag: str) -> None:
         assert seen is not None
         made = made.having(i, srvr=msgspec.structs.replace(seen, release="3.5.5"))
     plan = restart(made, 1, 2, 3)
-    assert isinstance(plan, Plan) and plan.kind == ROLLING
+    assert isinstance(plan, Plan) and plan.kind == PlanKind.RESTART
     assert not any(s.hands_over for s in plan.steps) and [s.server for s in plan.steps] == [1, 2, 3]
     assert any("without a handover" in n for n in plan.notes) and any("release" in n for n in plan.notes)
 
@@ -145,10 +149,10 @@ def test_a_change_of_the_tls_mode_has_its_own_format_and_needs_configure() -> No
     request = RestartRequest(PROVENANCE, Options(settle_s=0.0, configure=True), names, files, rounds=rounds)
     plan = plan_restart(healthy(3).health(Purpose.CHANGE), inventory(20), request)
     assert isinstance(plan, Plan) and plan.format == STARTING_FORMAT and len(plan.steps) == 9
-    steps = HANDLERS[plan.kind].steps
-    assert out_of_bounds(plan, 1, 0, inventory(20), steps) == ""
+    bounds = HANDLERS[plan.kind].bounds
+    assert out_of_bounds(plan, 1, 0, inventory(20), bounds) == ""
     without = msgspec.structs.replace(plan, options=Options(settle_s=0.0))
-    assert "writes settings that no restart needs" in out_of_bounds(without, 1, 0, inventory(20), steps)
+    assert "writes settings that no restart needs" in out_of_bounds(without, 1, 0, inventory(20), bounds)
 
 
 @pytest.mark.parametrize(("znodes", "hands_over"), [(200_000, True), (1_000_000, False)])

@@ -10,8 +10,8 @@ from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, membe
 from zkprov.checks.changes.lost_quorum import OLDER_DATA, ways_to_quorum
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import Outcome
+from zkprov.operations.registry import traits_of
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
-from zkprov.plan.commands import command_of
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 
@@ -136,7 +136,7 @@ def test_a_quorum_that_needs_doubtful_data_must_be_accepted(made: FakeSurvey, na
     plan = planned(without_zk3, names, accepted=(OLDER_DATA,))
     assert isinstance(plan, Plan) and plan.hosts[0] == "zk2"
     assert any(note.startswith("accepted: the data on zk1") for note in plan.notes)
-    assert command_of(plan).endswith(" --accept older-data")
+    assert traits_of(plan).command(plan).endswith(" --accept older-data")
 
 
 def test_an_epoch_without_its_transactions_must_not_win() -> None:

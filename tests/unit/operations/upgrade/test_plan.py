@@ -23,11 +23,13 @@ from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
 from zkprov.model.security.sasl import PROVIDER
+from zkprov.operations.registry import traits_of
 from zkprov.operations.restart.plan import leader_last
 from zkprov.operations.upgrade.plan import UpgradeRequest, plan_upgrade
 from zkprov.plan.plan import Joiner, Options, Plan, Refusal
 from zkprov.plan.provenance import unknown_releases
 from zkprov.plan.release_notes import with_release_notes
+from zkprov.plan.restarts import former_release_of, owning_step, releases_before
 from zkprov.plan.step import StepKind
 
 ALL = ("3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.5")
@@ -89,7 +91,9 @@ def test_the_way_of_every_member(data: st.DataObject) -> None:
         assert plan.steps[first.number].kind is StepKind.SETTLE and plan.steps[first.number].wait_s == 60.0
         assert turn[-1].server == leader and turn[-1].hands_over and turn[-1].proof == "one quorum"
     assert sum(s.kind is StepKind.SETTLE for s in plan.steps) == len(hops)
-    assert set(plan.runs(1).values()) == {old} and set(plan.runs(len(plan.steps) + 1).values()) == {"3.9.5"}
+    assert set(releases_before(plan, 1).values()) == {old} and set(
+        releases_before(plan, len(plan.steps) + 1).values()
+    ) == {"3.9.5"}
 
 
 def test_whoever_leads_meanwhile_comes_last_of_its_release() -> None:
@@ -107,7 +111,7 @@ def test_whoever_leads_meanwhile_comes_last_of_its_release() -> None:
 
 def test_a_list_that_old_releases_have_is_left_as_it_is() -> None:
     plan = planned(on(healthy(3), "3.5.8"))
-    assert not plan.reconfigures and plan.unneeded == {"dynamic"}
+    assert not plan.reconfigures and traits_of(plan).unneeded_gates(plan) == {"dynamic"}
     assert any("without a handover" in n for n in plan.notes)
     assert any("multiAddress" in n for n in plan.notes)
 
@@ -195,9 +199,9 @@ def test_the_gate_goes_by_the_plan() -> None:
 def test_each_step_knows_its_former_release_and_its_restart() -> None:
     plan = planned(on(healthy(3), "3.8.6"))
     second = [s for s in plan.steps if s.kind is StepKind.RESTART][1]
-    assert plan.former(second) == "3.8.6"
+    assert former_release_of(plan, second) == "3.8.6"
     settle = next(s for s in plan.steps if s.kind is StepKind.SETTLE)
-    assert plan.owner(settle) == plan.steps[settle.number - 2] and plan.owner(second) == second
+    assert owning_step(plan, settle) == plan.steps[settle.number - 2] and owning_step(plan, second) == second
 
 
 @pytest.mark.parametrize(

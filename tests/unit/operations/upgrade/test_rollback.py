@@ -14,9 +14,12 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_downgrade, may_step
+from zkprov.operations.registry import traits_of
 from zkprov.operations.upgrade.plan import DowngradeRequest
 from zkprov.operations.upgrade.release_switch import plan_release_change
-from zkprov.plan.plan import DOWNGRADE, Options, Plan, Refusal
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.restarts import releases_before
 from zkprov.plan.step import StepKind
 
 
@@ -36,9 +39,9 @@ def test_the_way_back_is_a_step_that_was_a_step_forward(new: str, old: str) -> N
     if new == old:
         assert made is None
     elif Release.parse(old).has_reconfig and may_step(Release.parse(old), Release.parse(new)):
-        assert isinstance(made, Plan) and made.kind == DOWNGRADE and made.rolls
+        assert isinstance(made, Plan) and made.kind == PlanKind.DOWNGRADE and traits_of(made).rolls
         assert [s.release for s in made.steps if s.kind is StepKind.RESTART] == [old] * 3
-        assert made.steps[-1].server == 3 and set(made.runs(len(made.steps) + 1).values()) == {old}
+        assert made.steps[-1].server == 3 and set(releases_before(made, len(made.steps) + 1).values()) == {old}
     else:
         assert isinstance(made, Refusal) and made.exit_code == 3
         for command, _ in made.next:

@@ -11,7 +11,7 @@ from tests.support.surveys import healthy
 from tests.unit.operations.upgrade.test_plan import ALL, on, planned
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step, upgrade_path
-from zkprov.plan.plan import UPGRADE
+from zkprov.plan.kinds import PlanKind
 
 
 def test_ways() -> None:
@@ -60,4 +60,4 @@ def test_the_whole_way_of_the_issue() -> None:
 
 
 def test_the_kind_of_plan() -> None:
-    assert planned(on(healthy(3), "3.8.6")).kind == UPGRADE
+    assert planned(on(healthy(3), "3.8.6")).kind == PlanKind.UPGRADE

@@ -1,0 +1,7 @@
+"""The traits of plans that repair a split."""
+
+from __future__ import annotations
+
+from zkprov.plan.traits import Permit, Traits
+
+HEAL = Traits(permits=Permit.REPAIR_SPLIT, never_needs=frozenset({"dynamic", "release"}))

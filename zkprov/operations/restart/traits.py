@@ -1,0 +1,52 @@
+"""The traits of plans that restart members, or start them without a quorum."""
+
+from __future__ import annotations
+
+from zkprov.plan.plan import Plan
+from zkprov.plan.traits import Permit, Traits
+
+
+def _restart(plan: Plan) -> list[str]:
+    restarts_all = len(plan.restarted) >= len(plan.base.servers)
+    only = [] if restarts_all else _only_option(plan)
+    return ["restart", *only, *_change_options(plan), *_accept_options(plan)]
+
+
+def _plan_restart(plan: Plan) -> str:
+    return " ".join(["restart", *_only_option(plan), *_change_options(plan)])
+
+
+def _start(plan: Plan) -> list[str]:
+    return ["restart", *_only_option(plan), *_accept_options(plan)]
+
+
+def _only_option(plan: Plan) -> list[str]:
+    return ["--only", ",".join(member.host for member in plan.restarted)]
+
+
+def _change_options(plan: Plan) -> list[str]:
+    words = []
+    if plan.options.configure:
+        words.append("--config")
+    if plan.options.reboot:
+        words.append("--reboot")
+    return words
+
+
+def _accept_options(plan: Plan) -> list[str]:
+    words = []
+    for risk in sorted(plan.options.accepted):
+        words += ["--accept", risk]
+    return words
+
+
+RESTART = Traits(
+    command_words=_restart,
+    plan_arguments=_plan_restart,
+    permits=Permit.CHANGE_TLS_MODE | Permit.REBOOT,
+    rolls=True,
+    fits_later_versions=True,
+    # members with a static configuration or an old release can be restarted too
+    needs_only_to_reconfigure=frozenset({"dynamic", "release"}),
+)
+START = Traits(command_words=_start)

@@ -1,0 +1,78 @@
+"""What differs between the kinds of plans, as a value.
+
+Each capability declares its traits in `operations/NAME/traits.py`, and `operations/registry.py` provides them. What follows
+from the servers and steps of a plan is no trait, so that it also holds for a plan that is composed of several changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import Flag, auto
+
+import msgspec
+
+from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import shell_command
+from zkprov.plan.plan import Plan
+
+
+class Permit(Flag):
+    """What a plan may do besides its steps. A plan from the ledger that does more is out of bounds (`bounds.py`)."""
+
+    NOTHING = 0
+    ADD_SETTINGS = auto()  # write the lines of `Plan.lacks`
+    CHANGE_TLS_MODE = auto()  # with the option `configure`
+    REBOOT = auto()  # with the option `reboot`
+    SWITCH_RELEASE = auto()
+    WRITE_DROP_IN = auto()
+    REMOVE_DROP_IN = auto()
+    REPAIR_SPLIT = auto()  # such a plan must also name the sides
+
+
+def _only_kind(plan: Plan) -> list[str]:
+    return [plan.kind]
+
+
+def _kind_and_ellipsis(plan: Plan) -> str:
+    return f"{plan.kind} …"
+
+
+class Traits(msgspec.Struct, frozen=True, kw_only=True):
+    """The traits of one kind of plan."""
+
+    command_words: Callable[[Plan], list[str]] = _only_kind
+    """The words after `zkprov` that make the plan again: its servers, and the options that decide what it changes."""
+    plan_arguments: Callable[[Plan], str] = _kind_and_ellipsis
+    """What to type after `zkprov plan` to replace a stale plan. `…` stands for options that the plan does not record."""
+    permits: Permit = Permit.NOTHING
+    rolls: bool = False
+    """Whether the plan restarts members one at a time, and leaves the members as they are."""
+    fits_later_versions: bool = False
+    """Whether the plan may be applied to the same configuration at a later version."""
+    keeps_files_while_static: bool = False
+    """See `keeps_files`."""
+    never_needs: frozenset[str] = frozenset()
+    """The gates that may always fail."""
+    needs_only_to_reconfigure: frozenset[str] = frozenset()
+    """The gates that may fail unless the plan changes the configuration."""
+
+    def command(self, plan: Plan) -> str:
+        """The command that makes the plan again, for the `next` lines of a refusal."""
+        words = self.command_words(plan)
+        for rule in sorted(plan.options.overrides):
+            words += ["--override", rule]
+        if plan.options.reason:
+            words += ["--reason", printable(plan.options.reason)]
+        # a plan from the ledger or a file has only plain names (`bounds.unsafe_name_in`), so none is read as an option
+        return shell_command("zkprov {:text}", words)
+
+    def unneeded_gates(self, plan: Plan) -> frozenset[str]:
+        """The gates that may fail during the run of the plan."""
+        if plan.reconfigures:
+            return self.never_needs
+        return self.never_needs | self.needs_only_to_reconfigure
+
+    def keeps_files(self, plan: Plan) -> bool:
+        """Whether a server keeps the settings that were written into its files, even if its restart fails."""
+        is_static = not plan.base.version
+        return self.keeps_files_while_static and is_static

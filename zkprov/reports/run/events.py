@@ -366,8 +366,8 @@ def _happening_text(body: EventBody | None) -> str:  # noqa: C901 - a table with
         case PlayTaskEnded() if body.has_failed:
             text = f"{body.host}: {body.play}, {body.task}: {body.outcome}"
         case StepsReordered():
-            leader = "" if body.leader is None else body.leader
-            text = f"server {leader} leads now: the order of the remaining steps changed"
+            reason = "; ".join(body.stuck) if body.stuck else f"server {body.leader} leads now"
+            text = f"{reason}: the order of the remaining steps changed"
         case WatchingClients():
             text = f"{body.systems} must stay complete"
         case HostRebooted():

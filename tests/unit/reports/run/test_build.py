@@ -93,6 +93,14 @@ class TestWhole:
         assert ("backup", "2026-11-24-4f1c00") in left and any("/srv/set-aside" in where for _, where in left)
         assert any(where == "journal.db" for _, where in left)
 
+    def test_new_order_of_steps_has_its_reason(self) -> None:
+        told = Told().begin().say("turned", leader=2, steps=[])
+        told.say("turned", leader=None, stuck=["zk1 is not in sync, so it is restarted first"], steps=[])
+        assert [h.what for h in report(told).happenings] == [
+            "server 2 leads now: the order of the remaining steps changed",
+            "zk1 is not in sync, so it is restarted first: the order of the remaining steps changed",
+        ]
+
     def test_tasks_of_plays_are_counted_and_failed_ones_listed(self) -> None:
         told = Told().begin().step_begun(1)
         for outcome in ("ok", "ok", "failed"):

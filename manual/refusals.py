@@ -23,26 +23,40 @@ _TEMPLATES = "zkprov/checks/gates/rendered_config.py"
 ANY = "…"
 """Replaces the parts of a headline that are filled in."""
 
-_KINDS = {"Refusal": (0, 1), "Reason": (0, 1), "Violation": (0, 2)}
-"""Class → the positions of its rule and its text."""
-_PROBLEMS = dict.fromkeys(
-    (
-        "BadInput",
-        "NotHealthyError",
-        "Unsafe",
-        "StaleError",
-        "BusyError",
-        "InterruptedRun",
-        "NotSwitchable",
-        "ValueError",
-    ),
-    0,
+
+class _Parameter(NamedTuple):
+    """Where a call has an argument: at its position, or under its keyword."""
+
+    position: int
+    keyword: str
+
+
+_FIRST_IS_RULE = _Parameter(0, "rule")
+_FIRST_IS_GATE = _Parameter(0, "gate")
+_REFUSALS = {
+    "Refusal": _Parameter(1, "headline"),
+    "Reason": _Parameter(1, "what"),
+    "Violation": _Parameter(2, "reason"),
+}
+"""Class → its text. Each of them takes its rule first."""
+_ERROR_CLASSES = (
+    "BadInput",
+    "NotHealthyError",
+    "Unsafe",
+    "StaleError",
+    "BusyError",
+    "InterruptedRun",
+    "NotSwitchable",
+    "ValueError",  # a mistake in a variable is a ValueError first
 )
-_PROBLEMS["GateResult"] = 2
-"""Class → the position of its text. Only texts that name a rule count. A mistake in a
-variable is a ValueError first.
-"""
-_GATES = ("GateResult", "gate_result")
+_ERRORS = {
+    **dict.fromkeys(_ERROR_CLASSES, _Parameter(0, "problem")),
+    "GateResult": _Parameter(2, "summary"),
+    "failed_gate": _Parameter(1, "summary"),
+    "unknown_gate": _Parameter(1, "summary"),
+}
+"""Class or function → its text. Only texts that name a rule count."""
+_GATE_CONSTRUCTORS = ("GateResult", "gate_result", "failed_gate", "unknown_gate", "findings_result")
 _RULE = re.compile(r"\bR(1[0-3]|[1-9])\b")
 
 
@@ -77,7 +91,7 @@ def gates() -> set[str]:
     found = set[str]()
     for file in sorted((CODE / "checks").rglob("*.py")):
         for call, scope in _calls(_tree(file)):
-            if _name(call) in _GATES and (given := _argument(call, 0, "gate")):
+            if _name(call) in _GATE_CONSTRUCTORS and (given := _argument(call, _FIRST_IS_GATE)):
                 found.update(words for words in _texts(given, scope, file) if ANY not in words)
     return found
 
@@ -121,16 +135,15 @@ def _of(file: Path) -> Iterator[Told]:
     for call, scope in _calls(_tree(file)):
         name = _name(call)
         place = f"{file.relative_to(CODE.parent)}:{call.lineno}"
-        if name in _KINDS:
-            rule_at, words_at = _KINDS[name]
-            rule = _argument(call, rule_at, "rule")
-            words = _argument(call, words_at, "headline")
+        if name in _REFUSALS:
+            rule = _argument(call, _FIRST_IS_RULE)
+            words = _argument(call, _REFUSALS[name])
             if rule is None or words is None:
                 continue
             for text in _texts(words, scope, file):
                 for number in _texts(rule, scope, file):
                     yield Told(number if _RULE.fullmatch(number) else "", _trimmed(text), place)
-        elif name in _PROBLEMS and (given := _argument(call, _PROBLEMS[name], "summary")):
+        elif name in _ERRORS and (given := _argument(call, _ERRORS[name])):
             for text in _texts(given, scope, file):
                 if named := _RULE.search(text):
                     yield Told(named[0], _trimmed(text), place)
@@ -156,9 +169,11 @@ def _name(call: ast.Call) -> str:
     return call.func.id if isinstance(call.func, ast.Name) else getattr(call.func, "attr", "")
 
 
-def _argument(call: ast.Call, number: int, keyword: str) -> ast.expr | None:
-    given = next((k.value for k in call.keywords if k.arg == keyword), None)
-    return given or (call.args[number] if number < len(call.args) else None)
+def _argument(call: ast.Call, parameter: _Parameter) -> ast.expr | None:
+    for keyword in call.keywords:
+        if keyword.arg == parameter.keyword:
+            return keyword.value
+    return call.args[parameter.position] if parameter.position < len(call.args) else None
 
 
 def _texts(node: ast.expr, scope: ast.AST, file: Path) -> list[str]:

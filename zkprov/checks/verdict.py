@@ -10,6 +10,11 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.gate_names import Gate
+from zkprov.model.errors import Remedy
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestions, remedy_text
+
 
 class Verdict(StrEnum):
     PASS = "pass"  # noqa: S105 — a verdict, not a password
@@ -46,18 +51,39 @@ class GateResult(msgspec.Struct, frozen=True):
 
     `required`: whether an unknown result stops a change
     `unsafe`: whether a failure is a danger and not just a weakness (exit 3, not 4)
+    `next`: what the operator can do about a result that is not a pass
     `warnings`: what is reported whatever the verdict, and stops nothing
+    `rule`: the safety rule for which a step of a run asks this gate, if the result is to name it
     """
 
-    gate: str
+    gate: Gate | str  # TRANSITION: use Gate
     verdict: Verdict
     summary: str
     evidence: tuple[Evidence, ...] = ()
     sources: tuple[str, ...] = ()
     required: bool = True
     unsafe: bool = False
-    remedy: str = ""
+    next: Suggestions = ()
     warnings: tuple[Evidence, ...] = ()
+    rule: Rule = Rule.NONE
+    remedy: str = ""  # TRANSITION: pass `next`. This field becomes a property: `remedy_text(self.next)`
+
+    def __post_init__(self) -> None:
+        # TRANSITION: keeps the field `remedy` and `next` the same
+        text = remedy_text(self.next)
+        if self.remedy and self.remedy != text:
+            msgspec.structs.force_setattr(self, "next", parse_suggestions(self.remedy))
+        else:
+            msgspec.structs.force_setattr(self, "remedy", text)
+
+    @property
+    def name(self) -> str:
+        """The name in messages and events, such as `one leader` or `R2 newcomers`."""
+        return f"{self.rule} {self.gate}" if self.rule else str(self.gate)
+
+    def with_next(self, remedy: Remedy) -> GateResult:
+        """The same result with other suggestions."""
+        return msgspec.structs.replace(self, next=as_suggestions(remedy), remedy="")  # TRANSITION: omit `remedy`
 
     @property
     def stops(self) -> bool:
@@ -110,9 +136,30 @@ def gate_result(
     if not evidence:
         return GateResult(gate, Verdict.PASS, passed, (), sources, required)
     verdict, step = (Verdict.FAIL, remedy) if failed else (Verdict.UNKNOWN, to_know)
-    return GateResult(
-        gate, verdict, in_short(evidence) or passed, evidence, sources, required, unsafe and bool(failed), step
-    )
+    summary = in_short(evidence) or passed
+    return GateResult(gate, verdict, summary, evidence, sources, required, unsafe and bool(failed), remedy=step)
+
+
+def failed_gate(
+    gate: Gate, summary: str, *, rule: Rule = Rule.NONE, evidence: Iterable[Evidence] = (), remedy: Remedy = ()
+) -> GateResult:
+    """A failure, for a caller that has decided the verdict itself."""
+    return GateResult(gate, Verdict.FAIL, summary, evidence=tuple(evidence), next=as_suggestions(remedy), rule=rule)
+
+
+def unknown_gate(
+    gate: Gate, summary: str, *, rule: Rule = Rule.NONE, evidence: Iterable[Evidence] = (), remedy: Remedy = ()
+) -> GateResult:
+    """An unknown result that stops a change, for a caller that has decided the verdict itself."""
+    return GateResult(gate, Verdict.UNKNOWN, summary, evidence=tuple(evidence), next=as_suggestions(remedy), rule=rule)
+
+
+def as_suggestions(remedy: Remedy) -> Suggestions:
+    if isinstance(remedy, str):
+        return parse_suggestions(remedy)
+    if isinstance(remedy, Suggestion):
+        return (remedy,)
+    return tuple(remedy)
 
 
 def in_short(evidence: Sequence[Evidence]) -> str:

@@ -2,7 +2,10 @@
 
 import msgspec
 
-from zkprov.checks.verdict import Evidence, GateResult, Verdict, gate_result
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate, gate_result, unknown_gate
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 
 
 def test_the_lines_of_a_gate_have_its_evidence_once() -> None:
@@ -12,3 +15,16 @@ def test_the_lines_of_a_gate_have_its_evidence_once() -> None:
     again = msgspec.structs.replace(gate, summary=f"{gate.summary}: not well for 20 s")
     assert again.lines == ("zk1: silent; zk2: silent: not well for 20 s", "zk1: silent", "zk2: silent")
     assert GateResult("restart", Verdict.FAIL, "zk1: it ended").lines == ("zk1: it ended",)
+
+
+def test_the_name_of_a_result_begins_with_its_rule() -> None:
+    assert failed_gate(Gate.NEWCOMERS, "too many", rule=Rule.NEWCOMERS).name == "R2 newcomers"
+    assert unknown_gate(Gate.STOPPED, "no answer").name == "stopped"
+
+
+def test_the_remedy_is_the_text_of_the_suggestions() -> None:
+    repeat = Suggestion("zkprov check", "repeat it")
+    result = failed_gate(Gate.FILES, "they differ", remedy=[repeat, manual_step("ask")])
+    assert result.remedy == "zkprov check    repeat it\nask"
+    assert result.with_next("zkprov status").next == (STATUS,)
+    assert result.with_next(()).remedy == ""

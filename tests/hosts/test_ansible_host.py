@@ -22,6 +22,7 @@ from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.processes import MAIN_CLASS
+from zkprov.hosts.transport import FenceHolder
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
@@ -132,7 +133,7 @@ def test_the_way_of_a_joiner(
     host.fence("r1", 2)
     with pytest.raises(InterruptedRun, match="taken over"):
         lost = over_ssh(entry, connections, tmp_path)
-        lost._holder = ("r1", 1)
+        lost.fence.holder = FenceHolder("r1", 1)
         lost.start()
     host.unfence("r1", 2)
     host.unfence("r1", 2)

@@ -201,8 +201,12 @@ def test_changes_on_a_local_host_are_logged(log: Log, tmp_path: Path) -> None:
     host.fence("r1")
     host.disable()
     assert log().splitlines() == ["zk1  take the fence -> ok", "zk1  disable the server -> ok"]
-    changes = "install configure replace_files edit_zoo_cfg write_list write_dynamic_file put_back switch set_aside"
-    assert [name for name in changes.split() if not hasattr(getattr(LocalHost, name), "__wrapped__")] == []
+    changes = (
+        *(host.new_server.install, host.new_server.configure, host.releases.switch, host.data.set_aside),
+        *(host.files.replace, host.files.edit_zoo_cfg, host.files.put_back),
+        *(host.files.rewrite_dynamic_file, host.files.add_dynamic_file),
+    )
+    assert [change.__name__ for change in changes if not hasattr(change, "__wrapped__")] == []
 
 
 HOOK = """\

@@ -1,1 +1,1 @@
-"""Everything that changes a machine. `host.py` has the protocol; `local` and `ansible` implement it."""
+"""Everything that changes a machine. `host.py` has `Host`, and `parts/` its subjects. `local/` and `ansible/` have what differs."""

@@ -9,9 +9,9 @@ from typing import Any
 
 import msgspec
 
-from zkprov.hosts.backup_programs import result_or_raise
 from zkprov.hosts.backups import MANIFEST, PIECE, DataHistory
 from zkprov.hosts.host import Host
+from zkprov.hosts.transport import result_or_raise
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg

@@ -7,71 +7,75 @@ import os
 import subprocess
 import sys
 from collections.abc import Mapping
-from typing import Any
-
-import msgspec
+from typing import Any, NamedTuple
 
 from zkprov.debug_log import Exchange
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError
+from zkprov.hosts.transport import result_or_raise
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.resources import program
 from zkprov.system.environment import for_others
 
 QUICK_S = 60.0
+"""The time limit for a program that reads a manifest."""
 SLOW_S = 3600.0
-"""Time limits for programs that read a manifest, and for those that read all data."""
-_SLOW = frozenset({"damaged", "load", "history", "reached", "restore", "disk_files"})
-_OF_DISKS = frozenset({"disk_files", "disk_read"})
+"""The time limit for a program that reads all data."""
+_SLOW_ACTS = frozenset({"damaged", "load", "history", "reached", "restore", "disk_files"})
+_PROGRAM_OF_ACT = {"load": "backup_load", "disk_files": "disk_files", "disk_read": "disk_files"}
+"""All other acts belong to the program `backup`."""
 
 
-class _Answer(msgspec.Struct):
-    """See `remote.problem.result_of`."""
+class BackupCall(NamedTuple):
+    """The text of a program for another host, its arguments, and its time limit."""
 
-    ok: Any = None
-    problem: str = ""
-    text: str = ""
-    remedy: str = ""
-
-
-_ANSWER = msgspec.json.Decoder(_Answer)
-_KINDS: dict[str, type[ZkprovError]] = {"busy": BusyError, "interrupted": InterruptedRun, "fixed": NotSwitchable}
+    text: str
+    arguments: dict[str, Any]
+    timeout_s: float
 
 
-def result_or_raise(said: Any, act: str, name: str) -> Any:
-    """The result of a program on the host `name`. Raises the problem that it reported."""
-    try:
-        answer = msgspec.convert(said, _Answer)
-    except msgspec.ValidationError:
-        raise NotHealthyError(f"{act}: unexpected answer", place=name) from None
-    if not answer.problem:
-        return answer.ok
-    raise problem_of(answer.problem, answer.text, answer.remedy, name)
+def backup_program(host: InventoryHost, act: str, arguments: Mapping[str, Any]) -> BackupCall:
+    """The call that does `act` on another host."""
+    return BackupCall(
+        text=program(_PROGRAM_OF_ACT.get(act, "backup")),
+        arguments=_all_arguments(host, act, arguments),
+        timeout_s=SLOW_S if act in _SLOW_ACTS else QUICK_S,
+    )
 
 
-def problem_of(kind: str, text: str, remedy: str, place: str) -> ZkprovError:
-    """The exception for a problem that a program of `zkprov.remote` reported. `place`: the host's name."""
-    return _KINDS.get(kind, NotHealthyError)(text, place=place, remedy=remedy)
+def backup_variables(host: InventoryHost, arguments: Mapping[str, Any]) -> dict[str, str | float | bool]:
+    """Variables for the playbook that copies data."""
+    return {
+        "zkprov_backup_dir": host.backups,
+        "zkprov_backup_keep": host.backup_keep,
+        "zkprov_backup_name": arguments["name"],
+        "zkprov_backup_data": True,
+        "zkprov_backup_seal": False,
+    }
 
 
-def backup_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
-    """On this machine."""
+def backup_here(host: InventoryHost, act: str, arguments: Mapping[str, Any]) -> Any:
+    """The result of `act` for a host that is this machine."""
     with Exchange(host.name, f"run backup {act}"):
-        return _run_here(host, act, given)
+        all_arguments = _all_arguments(host, act, arguments)
+        match _PROGRAM_OF_ACT.get(act):
+            case "backup_load":
+                reply = _load_in_own_process(all_arguments, host.name)
+            case "disk_files":
+                from zkprov.remote.backup import disk_files
+
+                reply = disk_files.answer(all_arguments)
+            case _:
+                from zkprov.remote.backup import actions
+
+                reply = actions.answer(all_arguments)
+        return result_or_raise(reply, act, host.name)
 
 
-def _run_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
-    arguments = _arguments(host, act, given)
-    if act in _OF_DISKS:
-        from zkprov.remote.backup import disk_files
-
-        return result_or_raise(disk_files.answer(arguments), act, host.name)
-    if act != "load":
-        from zkprov.remote.backup import actions as backup
-
-        return result_or_raise(backup.answer(arguments), act, host.name)
-    # in its own process, because the server that it starts must end with it in any case
-    text = f"import json\nARGUMENTS = json.loads({json.dumps(json.dumps(arguments))})\n{program('backup_load')}"
-    done = subprocess.run(
+def _load_in_own_process(arguments: Mapping[str, Any], place: str) -> Any:
+    """The program starts a server, which must end with it in any case."""
+    literal = json.dumps(json.dumps(arguments))
+    text = f"import json\nARGUMENTS = json.loads({literal})\n{program('backup_load')}"
+    process = subprocess.run(
         [sys.executable, "-"],
         input=text.encode(),
         capture_output=True,
@@ -80,31 +84,15 @@ def _run_here(host: InventoryHost, act: str, given: Mapping[str, Any]) -> Any:
         env=for_others(os.environ),
     )
     try:
-        return result_or_raise(json.loads(done.stdout), act, host.name)
+        return json.loads(process.stdout)
     except json.JSONDecodeError:
-        last = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        raise NotHealthyError(f"{act}: {last or 'no answer'}"[:300], place=host.name) from None
+        last_line = process.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        reason = last_line or "no answer"
+        raise NotHealthyError(f"load: {reason}"[:300], place=place) from None
 
 
-def backup_program(host: InventoryHost, act: str, given: Mapping[str, Any]) -> tuple[str, dict[str, Any], float]:
-    """The program for another host, its arguments and its time limit in seconds."""
-    name = "backup_load" if act == "load" else "disk_files" if act in _OF_DISKS else "backup"
-    return program(name), _arguments(host, act, given), SLOW_S if act in _SLOW else QUICK_S
-
-
-def backup_variables(host: InventoryHost, given: Mapping[str, Any]) -> dict[str, str | float | bool]:
-    """Variables for the playbook that copies data."""
-    return {
-        "zkprov_backup_dir": host.backups,
-        "zkprov_backup_keep": host.backup_keep,
-        "zkprov_backup_name": given["name"],
-        "zkprov_backup_data": True,
-        "zkprov_backup_seal": False,
-    }
-
-
-def _arguments(host: InventoryHost, act: str, given: Mapping[str, Any]) -> dict[str, Any]:
-    found: dict[str, Any] = {
+def _all_arguments(host: InventoryHost, act: str, of_act: Mapping[str, Any]) -> dict[str, Any]:
+    arguments: dict[str, Any] = {
         "act": act,
         "host": host.name,
         "dir": host.backups,
@@ -113,15 +101,15 @@ def _arguments(host: InventoryHost, act: str, given: Mapping[str, Any]) -> dict[
         "config_dir": host.config_dir,
         "data_dir": host.data_dir,
         "data_log_dir": host.data_log_dir,
-        **given,
+        **of_act,
     }
     if act == "load":
-        found |= {
+        arguments |= {
             "java": host.java,
             "classpath": host.classpath,
             "install_dir": host.install_dir,
             "flags": list(host.flags),
             "unit": host.unit,
-            "user": host.user if host.connection != "local" else "",
+            "user": "" if host.connection == "local" else host.user,
         }
-    return found
+    return arguments

@@ -2,59 +2,67 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
-from zkprov.hosts.backup_programs import result_or_raise
+from zkprov.hosts.transport import FenceHolder, Transport
 from zkprov.model.config.secrets import holds_secret
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import names_password
-from zkprov.model.inventory.hosts import InventoryHost
 
 ZOO_CFG = "zoo.cfg"
 
 
 class Privacy:
-    """Closes and reopens the files of one host. `control`: its control folder; `run_program`: runs
-    `remote/server/private_files.py` there."""
+    """Closes and reopens the files of one host, with `remote/server/private_files.py`."""
 
-    def __init__(self, host: InventoryHost, control: str, run_program: Callable[[dict[str, Any]], Any]) -> None:
-        self._host = host
-        self._control = control
-        self._run_program = run_program
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._host = transport.host
 
-    def close(self, files: Mapping[str, str], run: str, attempt: int) -> None:
+    def close(self, files: Mapping[str, str], holder: FenceHolder) -> None:
         """Called before `files` (name in the config folder → text) are written. Closes those with a secret to other users.
 
-        Raises like `Host.replace_files`.
+        Raises like `MemberFiles.replace`.
         """
-        secret = [name for name, text in files.items() if holds_secret(name, text)]
-        if not secret:
+        secret_files = [name for name, text in files.items() if holds_secret(name, text)]
+        if not secret_files:
             return
+
         settings = scan_zoo_cfg(files[ZOO_CFG], ZOO_CFG).settings if ZOO_CFG in files else {}
-        data = [folder for folder in (settings.get("dataDir", ""), self._host.data_dir) if folder]
-        places = [f"{self._host.config_dir}/{name}" for name in secret]
-        if ZOO_CFG in secret:
-            # ZooKeeper makes the copy when the configuration gets a version
-            places += [self._host.zoo_cfg, f"{self._host.zoo_cfg}.bak", f"{self._host.config_dir}/{ZOO_CFG}.bak"]
         self._act(
             "close",
-            run,
-            attempt,
-            places=list(dict.fromkeys(places)),
+            holder,
+            places=self._places_of(secret_files),
             keys=[key for key in settings if names_password(key)],
-            data=[path for folder in data for path in (f"{folder}/version-2", folder)],
-            user="" if self._host.connection == "local" else self._host.user,
+            data=self._data_folders(settings),
+            user=self._transport.server_user,
         )
 
-    def put_back(self, run: str, attempt: int, put_back: Callable[[], bool]) -> bool:
-        """Calls `put_back`, then restores the former permissions, except of files that still have a secret of the run."""
-        note = self._act("noted", run, attempt)
-        done = put_back()
-        if note:
-            self._act("reopen", run, attempt, note=note)
-        return done
+    def closed_files(self, holder: FenceHolder) -> Any:
+        """The host's note about the files that the run has closed. Read it before the files are put back, which removes it."""
+        return self._act("noted", holder)
 
-    def _act(self, act: str, run: str, attempt: int, **more: Any) -> Any:
-        arguments = {"act": act, "control": self._control, "run": run, "attempt": attempt, **more}
-        return result_or_raise(self._run_program(arguments), act, self._host.name)
+    def reopen(self, closed_files: Any, holder: FenceHolder) -> None:
+        """Restores the former permissions, except of files that still have a secret of the run."""
+        if closed_files:
+            self._act("reopen", holder, note=closed_files)
+
+    def _places_of(self, names: list[str]) -> list[str]:
+        config_dir = self._host.config_dir
+        places = [f"{config_dir}/{name}" for name in names]
+        if ZOO_CFG in names:
+            # ZooKeeper makes the copy when the configuration gets a version
+            places += [self._host.zoo_cfg, f"{self._host.zoo_cfg}.bak", f"{config_dir}/{ZOO_CFG}.bak"]
+        return list(dict.fromkeys(places))
+
+    def _data_folders(self, settings: Mapping[str, str]) -> list[str]:
+        folders = []
+        for data_dir in (settings.get("dataDir", ""), self._host.data_dir):
+            if data_dir:
+                folders += [f"{data_dir}/version-2", data_dir]
+        return folders
+
+    def _act(self, act: str, holder: FenceHolder, **more: Any) -> Any:
+        arguments = {"act": act, "control": self._transport.control, **holder._asdict(), **more}
+        return self._transport.run("private_files", arguments)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.hosts.host import folders_of, place_aside
+from zkprov.hosts.paths import folders_of, place_aside
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.used_folders import is_used

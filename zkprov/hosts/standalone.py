@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from pathlib import PurePosixPath
 from typing import Any, Protocol
 
 import msgspec
 
-from zkprov.debug_log import Exchange
-from zkprov.hosts.ansible.programs import ProgramRunner
-from zkprov.hosts.backup_programs import result_or_raise
-from zkprov.hosts.host import Host
+from zkprov.hosts.transport import Transport
 from zkprov.model.host.standalone import QuorumPorts
-from zkprov.remote.server import standalone
-from zkprov.resources import program
 
 
 class Standalone(Protocol):
@@ -34,14 +27,13 @@ class Standalone(Protocol):
 
 
 class StandaloneHost:
-    """The real `Standalone`. `connections`: is called only for another machine."""
+    """The real `Standalone`."""
 
-    def __init__(self, host: Host, connections: Callable[[], ProgramRunner]) -> None:
-        self._host = host
-        self._connections = connections
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
 
     def try_ports(self, *, on_all: bool) -> QuorumPorts:
-        host = self._host.host
+        host = self._transport.host
         ports = [host.quorum_port, host.election_port]
         return msgspec.convert(self._act("try_ports", address=host.address, ports=ports, on_all=on_all), QuorumPorts)
 
@@ -55,12 +47,13 @@ class StandaloneHost:
         self._act("forget_dynamic_config", run=run, attempt=attempt)
 
     def _act(self, act: str, **more: Any) -> Any:
-        host = self._host.host
-        control = str(PurePosixPath(self._host.fence_file).parent)
-        paths = {"control": control, "zoo_cfg": host.zoo_cfg, "config_dir": host.config_dir, "data_dir": host.data_dir}
-        arguments = {"act": act, **paths, **more}
-        if host.connection == "local":
-            with Exchange(host.name, f"run standalone {act}"):
-                return result_or_raise(standalone.answer(arguments), act, host.name)
-        said = self._connections().run(host, program("standalone"), arguments)
-        return result_or_raise(said, act, host.name)
+        host = self._transport.host
+        arguments = {
+            "act": act,
+            "control": self._transport.control,
+            "zoo_cfg": host.zoo_cfg,
+            "config_dir": host.config_dir,
+            "data_dir": host.data_dir,
+            **more,
+        }
+        return self._transport.run("standalone", arguments)

@@ -8,7 +8,7 @@ from typing import TypeVar
 from tests.simulation.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
-from zkprov.hosts.backup_programs import problem_of
+from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import Outcome
 from zkprov.remote.problem import Problem

@@ -11,7 +11,7 @@ from tests.simulation.edges.host_state import check_stopped
 from tests.simulation.world.history import Transaction
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.world import World
-from zkprov.hosts.host import paths_to_move_aside, place_aside
+from zkprov.hosts.paths import paths_to_move_aside, place_aside
 from zkprov.model.host import disk_mark
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.host_state import conflict
@@ -42,7 +42,7 @@ def check_no_data(machine: Machine) -> None:
     raise Problem("unhealthy", text, f"if it is not needed, move it away: {command}")
 
 
-def set_aside(machine: Machine, label: str) -> str:
+def set_aside(machine: Machine, label: str) -> None:
     check_stopped(machine)
     sources = [path for path in paths_to_move_aside(machine.host) if is_there(machine, path)]
     for source in sources:
@@ -53,8 +53,8 @@ def set_aside(machine: Machine, label: str) -> str:
             machine.files[f"{source}.{label}{path.removeprefix(source)}"] = machine.files.pop(path)
     place = place_aside(machine.host, label)
     if machine.data is not None:
-        machine.data_aside[place], machine.data = machine.data, None
-    return place
+        machine.data_aside[place] = machine.data
+        machine.data = None
 
 
 def mark_disk(machine: Machine, world: World) -> str:

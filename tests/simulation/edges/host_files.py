@@ -9,19 +9,19 @@ from collections.abc import Iterable, Mapping
 
 from tests.simulation.edges.host_data import check_no_data, has_files_in, mark_disk
 from tests.simulation.edges.host_releases import forget_layout
-from tests.simulation.edges.host_state import Holder, check_fence, check_stopped
+from tests.simulation.edges.host_state import check_fence, check_stopped
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.unit import control_dir
 from tests.simulation.world.world import World
-from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
-from zkprov.model.cluster.members import Members
+from zkprov.hosts.transport import FenceHolder
+from zkprov.hosts.zoo_cfg_edit import CHARSET, with_settings
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.host_state import disk_problem
 from zkprov.remote.server.repair_files import DYNAMIC_FILE
 from zkprov.remote.server.server_files import POINTER
 
 
-def configure(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:
+def configure(machine: Machine, world: World, holder: FenceHolder, places: Mapping[str, str]) -> None:
     check_fence(machine, holder)
     check_stopped(machine, "if it is not needed, stop it first")
     check_no_data(machine)
@@ -30,7 +30,7 @@ def configure(machine: Machine, world: World, holder: Holder, places: Mapping[st
     mark_disk(machine, world)
 
 
-def write_list(machine: Machine, holder: Holder, path: str, text: str) -> None:
+def write_list(machine: Machine, holder: FenceHolder, path: str, text: str) -> None:
     check_fence(machine, holder)
     check_stopped(machine)
     if _folder_of(path) not in machine.host.dynamic_file_dirs:
@@ -39,14 +39,14 @@ def write_list(machine: Machine, holder: Holder, path: str, text: str) -> None:
     machine.files[path] = text
 
 
-def check_files(machine: Machine, holder: Holder, places: Iterable[str]) -> None:
+def check_files(machine: Machine, holder: FenceHolder, places: Iterable[str]) -> None:
     check_fence(machine, holder)
     for folder in map(_folder_of, places):
         if not has_files_in(machine, folder):
             raise Problem("unhealthy", f"{folder} is not a folder", "check it on the host")
 
 
-def replace_files(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:
+def replace_files(machine: Machine, world: World, holder: FenceHolder, places: Mapping[str, str]) -> None:
     check_fence(machine, holder)
     check_stopped(machine)
     _keep_and_write(machine, world, holder, places)
@@ -56,7 +56,7 @@ def read_zoo_cfg(machine: Machine) -> str:
     return _read(machine, machine.host.zoo_cfg)
 
 
-def edit_zoo_cfg(machine: Machine, world: World, holder: Holder, settings: Mapping[str, str]) -> bool:
+def edit_zoo_cfg(machine: Machine, world: World, holder: FenceHolder, settings: Mapping[str, str]) -> bool:
     path = machine.host.zoo_cfg
     before = read_zoo_cfg(machine)
     after = with_settings(before.encode(CHARSET), settings, path).decode(CHARSET)
@@ -65,7 +65,7 @@ def edit_zoo_cfg(machine: Machine, world: World, holder: Holder, settings: Mappi
     return after != before
 
 
-def put_back(machine: Machine, world: World, holder: Holder, running: bool) -> bool:
+def put_back(machine: Machine, world: World, holder: FenceHolder, running: bool) -> bool:
     check_fence(machine, holder)
     if not running:
         check_stopped(machine)
@@ -94,29 +94,29 @@ def replaced_files(machine: Machine, run: str) -> dict[str, str | None]:
     return json.loads(machine.files.get(_kept_path(machine, run), "{}"))
 
 
-def drop_replaced_files(machine: Machine, holder: Holder) -> None:
+def drop_replaced_files(machine: Machine, holder: FenceHolder) -> None:
     check_fence(machine, holder)
     machine.files.pop(_kept_path(machine, holder.run), None)
 
 
-def newest_dynamic_file(machine: Machine) -> tuple[str, str] | None:
+def newest_dynamic_file(machine: Machine) -> dict[str, str]:
     matches = filter(None, map(DYNAMIC_FILE.fullmatch, machine.files))
     versions = {int(match[2], 16): match[0] for match in matches if match[1] == machine.host.zoo_cfg}
     if not versions:
-        return None
+        return {}
     path = versions[max(versions)]
-    return path, machine.files[path]
+    return {"path": path, "text": machine.files[path]}
 
 
-def write_dynamic_file(machine: Machine, holder: Holder, config: Members) -> str:
-    path = f"{machine.host.zoo_cfg}.dynamic.{config.version:x}"
+def write_dynamic_file(machine: Machine, holder: FenceHolder, version: int, text: str) -> str:
+    path = f"{machine.host.zoo_cfg}.dynamic.{version:x}"
     check_files(machine, holder, [path])
     read_zoo_cfg(machine)
-    machine.files[path] = dynamic_file_text(config)
+    machine.files[path] = text
     return path
 
 
-def _keep_and_write(machine: Machine, world: World, holder: Holder, places: Mapping[str, str]) -> None:
+def _keep_and_write(machine: Machine, world: World, holder: FenceHolder, places: Mapping[str, str]) -> None:
     check_files(machine, holder, places)
     former = {path: machine.files.get(path) for path in places} | replaced_files(machine, holder.run)
     machine.files[_kept_path(machine, holder.run)] = json.dumps(former)

@@ -6,10 +6,11 @@ A unit that does not name the link `current` starts `machine.release` from anoth
 
 from __future__ import annotations
 
-from tests.simulation.edges.host_state import Holder, check_fence, check_stopped, open_ports
+from tests.simulation.edges.host_state import check_fence, check_stopped, open_ports
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.unit import JAVA_MAJOR, control_dir, unit_path, unit_text
 from zkprov.hosts.systemd_unit import OURS
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
@@ -55,7 +56,7 @@ def releases(machine: Machine) -> tuple[str, ...]:
     return tuple(sorted(machine.releases, key=Release.parse))
 
 
-def has_release(machine: Machine, holder: Holder, release: str, any_unit: bool) -> bool:
+def has_release(machine: Machine, holder: FenceHolder, release: str, any_unit: bool) -> bool:
     check_fence(machine, holder)
     if not any_unit:
         check_switchable(machine)
@@ -78,7 +79,7 @@ def install(machine: Machine, host: InventoryHost) -> None:
     machine.files[unit_path(host)] = unit_text(host)
 
 
-def switch(machine: Machine, holder: Holder, release: str) -> None:
+def switch(machine: Machine, holder: FenceHolder, release: str) -> None:
     check_fence(machine, holder)
     check_switchable(machine)
     check_stopped(machine)
@@ -102,7 +103,7 @@ def layout(machine: Machine) -> Layout:
     )
 
 
-def note_layout(machine: Machine, holder: Holder, former: str) -> None:
+def note_layout(machine: Machine, holder: FenceHolder, former: str) -> None:
     check_fence(machine, holder)
     is_noted = _record_path(machine) in machine.files
     if has_drop_in(machine) or (machine.server is None and is_noted):
@@ -112,7 +113,7 @@ def note_layout(machine: Machine, holder: Holder, former: str) -> None:
     machine.files[_record_path(machine)] = f"{holder.run} {former}"
 
 
-def take_layout(machine: Machine, holder: Holder, release: str) -> None:
+def take_layout(machine: Machine, holder: FenceHolder, release: str) -> None:
     check_fence(machine, holder)
     check_stopped(machine)
     if _record_path(machine) not in machine.files:
@@ -122,7 +123,7 @@ def take_layout(machine: Machine, holder: Holder, release: str) -> None:
     machine.release = release
 
 
-def confirm_layout(machine: Machine, holder: Holder) -> None:
+def confirm_layout(machine: Machine, holder: FenceHolder) -> None:
     check_fence(machine, holder)
     host = machine.host
     server = machine.server
@@ -131,7 +132,7 @@ def confirm_layout(machine: Machine, holder: Holder) -> None:
         raise Problem("unhealthy", f"{host.unit}.service has not started {host.install_dir}/current", remedy)
 
 
-def take_previous_layout(machine: Machine, holder: Holder, release: str) -> None:
+def take_previous_layout(machine: Machine, holder: FenceHolder, release: str) -> None:
     """All drop-ins are equal here, so only the release returns."""
     check_fence(machine, holder)
     check_stopped(machine)
@@ -139,7 +140,7 @@ def take_previous_layout(machine: Machine, holder: Holder, release: str) -> None
         machine.release = release
 
 
-def leave_layout(machine: Machine, holder: Holder) -> None:
+def leave_layout(machine: Machine, holder: FenceHolder) -> None:
     check_fence(machine, holder)
     check_stopped(machine)
     if machine.files.pop(drop_in_path(machine.host.unit), None) is not None:

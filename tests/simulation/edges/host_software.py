@@ -7,7 +7,7 @@ from tests.simulation.edges.host_releases import has_drop_in, has_foreign_unit, 
 from tests.simulation.edges.host_state import open_ports
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.unit import JAVA, JAVA_MAJOR, MEMORY_KB, SYSTEMD_VERSION, flags_of_start, unit_path
-from zkprov.hosts.host import place_of
+from zkprov.hosts.paths import place_of
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.installed import Installed, InstalledUnit

@@ -3,22 +3,15 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import NamedTuple
 
 from tests.simulation.world.machine import Machine, Phase
 from tests.simulation.world.unit import control_dir, unit_path
 from tests.simulation.world.world import World
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.boot import Boot
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.host_state import fence_lost
 from zkprov.remote.server.boot import DELAY_S
-
-
-class Holder(NamedTuple):
-    """An attempt at a run. `run` is empty for a command that has not taken the fence."""
-
-    run: str = ""
-    attempt: int = 0
 
 
 def check_free(machine: Machine, run: str) -> None:
@@ -27,14 +20,14 @@ def check_free(machine: Machine, run: str) -> None:
         raise Problem("busy", f"run {machine.fence[0]} is unfinished", remedy)
 
 
-def check_fence(machine: Machine, holder: Holder) -> None:
+def check_fence(machine: Machine, holder: FenceHolder) -> None:
     """Raises `Problem` unless this attempt has the fence. Without a run: unless no run has it."""
     check_free(machine, holder.run)
     if holder.run and machine.fence != holder:
         raise fence_lost(holder.run)
 
 
-def fence(machine: Machine, holder: Holder) -> bool:
+def fence(machine: Machine, holder: FenceHolder) -> bool:
     check_free(machine, holder.run)
     before = machine.fence
     if before is not None and before[1] > holder.attempt:
@@ -43,11 +36,15 @@ def fence(machine: Machine, holder: Holder) -> bool:
     return before is not None
 
 
-def unfence(machine: Machine, holder: Holder) -> None:
+def unfence(machine: Machine, holder: FenceHolder) -> None:
     check_free(machine, holder.run)
     if machine.fence is not None and machine.fence[1] <= holder.attempt:
         machine.fence = None
         machine.files.pop(_order_path(machine), None)
+
+
+def fenced_by(machine: Machine) -> str | None:
+    return machine.fence[0] if machine.fence else None
 
 
 def check_stopped(machine: Machine, remedy: str = "stop it first") -> None:
@@ -64,7 +61,7 @@ def set_disabled(machine: Machine, disabled: bool) -> None:
     machine.disabled = disabled
 
 
-def start(machine: Machine, world: World, holder: Holder) -> None:
+def start(machine: Machine, world: World, holder: FenceHolder) -> None:
     """As with systemd, the start succeeds even if the server ends a moment later."""
     if holder.run:
         check_fence(machine, holder)
@@ -77,12 +74,12 @@ def start(machine: Machine, world: World, holder: Holder) -> None:
     world.start(machine)
 
 
-def stop(machine: Machine, world: World, holder: Holder) -> None:
+def stop(machine: Machine, world: World, holder: FenceHolder) -> None:
     check_fence(machine, holder)
     world.stop(machine)
 
 
-def restart(machine: Machine, world: World, holder: Holder) -> None:
+def restart(machine: Machine, world: World, holder: FenceHolder) -> None:
     """One program, so that the server starts again even if zkprov is killed."""
     check_fence(machine, holder)
     check_enabled(machine)
@@ -111,7 +108,7 @@ def boot(machine: Machine) -> Boot:
     return Boot(_boot_id(machine), "running", ordered=(run, int(server), boot_then))
 
 
-def note_reboot(machine: Machine, holder: Holder, server: int) -> bool:
+def note_reboot(machine: Machine, holder: FenceHolder, server: int) -> bool:
     check_fence(machine, holder)
     now = boot(machine)
     if now.ordered is not None and now.ordered[:2] == (holder.run, server):
@@ -120,7 +117,7 @@ def note_reboot(machine: Machine, holder: Holder, server: int) -> bool:
     return True
 
 
-def order_reboot(machine: Machine, world: World, holder: Holder, only_in: str) -> None:
+def order_reboot(machine: Machine, world: World, holder: FenceHolder, only_in: str) -> None:
     check_fence(machine, holder)
     if _boot_id(machine) == only_in:
         world.after(DELAY_S, partial(_go_down, machine, world, only_in))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from tests.simulation.edges.host_connection import HostConnection
 from tests.simulation.edges.host_files import read_zoo_cfg
-from tests.simulation.edges.host_state import Holder, check_fence, open_ports
+from tests.simulation.edges.host_state import check_fence, open_ports
 from tests.simulation.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import next_path
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.hosts import InventoryHost
@@ -24,13 +25,13 @@ class SimulatedStandalone:
         return self._connection.read(_try_ports, self._host, on_all)
 
     def write_myid(self, server: int, run: str, attempt: int) -> None:
-        self._connection.act("write-myid", _write_myid, Holder(run, attempt), server)
+        self._connection.act("write-myid", _write_myid, FenceHolder(run, attempt), server)
 
     def restore_myid(self, server: int, run: str, attempt: int) -> None:
-        self._connection.act("restore-myid", _restore_myid, Holder(run, attempt), server)
+        self._connection.act("restore-myid", _restore_myid, FenceHolder(run, attempt), server)
 
     def forget_dynamic_config(self, run: str, attempt: int) -> None:
-        self._connection.act("forget-dynamic-config", _forget_dynamic_config, Holder(run, attempt))
+        self._connection.act("forget-dynamic-config", _forget_dynamic_config, FenceHolder(run, attempt))
 
 
 def _try_ports(machine: Machine, host: InventoryHost, on_all: bool) -> QuorumPorts:
@@ -40,7 +41,7 @@ def _try_ports(machine: Machine, host: InventoryHost, on_all: bool) -> QuorumPor
     return QuorumPorts(host.address, taken)
 
 
-def _write_myid(machine: Machine, holder: Holder, server: int) -> None:
+def _write_myid(machine: Machine, holder: FenceHolder, server: int) -> None:
     check_fence(machine, holder)
     files = machine.files
     path = f"{machine.host.data_dir}/myid"
@@ -51,7 +52,7 @@ def _write_myid(machine: Machine, holder: Holder, server: int) -> None:
     files[path] = f"{server}\n"
 
 
-def _restore_myid(machine: Machine, holder: Holder, server: int) -> None:
+def _restore_myid(machine: Machine, holder: FenceHolder, server: int) -> None:
     check_fence(machine, holder)
     files = machine.files
     path = f"{machine.host.data_dir}/myid"
@@ -62,7 +63,7 @@ def _restore_myid(machine: Machine, holder: Holder, server: int) -> None:
         del files[path]
 
 
-def _forget_dynamic_config(machine: Machine, holder: Holder) -> None:
+def _forget_dynamic_config(machine: Machine, holder: FenceHolder) -> None:
     check_fence(machine, holder)
     path = machine.host.zoo_cfg
     text = read_zoo_cfg(machine)

@@ -88,7 +88,7 @@ class RealMachines:
     def standalone(self, host: Host) -> Standalone:
         from zkprov.hosts.standalone import StandaloneHost
 
-        return StandaloneHost(host, lambda: self.connections)
+        return StandaloneHost(host.transport)
 
     def has_hook(self, playbooks: Path | None, name: str) -> bool:
         from zkprov.hosts.ansible.playbooks import has_hook

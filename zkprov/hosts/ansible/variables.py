@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from zkprov.hosts.ansible.programs import ProgramRunner
 from zkprov.hosts.ansible.supported_pythons import supported_pythons
+from zkprov.hosts.ansible.transport import ProgramRunner
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import PYTHON, InventoryHost
 from zkprov.model.release.release import Release

@@ -7,6 +7,10 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.hosts.local.transport import LocalTransport, disk_of
+from zkprov.hosts.parts.releases import HostReleases
+from zkprov.hosts.parts.service import Service
+from zkprov.hosts.transport import FenceHolder, logged
 from zkprov.limited_read import read_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
@@ -20,7 +24,36 @@ CURRENT = "release"
 """File in the control folder with the current release. Without it, that is `zkprov_release` in the inventory."""
 
 
-# Other hosts have a link to the current release (`zkprov.remote.software.releases`). Here, the hosts of a lab share their jars.
+class LocalReleases(HostReleases):
+    """Other hosts have a link to the current release (`zkprov.remote.software.releases`). Here, the hosts of a lab share their jars."""
+
+    def __init__(self, transport: LocalTransport, service: Service) -> None:
+        self._transport = transport
+        self._service = service
+        self._host = transport.host
+
+    def installed(self) -> tuple[str, ...]:
+        return installed_releases(self._host)
+
+    @logged("check the new release and Java")
+    def install(self, release: str, holder: FenceHolder, *, any_unit: bool = False) -> None:
+        self._transport.check_fence(holder)
+        source = source_of(self._host, release)
+        check_installed(self._host, source)
+        check_java(self._host, source, release)
+
+    def current(self) -> str:
+        with disk_of(self._host):
+            return current_release(Path(self._transport.control)) or self._host.release or ""
+
+    @logged("switch its release")
+    def switch(self, release: str, holder: FenceHolder) -> None:
+        self._service.check_stopped(holder)
+        check_installed(self._host, source_of(self._host, release))
+        with disk_of(self._host):
+            write_file(Path(self._transport.control, CURRENT), f"{release}\n".encode())
+
+
 def current_release(control: Path) -> str:
     """The release that was started or switched to last; empty if there is none, or if its name is unknown."""
     try:
@@ -77,7 +110,7 @@ def check_java(host: InventoryHost, source: ReleaseSource, release: str) -> None
         )
 
 
-def check(host: InventoryHost, source: ReleaseSource) -> None:
+def check_installed(host: InventoryHost, source: ReleaseSource) -> None:
     """Raises `NotHealthyError` if Java or a jar is missing."""
     if what := _missing(source):
         java = what.startswith("no executable")

@@ -9,15 +9,14 @@ import shutil
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import msgspec
 
-from zkprov.hosts.backup_programs import problem_of
 from zkprov.hosts.local import releases as local_releases
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, end, running_servers, server_process
+from zkprov.hosts.local.transport import disk_of
 from zkprov.limited_read import read_tail
 from zkprov.model.disclosure import public_text
 from zkprov.model.errors import NotHealthyError
@@ -25,9 +24,7 @@ from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import LOG_TAIL
 from zkprov.remote.files.file_changes import create_file, make_folders, remove_tree, write_file
 from zkprov.remote.files.safe_files import is_trusted, open_file, read_whole, status_of
-from zkprov.remote.problem import Problem
 from zkprov.remote.process.command_user import ServerFiles
-from zkprov.remote.process.host_state import disk_problem
 from zkprov.remote.server.operator_commands import OperatorCommands
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, for_servers
@@ -42,7 +39,7 @@ _RECORD = msgspec.json.Decoder(ServerProcess)
 
 
 class LocalServer:
-    """The server on one zoo.cfg. `LocalHost` checks the fence. All methods raise `NotHealthyError`."""
+    """The server on one zoo.cfg. `LocalService` checks the fence. All methods raise `NotHealthyError`."""
 
     def __init__(self, host: InventoryHost, control: Path) -> None:
         self.host = host
@@ -216,26 +213,6 @@ class LocalServer:
         except FileNotFoundError:
             return self.host.flags
         return tuple(line.strip() for line in lines if line.strip() and not line.startswith("#"))
-
-
-@contextmanager
-def disk_of(host: InventoryHost, but: type[OSError] | tuple[()] = (), place: str | None = None) -> Iterator[None]:
-    """Converts errors of the disk, and a `Problem` of `zkprov.remote`, to zkprov's own errors.
-
-    `but`: an error that the caller handles. `place`: what a `Problem` names instead of the host.
-    """
-    try:
-        yield
-    except but:
-        raise
-    except OSError as error:
-        error.filename = error.filename or f"{host.config_dir}.zkprov"
-        # Ansible's `become` is no remedy here, because zkprov acts as the user that runs it
-        problem = disk_problem(error, denied="")
-        raise problem_of(problem.kind, problem.text, problem.remedy, host.name) from None
-    except Problem as problem:
-        named = host.name if place is None else place
-        raise problem_of(problem.kind, problem.text, problem.remedy, named) from None
 
 
 def _is_taken(host: str, port: int) -> bool:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.local_hosts import FILES, configure, host, local
-from zkprov.hosts.local import host as local_module
+from zkprov.hosts.local import transport as local_module
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.host.disk_mark import COPY, NOTE
 from zkprov.observe.host.disk import read_host

@@ -1,0 +1,145 @@
+"""The `Service` and the `NewServer` of a host that is this machine."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from threading import Event
+
+from zkprov.debug_log import Exchange, Shown
+from zkprov.hosts.local import releases
+from zkprov.hosts.local.server import LocalServer
+from zkprov.hosts.local.transport import LocalTransport, disk_of
+from zkprov.hosts.parts.data import ServerData
+from zkprov.hosts.parts.fence import HostFence
+from zkprov.hosts.parts.new_server import NewServer
+from zkprov.hosts.parts.service import ObserverWatch, Service
+from zkprov.hosts.paths import place_of
+from zkprov.hosts.transport import NO_HOLDER, FenceHolder, logged
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.text.shell import shell_command
+from zkprov.remote.files.file_changes import make_folders, remove_file, write_file
+from zkprov.remote.process import host_state
+
+
+class LocalService(Service):
+    """Checks the fence and the file `disabled`, and leaves the process to `LocalServer`."""
+
+    def __init__(self, transport: LocalTransport, fence: HostFence, server: LocalServer) -> None:
+        self._transport = transport
+        self._fence = fence
+        self._server = server
+        self._host = transport.host
+        self._disabled_file = Path(transport.control, "disabled")
+
+    def is_active(self) -> bool:
+        return self._server.is_active()
+
+    def check_stopped(self, holder: FenceHolder | None = None) -> None:
+        # the server of another run must be reported as that run, not as a server to stop
+        if holder is not None:
+            self._transport.check_fence(holder)
+        if self.is_active():
+            raise NotHealthyError("a server is running here", place=self._host.name, remedy="stop it first")
+
+    def start(self) -> None:
+        name = self._host.name
+        if self._disabled_file.exists():
+            raise NotHealthyError("this server was disabled when it was removed", place=name, remedy="enable it first")
+        self._check_fence()
+
+        if self._host.start_command:
+            with Exchange(name, "run zkprov_start_command", Shown.TWICE):
+                self._server.start_by_command()
+            return
+
+        with Exchange(name, "start the server's process", Shown.TWICE), disk_of(self._host):
+            make_folders(self._transport.control)
+            with host_state.control_locked(self._transport.control):
+                self._check_fence()
+                self._server.start()
+
+    def run_hook_before_stop(self) -> bool:
+        return False
+
+    def stop(self, timeout_s: float) -> None:
+        self._check_fence()
+        with Exchange(self._host.name, "stop the server", Shown.TWICE):
+            self._server.stop(timeout_s)
+
+    def stop_observer(self, watch: ObserverWatch, timeout_s: float, ready: Event) -> bool:
+        return False
+
+    def restart(self, timeout_s: float) -> None:
+        self.stop(timeout_s)
+        self.start()
+
+    @logged("disable the server")
+    def disable(self) -> None:
+        with disk_of(self._host):
+            make_folders(self._transport.control)
+            write_file(self._disabled_file, b"")
+
+    @logged("enable the server")
+    def enable(self) -> None:
+        with disk_of(self._host), suppress(FileNotFoundError):
+            remove_file(self._disabled_file)
+
+    def _check_fence(self) -> None:
+        """Raises `InterruptedRun` if the fence was taken and is lost, for example while zkprov was frozen."""
+        if self._fence.holder != NO_HOLDER:
+            self._transport.check_fence(self._fence.holder)
+
+
+class LocalNewServer(NewServer):
+    def __init__(self, transport: LocalTransport, service: LocalService) -> None:
+        self._transport = transport
+        self._service = service
+        self._host = transport.host
+
+    @logged("check its release and Java")
+    def install(self) -> None:
+        if self._host.start_command:
+            return
+        # a new server runs the release of the inventory, whatever ran here before
+        source = releases.wanted_source(self._host)
+        releases.check_installed(self._host, source)
+        releases.check_java(self._host, source, self._host.release or "")
+
+    @logged("write the files of a new server")
+    def configure(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
+        host = self._host
+        places = {place_of(host, name): content for name, content in files.items()}
+        self._transport.check_fence(holder)
+        self._check_unused()
+
+        with disk_of(host):
+            for folder in (host.config_dir, host.data_dir, host.data_log_dir, host.log_dir):
+                make_folders(folder)
+            with suppress(FileNotFoundError):
+                remove_file(Path(self._transport.control, releases.CURRENT))
+            # readable only by our user, because zoo.cfg may have the super user's digest
+            for place, content in places.items():
+                write_file(place, content.encode() if isinstance(content, str) else content)
+        ServerData(self._transport, self._service).mark_disk()
+
+    def configure_and_start(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
+        self.configure(files, holder)
+        self._service.enable()
+        self._service.start()
+
+    def _check_unused(self) -> None:
+        """Raises `NotHealthyError` if a server runs or the host has data."""
+        host = self._host
+        if self._service.is_active():
+            remedy = "if it is not needed, stop it first"
+            raise NotHealthyError("a server is running here", place=host.name, remedy=remedy)
+        for folder in (host.data_dir, host.data_log_dir):
+            if host_state.holds_data(folder):
+                move = shell_command("mv {} {}.set-aside", folder, folder)
+                raise NotHealthyError(
+                    f"{folder}/version-2 is not empty: a new server must have no data (R5)",
+                    place=host.name,
+                    remedy=f"if it is not needed, move it away: {move}",
+                )

@@ -64,6 +64,10 @@ def either(request: pytest.FixtureRequest, remote: AnsibleHost, host: InventoryH
     return remote if request.param == "over SSH" else LocalHost(host)
 
 
+def plays_of(remote: AnsibleHost) -> Plays:
+    return remote._host_plays._plays
+
+
 def put(folder: str, names: Mapping[str, str]) -> None:
     for name, content in names.items():
         path = Path(folder) / name

@@ -10,6 +10,7 @@ import pytest
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, end, running_servers
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.inventory.hosts import InventoryHost
 
 # Stands for `java`: takes a server's arguments, and runs until it is told to end.
@@ -46,15 +47,15 @@ def local(host: InventoryHost) -> Iterator[LocalHost]:
 
 
 def configure(local: LocalHost, files: Mapping[str, str | bytes], run: str) -> None:
-    local.fence(run)
-    local.configure(files, run)
+    local.fence.take(FenceHolder(run))
+    local.new_server.configure(files, FenceHolder(run))
 
 
 def started(local: LocalHost) -> ServerProcess:
     """Configured and running, and past the point where it listens to signals."""
     if not Path(local.host.config_dir).exists():
         configure(local, FILES, "r1")
-    local.start()
+    local.service.start()
     ready = Path(f"{local.host.config_dir}/zoo.cfg.ready")
     (process,) = local.processes()
     while not ready.exists():

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.acted_on_host import Here, either, put, remote
+from zkprov.hosts.transport import FenceHolder
 from zkprov.inventory.host_variables import host_of
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
@@ -43,17 +44,17 @@ def test_both_configurations_are_read(host, read):
 
 
 def test_settings_are_written_into_it(host, either):
-    either.fence("r1")
-    either.edit_zoo_cfg({"DigestAuthenticationProvider.superDigest": "super:x"}, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.edit_zoo_cfg({"DigestAuthenticationProvider.superDigest": "super:x"}, FenceHolder("r1"))
     assert "super:x" in Path(host.config_file).read_text()
     assert not Path(host.config_file).stat().st_mode & 0o007
 
 
 def test_a_removal_leaves_the_broker_s_files(host, either):
-    either.set_aside("old")
+    either.data.set_aside("old")
     names = {path.name for path in Path(host.zoo_cfg_dir).iterdir()}
     assert names == {"server.properties", f"{NAME}.old", f"{NAME}.dynamic.1", f"{NAME}.dynamic.next.old"}
-    assert not either.exists()
+    assert not either.data.has_folders()
 
 
 def test_a_file_on_overlayfs_is_no_mount_point(host):
@@ -62,17 +63,17 @@ def test_a_file_on_overlayfs_is_no_mount_point(host):
 
 
 def test_a_new_server_without_our_unit_gets_the_same_file(host, either):
-    either.set_aside("old")
-    either.fence("r1")
-    either.configure({"zoo.cfg": "tickTime=500\n", "myid": "1\n"}, "r1")
+    either.data.set_aside("old")
+    either.fence.take(FenceHolder("r1"))
+    either.new_server.configure({"zoo.cfg": "tickTime=500\n", "myid": "1\n"}, FenceHolder("r1"))
     assert Path(host.config_file).read_text() == "tickTime=500\n"
 
 
 def test_without_the_file_zoo_cfg_counts(host, remote):
     Path(host.config_file).unlink()
     put(host.config_dir, {"zoo.cfg": f"dataDir={host.data_dir}\n"})
-    remote.fence("r1")
-    remote.edit_zoo_cfg({"tickTime": "500"}, "r1")
+    remote.fence.take(FenceHolder("r1"))
+    remote.files.edit_zoo_cfg({"tickTime": "500"}, FenceHolder("r1"))
     assert read_remote(Here(), host).value.settings["tickTime"] == "500"
 
 

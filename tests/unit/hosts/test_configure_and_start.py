@@ -15,6 +15,7 @@ import pytest
 from zkprov.hosts.ansible.events import part_of
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayResult, Plays
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -58,7 +59,9 @@ class Asked:
 
 
 def bring_up(plays: Told, connections: Asked) -> None:
-    AnsibleHost(InventoryHost("zk1", "10.0.0.1"), connections, plays).configure_and_start({"myid": "1\n"}, "r1")
+    AnsibleHost(InventoryHost("zk1", "10.0.0.1"), connections, plays).new_server.configure_and_start(
+        {"myid": "1\n"}, FenceHolder("r1")
+    )
 
 
 @pytest.mark.parametrize("by_play", [False, True])

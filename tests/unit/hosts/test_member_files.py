@@ -13,6 +13,7 @@ import pytest
 from tests.support.acted_on_host import either, host, put, remote
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.server import private_files
@@ -28,8 +29,8 @@ def test_a_list_is_found_by_its_canonical_path(either: Host, host: InventoryHost
     config = Path(host.config_dir)
     real = config.rename(config.with_name("unpacked"))
     config.symlink_to(real)
-    either.fence("r1", 2)
-    either.write_list(f"{real}/zoo.cfg.dynamic.1", "server.1=after\n", "r1", 2)
+    either.fence.take(FenceHolder("r1", 2))
+    either.files.rewrite_dynamic_file(f"{real}/zoo.cfg.dynamic.1", "server.1=after\n", FenceHolder("r1", 2))
     assert (config / "zoo.cfg.dynamic.1").read_text() == "server.1=after\n"
 
 
@@ -37,29 +38,33 @@ def test_a_list_is_laid_in_place_of_the_one_before(either: Host, host: Inventory
     dynamic = Path(host.config_dir) / "zoo.cfg.dynamic.100000000"
     put(host.config_dir, {dynamic.name: "server.1=before\n", "zoo.cfg": "dynamicConfigFile=x\n"})
     dynamic.chmod(0o640)
-    either.fence("r1", 2)
+    either.fence.take(FenceHolder("r1", 2))
     for _ in range(2):
-        either.write_list(str(dynamic), "server.1=after\n", "r1", 2)
+        either.files.rewrite_dynamic_file(str(dynamic), "server.1=after\n", FenceHolder("r1", 2))
         assert dynamic.read_text() == "server.1=after\n"
     assert dynamic.stat().st_mode & 0o777 == 0o640
     assert {p.name for p in Path(host.config_dir).iterdir()} == {dynamic.name, "zoo.cfg"}, "nothing unfinished is left"
     with pytest.raises(InterruptedRun, match="taken over"):
-        either.write_list(str(dynamic), "server.1=late\n", "r1", 1)
+        either.files.rewrite_dynamic_file(str(dynamic), "server.1=late\n", FenceHolder("r1", 1))
     with pytest.raises(BusyError, match="run r1 is unfinished"):
-        either.write_list(str(dynamic), "server.1=other\n", "r2")
+        either.files.rewrite_dynamic_file(str(dynamic), "server.1=other\n", FenceHolder("r2"))
     outside = Path(host.config_dir).with_name("outside")
     outside.write_text("kept")
     with pytest.raises(NotHealthyError, match="not in the folder of zoo"):
-        either.write_list(str(outside), "server.1=late\n", "r1", 2)
+        either.files.rewrite_dynamic_file(str(outside), "server.1=late\n", FenceHolder("r1", 2))
     assert outside.read_text() == "kept"
     for elsewhere in (f"{host.config_dir}/../x", "zoo.cfg.dynamic.100000000", f"{host.config_dir}/.."):
         with pytest.raises(BadInput, match="no file in"):
-            either.write_list(elsewhere, "server.1=late\n", "r1", 2)
+            either.files.rewrite_dynamic_file(elsewhere, "server.1=late\n", FenceHolder("r1", 2))
     with pytest.raises(NotHealthyError, match="No such file"):
-        either.write_list(f"{host.config_dir}/zoo.cfg.dynamic.2", "server.1=late\n", "r1", 2)
+        either.files.rewrite_dynamic_file(
+            f"{host.config_dir}/zoo.cfg.dynamic.2", "server.1=late\n", FenceHolder("r1", 2)
+        )
     (Path(host.config_dir) / "zoo.cfg.dynamic.3").symlink_to(dynamic)
     with pytest.raises(NotHealthyError, match="is not a file"):
-        either.write_list(f"{host.config_dir}/zoo.cfg.dynamic.3", "server.1=late\n", "r1", 2)
+        either.files.rewrite_dynamic_file(
+            f"{host.config_dir}/zoo.cfg.dynamic.3", "server.1=late\n", FenceHolder("r1", 2)
+        )
     assert dynamic.read_text() == "server.1=after\n"
 
 
@@ -68,20 +73,20 @@ def test_a_member_s_files_are_replaced_and_put_back(either: Host, host: Inventor
     before = {"zoo.cfg": "tickTime=2000\ndynamicConfigFile=/old.1\nclientPort=1\n", "jvm_flags": "-Xmx1g\n"}
     put(host.config_dir, before)
     (folder / "jvm_flags").chmod(0o640)
-    either.fence("r1", 2)
-    assert either.put_back("r1", 2) is False, "nothing was laid"
+    either.fence.take(FenceHolder("r1", 2))
+    assert either.files.put_back(FenceHolder("r1", 2)) is False, "nothing was laid"
     new = {"zoo.cfg": "tickTime=3000\ndynamicConfigFile=/old.1\n", "jvm_flags": "-Xmx2g\n", "logback.xml": "<x/>"}
     for _ in range(2):  # again, as after a crash: what was there first is what is kept
-        either.replace_files(new, "r1", 2)
+        either.files.replace(new, FenceHolder("r1", 2))
         assert {p.name: p.read_text() for p in folder.iterdir()} == new
     assert (folder / "jvm_flags").stat().st_mode & 0o777 == 0o640
     assert (folder / "logback.xml").stat().st_mode & 0o777 == 0o600
     # meanwhile the server took another list, and wrote so
     put(host.config_dir, {"zoo.cfg": "dynamicConfigFile=/new.2\ntickTime=3000\n"})
-    assert either.put_back("r1", 2) is True
+    assert either.files.put_back(FenceHolder("r1", 2)) is True
     back = {p.name: p.read_text() for p in folder.iterdir()}
     assert back == {**before, "zoo.cfg": before["zoo.cfg"].replace("/old.1", "/new.2")}
-    assert either.put_back("r1", 2) is False
+    assert either.files.put_back(FenceHolder("r1", 2)) is False
     assert (folder / "jvm_flags").stat().st_mode & 0o777 == 0o640
 
 
@@ -108,14 +113,14 @@ def test_what_is_as_it_was_needs_no_disk_that_can_be_written(
     """To lay them failed halfway, and its server is to be started on what lies there."""
     before = {"zoo.cfg": "tickTime=2000\ndynamicConfigFile=/old.1\n", "jvm_flags": "-Xmx1g\n"}
     put(host.config_dir, before)
-    either.fence("r1")
-    either.replace_files({**before, "zoo.cfg": "tickTime=3000\n"}, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.replace({**before, "zoo.cfg": "tickTime=3000\n"}, FenceHolder("r1"))
     put(host.config_dir, before)
     own_disk()
-    assert either.put_back("r1") is True
+    assert either.files.put_back(FenceHolder("r1")) is True
     assert {p.name: p.read_text() for p in Path(host.config_dir).iterdir()} == before
     with pytest.raises(NotHealthyError, match=r"cannot be written.*"):
-        either.check_files({"zoo.cfg": "tickTime=3000\n"}, "r1")
+        either.files.check_replaceable({"zoo.cfg": "tickTime=3000\n"}, FenceHolder("r1"))
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="to give files away takes root")
@@ -127,10 +132,10 @@ def test_a_file_that_is_replaced_stays_its_owner_s(either: Host, host: Inventory
     for path in (folder, folder / "zoo.cfg"):
         os.chown(path, nobody, nobody)
     (folder / "zoo.cfg").chmod(0o600)
-    either.fence("r1")
-    either.replace_files({"zoo.cfg": "tickTime=3000\n", "jvm_flags": "-Xmx1g\n"}, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.replace({"zoo.cfg": "tickTime=3000\n", "jvm_flags": "-Xmx1g\n"}, FenceHolder("r1"))
     assert {p.stat().st_uid for p in folder.iterdir()} == {nobody}
-    assert either.has_replaced_files("r1") and either.put_back("r1")
+    assert either.files.has_replaced("r1") and either.files.put_back(FenceHolder("r1"))
     assert [(p.name, p.stat().st_uid, p.stat().st_mode & 0o777) for p in folder.iterdir()] == [
         ("zoo.cfg", nobody, 0o600)
     ]
@@ -139,13 +144,13 @@ def test_a_file_that_is_replaced_stays_its_owner_s(either: Host, host: Inventory
 def test_what_was_replaced_is_dropped_once_it_is_not_needed(either: Host, host: InventoryHost) -> None:
     """It may hold passwords."""
     put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
-    either.fence("r1")
-    assert not either.has_replaced_files("r1")
-    either.drop_replaced_files("r1")
-    either.replace_files({"zoo.cfg": "tickTime=3000\n"}, "r1")
-    assert either.has_replaced_files("r1") and not either.has_replaced_files("r2")
-    either.drop_replaced_files("r1")
-    assert not either.has_replaced_files("r1") and not either.put_back("r1")
+    either.fence.take(FenceHolder("r1"))
+    assert not either.files.has_replaced("r1")
+    either.files.drop_replaced(FenceHolder("r1"))
+    either.files.replace({"zoo.cfg": "tickTime=3000\n"}, FenceHolder("r1"))
+    assert either.files.has_replaced("r1") and not either.has_replaced_files("r2")
+    either.files.drop_replaced(FenceHolder("r1"))
+    assert not either.files.has_replaced("r1") and not either.files.put_back(FenceHolder("r1"))
     assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=3000\n"
     control = Path(host.config_dir).parents[1] / "control" / "zk1"
     kept = [*control.glob("before-*"), *Path(f"{host.config_dir}.zkprov").glob("before-*")]
@@ -154,13 +159,13 @@ def test_what_was_replaced_is_dropped_once_it_is_not_needed(either: Host, host: 
 
 def test_files_are_checked_before_a_server_is_stopped_for_them(either: Host, host: InventoryHost) -> None:
     put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
-    either.fence("r1", 1)
-    either.check_files({"zoo.cfg": "x", "jvm_flags": "x"}, "r1", 1)
+    either.fence.take(FenceHolder("r1", 1))
+    either.files.check_replaceable({"zoo.cfg": "x", "jvm_flags": "x"}, FenceHolder("r1", 1))
     (Path(host.config_dir) / "jvm_flags").mkdir()
     with pytest.raises(NotHealthyError, match="is not a file"):
-        either.check_files({"zoo.cfg": "x", "jvm_flags": "x"}, "r1", 1)
+        either.files.check_replaceable({"zoo.cfg": "x", "jvm_flags": "x"}, FenceHolder("r1", 1))
     with pytest.raises(InterruptedRun, match="taken over"):
-        either.check_files({"zoo.cfg": "x"}, "r1", 0)
+        either.files.check_replaceable({"zoo.cfg": "x"}, FenceHolder("r1", 0))
     assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=2000\n"
 
 
@@ -168,18 +173,18 @@ def test_what_is_not_to_be_replaced_is_not(either: Host, host: InventoryHost) ->
     put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
     link = Path(host.config_dir) / "jvm_flags"
     link.symlink_to(Path(host.config_dir) / "zoo.cfg")
-    either.fence("r1", 2)
+    either.fence.take(FenceHolder("r1", 2))
     for name in ("myid", "initialize", "zoo.cfg.dynamic", "zoo.cfg.dynamic.100000000", "../zoo.cfg", "a/b", ""):
         with pytest.raises(BadInput):
-            either.replace_files({name: "x"}, "r1", 2)
+            either.files.replace({name: "x"}, FenceHolder("r1", 2))
     with pytest.raises(NotHealthyError, match="is a link"):
-        either.replace_files({"jvm_flags": "x"}, "r1", 2)
+        either.files.replace({"jvm_flags": "x"}, FenceHolder("r1", 2))
     with pytest.raises(InterruptedRun, match="taken over"):
-        either.replace_files({"zoo.cfg": "late\n"}, "r1", 1)
+        either.files.replace({"zoo.cfg": "late\n"}, FenceHolder("r1", 1))
     with pytest.raises(InterruptedRun, match="taken over"):
-        either.put_back("r1", 1)
+        either.files.put_back(FenceHolder("r1", 1))
     with pytest.raises(BusyError, match="run r1 is unfinished"):
-        either.replace_files({"zoo.cfg": "other\n"}, "r2")
+        either.files.replace({"zoo.cfg": "other\n"}, FenceHolder("r2"))
     assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=2000\n"
 
 
@@ -195,33 +200,33 @@ def own_zoo_cfg(host: InventoryHost) -> Path:
 
 def test_lines_of_a_zoo_cfg_are_changed_and_put_back(either: Host, own_zoo_cfg: Path) -> None:
     """Byte for byte but for these lines, however often it is done; the rights stay."""
-    either.fence("r1")
-    assert either.edit_zoo_cfg(WANTED, "r1") is True
+    either.fence.take(FenceHolder("r1"))
+    assert either.files.edit_zoo_cfg(WANTED, FenceHolder("r1")) is True
     now = OWN.replace(b"reconfigEnabled=false", b"reconfigEnabled=true") + b"\r\nstandaloneEnabled=false\r\n"
     assert own_zoo_cfg.read_bytes() == now and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
-    assert either.edit_zoo_cfg(WANTED, "r1") is False
+    assert either.files.edit_zoo_cfg(WANTED, FenceHolder("r1")) is False
     # what is kept is what was there before the run's first edit
-    assert either.edit_zoo_cfg({"db.autocreate": "false"}, "r1") is True
-    assert either.has_replaced_files("r1")
-    assert either.put_back("r1", running=True) is True
+    assert either.files.edit_zoo_cfg({"db.autocreate": "false"}, FenceHolder("r1")) is True
+    assert either.files.has_replaced("r1")
+    assert either.files.put_back(FenceHolder("r1"), running=True) is True
     assert own_zoo_cfg.read_bytes() == OWN and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
-    assert not either.has_replaced_files("r1") and either.put_back("r1", running=True) is False
+    assert not either.files.has_replaced("r1") and either.files.put_back(FenceHolder("r1"), running=True) is False
 
 
 def test_a_zoo_cfg_whose_list_has_a_version_since_is_not_put_back(either: Host, own_zoo_cfg: Path) -> None:
-    either.fence("r1")
-    either.edit_zoo_cfg(WANTED, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.edit_zoo_cfg(WANTED, FenceHolder("r1"))
     # as ZooKeeper writes it, once the list has a version
     own_zoo_cfg.write_bytes(
         now := b"tickTime=2000\nreconfigEnabled=true\ndynamicConfigFile=/x/zoo.cfg.dynamic.200000000\n"
     )
-    assert either.put_back("r1", running=True) is True
+    assert either.files.put_back(FenceHolder("r1"), running=True) is True
     assert own_zoo_cfg.read_bytes() == now
 
 
 @pytest.mark.parametrize("kind", ["a link", "a folder", "nothing", "no properties"])
 def test_a_zoo_cfg_that_is_not_to_be_edited_is_not(either: Host, own_zoo_cfg: Path, kind: str) -> None:
-    either.fence("r1")
+    either.fence.take(FenceHolder("r1"))
     own_zoo_cfg.unlink()
     aside = own_zoo_cfg.with_name("own.cfg")
     aside.write_bytes(OWN)
@@ -232,34 +237,34 @@ def test_a_zoo_cfg_that_is_not_to_be_edited_is_not(either: Host, own_zoo_cfg: Pa
     elif kind == "no properties":
         own_zoo_cfg.write_bytes(b"x=\\u12\n")
     with pytest.raises(BadInput if kind == "no properties" else NotHealthyError) as refused:
-        either.edit_zoo_cfg(WANTED, "r1")
+        either.files.edit_zoo_cfg(WANTED, FenceHolder("r1"))
     assert "zoo.cfg" in str(refused.value)
-    assert aside.read_bytes() == OWN and not either.has_replaced_files("r1")
+    assert aside.read_bytes() == OWN and not either.files.has_replaced("r1")
 
 
 def test_only_who_has_the_host_edits(either: Host, own_zoo_cfg: Path) -> None:
-    either.fence("r1", 1)
+    either.fence.take(FenceHolder("r1", 1))
     with pytest.raises(BusyError):
-        either.edit_zoo_cfg(WANTED, "r2")
+        either.files.edit_zoo_cfg(WANTED, FenceHolder("r2"))
     with pytest.raises(InterruptedRun):
-        either.edit_zoo_cfg(WANTED, "r1", 0)
+        either.files.edit_zoo_cfg(WANTED, FenceHolder("r1", 0))
     assert own_zoo_cfg.read_bytes() == OWN
 
 
 def test_who_else_writes_at_this_moment_is_not_written_over(
     remote: AnsibleHost, own_zoo_cfg: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    remote.fence("r1")
-    acts = remote._run_act
+    remote.fence.take(FenceHolder("r1"))
+    acts = remote.transport.act
 
-    def slowly(kind: str, **arguments: Any) -> Any:
+    def slowly(kind: str, holder: FenceHolder | None = None, **arguments: Any) -> Any:
         if kind == "edit_zoo_cfg":
             own_zoo_cfg.write_bytes(b"tickTime=1\n")
-        return acts(kind, **arguments)
+        return acts(kind, holder, **arguments)
 
-    monkeypatch.setattr(remote, "_run_act", slowly)
+    monkeypatch.setattr(remote.transport, "act", slowly)
     with pytest.raises(NotHealthyError, match="changed by another program at the same time"):
-        remote.edit_zoo_cfg(WANTED, "r1")
+        remote.files.edit_zoo_cfg(WANTED, FenceHolder("r1"))
     assert own_zoo_cfg.read_bytes() == b"tickTime=1\n"
 
 
@@ -272,24 +277,24 @@ def test_a_zoo_cfg_that_gets_a_secret_is_closed_and_opened_again(
     """Also where it was interrupted, and where ZooKeeper has written the file since with the rights of its own umask."""
     Path(host.data_dir).mkdir()
     own_zoo_cfg.chmod(0o644)
-    either.fence("r1")
-    either.edit_zoo_cfg(WANTED, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.edit_zoo_cfg(WANTED, FenceHolder("r1"))
     assert own_zoo_cfg.stat().st_mode & 0o777 == 0o644, "it got no secret"
     for _ in range(2):
-        either.edit_zoo_cfg({**WANTED, **SECRET}, "r1")
+        either.files.edit_zoo_cfg({**WANTED, **SECRET}, FenceHolder("r1"))
         assert b"c4nary" in own_zoo_cfg.read_bytes() and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
         own_zoo_cfg.chmod(0o644)
-    assert either.put_back("r1", running=True) is True
+    assert either.files.put_back(FenceHolder("r1"), running=True) is True
     assert own_zoo_cfg.read_bytes() == OWN and own_zoo_cfg.stat().st_mode & 0o777 == 0o644
 
 
 def test_a_file_that_keeps_its_secret_stays_closed(either: Host, host: InventoryHost, own_zoo_cfg: Path) -> None:
     Path(host.data_dir).mkdir()
     own_zoo_cfg.chmod(0o644)
-    either.fence("r1")
-    either.edit_zoo_cfg({**WANTED, **SECRET}, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.edit_zoo_cfg({**WANTED, **SECRET}, FenceHolder("r1"))
     own_zoo_cfg.write_bytes(own_zoo_cfg.read_bytes() + b"dynamicConfigFile=/x/zoo.cfg.dynamic.200000000\n")
-    assert either.put_back("r1", running=True) is True
+    assert either.files.put_back(FenceHolder("r1"), running=True) is True
     assert b"c4nary" in own_zoo_cfg.read_bytes() and own_zoo_cfg.stat().st_mode & 0o777 == 0o640
 
 
@@ -298,8 +303,10 @@ def test_other_files_with_secrets_are_closed(either: Host, host: InventoryHost) 
     Path(host.data_dir).mkdir()
     for name in ("jaas.conf", "jvm_flags"):
         (Path(host.config_dir) / name).chmod(0o644)
-    either.fence("r1")
-    either.replace_files({"jaas.conf": 'Server { x.Login required user_a="c4nary"; };', "jvm_flags": "-Xmx1g\n"}, "r1")
+    either.fence.take(FenceHolder("r1"))
+    either.files.replace(
+        {"jaas.conf": 'Server { x.Login required user_a="c4nary"; };', "jvm_flags": "-Xmx1g\n"}, FenceHolder("r1")
+    )
     rights = {p.name: p.stat().st_mode & 0o777 for p in Path(host.config_dir).iterdir()}
     assert rights == {"jaas.conf": 0o640, "jvm_flags": 0o644}
 

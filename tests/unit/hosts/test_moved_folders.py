@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.support.acted_on_host import Here, either, host, put, remote
+from tests.support.acted_on_host import Here, either, host, plays_of, put, remote
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
@@ -22,21 +22,21 @@ __all__ = ["either", "host", "remote"]
 
 
 def test_data_is_what_version_2_holds(either: Host, host: InventoryHost) -> None:
-    assert not either.has_data()
+    assert not either.data.has_content()
     put(host.data_log_dir, {f"version-2/{COPY}": "mark"})
-    assert not either.has_data()
+    assert not either.data.has_content()
     put(host.data_log_dir, {"version-2/log.1": ""})
-    assert either.has_data()
+    assert either.data.has_content()
 
 
 def test_folders_are_set_aside(either: Host, host: InventoryHost) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
     put(host.data_dir, {"myid": "1"})
-    assert either.exists()
-    assert either.set_aside("gone-1") == f"{host.data_dir}.gone-1"
+    assert either.data.has_folders()
+    assert either.data.set_aside("gone-1") == f"{host.data_dir}.gone-1"
     assert (Path(f"{host.config_dir}.gone-1") / "zoo.cfg").read_text() == "x"
-    assert not either.exists()
-    assert either.set_aside("gone-1") == f"{host.data_dir}.gone-1", "again, and nothing is there"
+    assert not either.data.has_folders()
+    assert either.data.set_aside("gone-1") == f"{host.data_dir}.gone-1", "again, and nothing is there"
 
 
 def test_folders_of_the_operating_system_stay(host: InventoryHost, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -45,7 +45,7 @@ def test_folders_of_the_operating_system_stay(host: InventoryHost, monkeypatch: 
     put(host.data_dir, {"myid": "1"})
     monkeypatch.setattr(file_changes, "SYSTEM_FOLDERS", {host.data_dir})
     with pytest.raises(NotHealthyError, match="belongs to the operating system"):
-        LocalHost(host).set_aside("gone")
+        LocalHost(host).data.set_aside("gone")
     assert Path(host.config_dir, "zoo.cfg").exists(), "nothing was moved"
     link = Path(f"{host.data_dir}-link")
     link.symlink_to(host.data_dir)
@@ -58,8 +58,8 @@ def test_folders_of_the_operating_system_stay(host: InventoryHost, monkeypatch: 
 def test_folders_within_each_other_go_as_one(remote: AnsibleHost, host: InventoryHost) -> None:
     within = msgspec.structs.replace(host, data_dir=f"{host.config_dir}/data", data_log_dir=f"{host.config_dir}/log")
     put(within.data_dir, {"myid": "1"})
-    inner = AnsibleHost(within, Here(), remote._plays)
-    assert inner.set_aside("gone") == f"{host.config_dir}.gone/data"
+    inner = AnsibleHost(within, Here(), plays_of(remote))
+    assert inner.data.set_aside("gone") == f"{host.config_dir}.gone/data"
     assert Path(f"{host.config_dir}.gone/data/myid").exists()
 
 
@@ -68,10 +68,10 @@ def test_nothing_is_set_aside_onto_something(either: Host, host: InventoryHost) 
     put(host.data_dir, {"myid": "1"})
     put(f"{host.data_dir}.gone", {"myid": "2"})
     with pytest.raises(NotHealthyError, match=r"both .*data and .*data\.gone exist"):
-        either.set_aside("gone")
+        either.data.set_aside("gone")
     assert (Path(host.config_dir) / "zoo.cfg").exists()
     with pytest.raises(BadInput):
-        either.set_aside("../gone")
+        either.data.set_aside("../gone")
 
 
 @pytest.fixture
@@ -92,20 +92,20 @@ def test_a_mount_point_stays_and_what_it_holds_is_set_aside_within(
     put(host.config_dir, {"zoo.cfg": "x"})
     put(host.data_dir, {"myid": "1", "version-2/log.1": "data"})
     aside = mounted / "zkprov-aside.gone-1"
-    assert either.set_aside("gone-1") == str(aside)
+    assert either.data.set_aside("gone-1") == str(aside)
     assert (Path(f"{host.config_dir}.gone-1") / "zoo.cfg").exists()
     assert (aside / "version-2/log.1").read_text() == "data" and aside.stat().st_mode & 0o777 == 0o700
     assert sorted(p.name for p in mounted.iterdir()) == ["lost+found", aside.name]
-    assert not either.exists() and not either.has_data()
-    assert either.set_aside("gone-1") == str(aside), "again, and nothing is there"
+    assert not either.data.has_folders() and not either.data.has_content()
+    assert either.data.set_aside("gone-1") == str(aside), "again, and nothing is there"
     # the next one on this disk, and cut off half way
     put(host.config_dir, {"zoo.cfg": "y"})
     put(host.data_dir, {"myid": "2", "version-2/log.1": "other"})
-    assert either.exists() and either.has_data()
+    assert either.data.has_folders() and either.data.has_content()
     other = mounted / "zkprov-aside.gone-2"
     other.mkdir()
     (mounted / "myid").rename(other / "myid")
-    assert either.set_aside("gone-2") == str(other)
+    assert either.data.set_aside("gone-2") == str(other)
     assert (other / "myid").read_text() == "2" and (other / "version-2/log.1").read_text() == "other"
     assert (aside / "version-2/log.1").read_text() == "data"
 
@@ -116,11 +116,11 @@ def test_within_a_mount_point_nothing_is_set_aside_onto_something(
     put(host.config_dir, {"zoo.cfg": "x"})
     put(host.data_dir, {"myid": "1", "zkprov-aside.gone/myid": "2"})
     with pytest.raises(NotHealthyError, match=r"both .*/myid and .*/zkprov-aside\.gone/myid exist"):
-        either.set_aside("gone")
+        either.data.set_aside("gone")
     assert (Path(host.config_dir) / "zoo.cfg").exists() and (mounted / "myid").read_text() == "1"
     (mounted / "zkprov-aside.link").symlink_to(host.config_dir)
     with pytest.raises(NotHealthyError, match="both"):
-        either.set_aside("link")
+        either.data.set_aside("link")
 
 
 def test_a_folder_that_is_bound_to_its_place_is_a_mount_point_too(
@@ -133,9 +133,9 @@ def test_a_folder_that_is_bound_to_its_place_is_a_mount_point_too(
     if subprocess.run(command, capture_output=True, check=False).returncode:
         pytest.skip("only root may mount")
     try:
-        assert either.set_aside("gone") == f"{host.data_dir}/zkprov-aside.gone"
+        assert either.data.set_aside("gone") == f"{host.data_dir}/zkprov-aside.gone"
         assert (tmp_path / "disk/zkprov-aside.gone/myid").read_text() == "1"
-        assert either.set_aside("gone") == f"{host.data_dir}/zkprov-aside.gone"
+        assert either.data.set_aside("gone") == f"{host.data_dir}/zkprov-aside.gone"
     finally:
         subprocess.run(["umount", "-l", host.data_dir], check=True)
 
@@ -144,6 +144,6 @@ def test_installed_folders_without_anything_are_no_leavings(remote: AnsibleHost,
     for folder in (host.config_dir, host.data_dir, host.data_log_dir):
         Path(folder).mkdir(parents=True)
     (Path(host.data_dir) / "lost+found").mkdir()
-    assert not remote.exists()
+    assert not remote.data.has_folders()
     put(host.config_dir, {"zoo.cfg": "x"})
-    assert remote.exists()
+    assert remote.data.has_folders()

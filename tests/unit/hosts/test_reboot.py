@@ -22,6 +22,7 @@ from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.hosts.reboot import boot_here
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun
 from zkprov.model.host.boot import Boot, one_machine
 from zkprov.model.inventory.hosts import InventoryHost
@@ -55,14 +56,14 @@ def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_what_a_host_tells_of_its_boot(remote: AnsibleHost, tools: Path) -> None:
-    seen = remote.boot()
+    seen = remote.machine.boot()
     ident, began, space = seen.boot.split()
     assert ident == Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     assert began == Path("/proc/1/stat").read_text().rpartition(")")[2].split()[19] and space.startswith("pid:[")
     assert seen.state == "starting" and seen.under_way and seen.ordered is None
-    again = remote.boot()
+    again = remote.machine.boot()
     assert (again.boot, again.state, again.ordered) == (seen.boot, seen.state, seen.ordered)
-    assert seen.boot == boot_here().boot == LocalHost(remote.host).boot().boot
+    assert seen.boot == boot_here().boot == LocalHost(remote.host).machine.boot().boot
 
 
 def test_a_server_of_another_ensemble_is_named(remote: AnsibleHost) -> None:
@@ -73,7 +74,9 @@ def test_a_server_of_another_ensemble_is_named(remote: AnsibleHost) -> None:
         for place in (config / "zoo.cfg", "/srv/other/zoo.cfg")
     )
     try:
-        assert [o for o in remote.boot().others if o.startswith(("/srv/other", str(config)))] == ["/srv/other/zoo.cfg"]
+        assert [o for o in remote.machine.boot().others if o.startswith(("/srv/other", str(config)))] == [
+            "/srv/other/zoo.cfg"
+        ]
     finally:
         for process in (ours, other):
             process.communicate(b"")
@@ -82,37 +85,39 @@ def test_a_server_of_another_ensemble_is_named(remote: AnsibleHost) -> None:
 def test_it_is_noted_once_for_a_run_and_a_server(remote: AnsibleHost, tmp_path: Path) -> None:
     note = tmp_path / "control" / "zk1" / "reboot"
     with pytest.raises(InterruptedRun):
-        remote.note_reboot(RUN, 0, 1)
-    remote.fence(RUN, 0)
-    assert remote.note_reboot(RUN, 0, 1) and remote.note_reboot(RUN, 0, 1), "in the same boot it is still to be done"
-    now = remote.boot()
+        remote.machine.note_reboot(1, FenceHolder(RUN, 0))
+    remote.fence.take(FenceHolder(RUN, 0))
+    assert remote.machine.note_reboot(1, FenceHolder(RUN, 0)) and remote.note_reboot(RUN, 0, 1), (
+        "in the same boot it is still to be done"
+    )
+    now = remote.machine.boot()
     assert now.ordered == (RUN, 1, now.boot) and not now.was_rebooted(RUN, 1)
     note.write_text(f"{RUN} 1 another boot 1 pid:[1]")
-    assert remote.boot().was_rebooted(RUN, 1) and not remote.note_reboot(RUN, 0, 1)
+    assert remote.machine.boot().was_rebooted(RUN, 1) and not remote.machine.note_reboot(1, FenceHolder(RUN, 0))
     # for another server of the plan, or another run, it is another reboot
-    assert not remote.boot().was_rebooted(RUN, 2) and not remote.boot().was_rebooted("other", 1)
-    assert remote.note_reboot(RUN, 0, 2) and remote.boot().ordered == (RUN, 2, now.boot)
+    assert not remote.machine.boot().was_rebooted(RUN, 2) and not remote.boot().was_rebooted("other", 1)
+    assert remote.machine.note_reboot(2, FenceHolder(RUN, 0)) and remote.machine.boot().ordered == (RUN, 2, now.boot)
     # whoever was taken over, or has another's host, notes nothing
-    remote.fence(RUN, 1)
+    remote.fence.take(FenceHolder(RUN, 1))
     with pytest.raises(InterruptedRun):
-        remote.note_reboot(RUN, 0, 1)
+        remote.machine.note_reboot(1, FenceHolder(RUN, 0))
     with pytest.raises(BusyError):
-        remote.note_reboot("other", 0, 1)
+        remote.machine.note_reboot(1, FenceHolder("other", 0))
     # the run is over: a plan that is applied once more reboots once more
-    remote.unfence(RUN, 1)
-    assert not note.exists() and remote.boot().ordered is None
+    remote.fence.release(FenceHolder(RUN, 1))
+    assert not note.exists() and remote.machine.boot().ordered is None
 
 
 @pytest.mark.parametrize("text", ["", "one", "one two three", "4f1c x y", "\x00 1 "])
 def test_a_note_that_is_none(remote: AnsibleHost, tmp_path: Path, text: str) -> None:
-    remote.fence(RUN, 0)
+    remote.fence.take(FenceHolder(RUN, 0))
     (tmp_path / "control" / "zk1" / "reboot").write_text(text)
-    assert not remote.boot().was_rebooted(RUN, 1) and remote.note_reboot(RUN, 0, 1)
+    assert not remote.machine.boot().was_rebooted(RUN, 1) and remote.machine.note_reboot(1, FenceHolder(RUN, 0))
 
 
 def test_it_is_ordered_in_that_boot_alone_and_by_its_run(remote: AnsibleHost, tools: Path, tmp_path: Path) -> None:
     control = str(tmp_path / "control" / "zk1")
-    remote.fence(RUN, 1)
+    remote.fence.take(FenceHolder(RUN, 1))
     assert not program.order(control, RUN, 1, "another boot")
     for run, attempt in ((RUN, 0), ("other", 1)):
         with pytest.raises(program.Problem):
@@ -124,7 +129,7 @@ def test_it_is_ordered_in_that_boot_alone_and_by_its_run(remote: AnsibleHost, to
 
 def test_an_order_that_is_refused_is_told(remote: AnsibleHost, tools: Path, tmp_path: Path) -> None:
     (tools.parent / "bin" / "systemd-run").write_text("#!/bin/sh\necho 'a package is being installed' >&2\nexit 1\n")
-    remote.fence(RUN, 0)
+    remote.fence.take(FenceHolder(RUN, 0))
     with pytest.raises(program.Problem, match="cannot reboot: systemd-run: a package is being installed"):
         program.order(str(tmp_path / "control" / "zk1"), RUN, 0, program.boot())
 
@@ -132,7 +137,7 @@ def test_an_order_that_is_refused_is_told(remote: AnsibleHost, tools: Path, tmp_
 def test_this_machine_is_not_rebooted(remote: AnsibleHost) -> None:
     here = LocalHost(InventoryHost(name="zk1", address="127.0.0.1", connection="local"))
     with pytest.raises(BadInput, match=r"zk1: this host is the machine on which zkprov runs .*as a lab's hosts are"):
-        here.reboot("", 1)
+        here.machine.reboot("", 1)
     hosts = tuple(InventoryHost(name=f"zk{i}", address=f"zk{i}") for i in (1, 2))
     world = Ensemble(inventory_of(*hosts), servers=FixedServers())
     reboot_steps.check_not_this_machine(world, {"zk2": boot_here()}, ["zk1"])

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.acted_on_host import host, remote
 from zkprov.hosts.ansible.host import AnsibleHost
-from zkprov.hosts.host import STOP_S
+from zkprov.hosts.parts.service import STOP_S
 
 __all__ = ["host", "remote"]
 
@@ -48,11 +48,11 @@ def killed(asked: Path) -> bool:
 
 def test_a_unit_is_ended_by_force_before_java_has_waited(remote: AnsibleHost, unit: Callable[[str], Path]) -> None:
     asked = unit("")
-    remote.stop(STOP_S)
+    remote.service.stop(STOP_S)
     assert killed(asked)
 
 
 def test_a_unit_with_a_stop_command_has_its_time(remote: AnsibleHost, unit: Callable[[str], Path]) -> None:
     asked = unit("{ path=/opt/zk/bin/zk ; argv[]=/opt/zk/bin/zk stop ; }")
-    remote.stop(STOP_S)
+    remote.service.stop(STOP_S)
     assert "stop --no-block" in asked.read_text() and not killed(asked)

@@ -19,6 +19,7 @@ from tests.support.local_hosts import FILES, configure, host, local, started
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, send, server_process
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -32,56 +33,56 @@ def test_it_is_a_host(local: LocalHost) -> None:
 
 class TestFence:
     def test_one_run_has_it_and_may_ask_again(self, local: LocalHost) -> None:
-        assert local.fenced_by() is None
-        local.fence("r1")
-        local.fence("r1")
-        assert local.fenced_by() == "r1"
+        assert local.fence.held_by() is None
+        local.fence.take(FenceHolder("r1"))
+        local.fence.take(FenceHolder("r1"))
+        assert local.fence.held_by() == "r1"
         with pytest.raises(BusyError, match="run r1 is unfinished"):
-            local.fence("r2")
-        assert local.fenced_by() == "r1"
+            local.fence.take(FenceHolder("r2"))
+        assert local.fence.held_by() == "r1"
 
     def test_only_its_run_gives_it_back(self, local: LocalHost) -> None:
-        local.unfence("r1")
-        local.fence("r1")
+        local.fence.release(FenceHolder("r1"))
+        local.fence.take(FenceHolder("r1"))
         with pytest.raises(BusyError, match="r1"):
-            local.unfence("r2")
-        local.unfence("r1")
-        local.unfence("r1")
-        local.fence("r2")
-        assert local.fenced_by() == "r2"
+            local.fence.release(FenceHolder("r2"))
+        local.fence.release(FenceHolder("r1"))
+        local.fence.release(FenceHolder("r1"))
+        local.fence.take(FenceHolder("r2"))
+        assert local.fence.held_by() == "r2"
 
     def test_it_keeps_other_runs_from_configuring(self, local: LocalHost) -> None:
-        local.fence("r1")
+        local.fence.take(FenceHolder("r1"))
         with pytest.raises(BusyError):
-            local.configure(FILES, "r2")
-        assert not local.exists()
+            local.new_server.configure(FILES, FenceHolder("r2"))
+        assert not local.data.has_folders()
 
     def test_a_later_attempt_takes_it_over_and_keeps_it(self, local: LocalHost) -> None:
-        assert not local.fence("r1")
-        assert local.fence("r1", 1), "an attempt at this run had it before"
+        assert not local.fence.take(FenceHolder("r1"))
+        assert local.fence.take(FenceHolder("r1", 1)), "an attempt at this run had it before"
         with pytest.raises(InterruptedRun, match="taken over"):
-            local.fence("r1", 0)
+            local.fence.take(FenceHolder("r1", 0))
         with pytest.raises(InterruptedRun, match="taken over"):
-            local.configure(FILES, "r1", 0)
-        local.unfence("r1", 0)
-        assert local.fenced_by() == "r1", "it is the later attempt's to give back"
-        local.unfence("r1", 1)
-        assert local.fenced_by() is None and not local.exists()
+            local.new_server.configure(FILES, FenceHolder("r1", 0))
+        local.fence.release(FenceHolder("r1", 0))
+        assert local.fence.held_by() == "r1", "it is the later attempt's to give back"
+        local.fence.release(FenceHolder("r1", 1))
+        assert local.fence.held_by() is None and not local.data.has_folders()
 
     def test_who_lost_it_does_not_take_it_again_by_configuring(self, local: LocalHost) -> None:
         """A process that was frozen before it wrote, and wakes when the run that took over has ended."""
-        local.fence("r1")
-        local.unfence("r1", 1)
+        local.fence.take(FenceHolder("r1"))
+        local.fence.release(FenceHolder("r1", 1))
         with pytest.raises(InterruptedRun, match="zk1: run r1 was taken over"):
-            local.configure(FILES, "r1")
-        assert local.fenced_by() is None and not local.exists()
+            local.new_server.configure(FILES, FenceHolder("r1"))
+        assert local.fence.held_by() is None and not local.data.has_folders()
 
     def test_of_many_at_once_one_gets_it(self, local: LocalHost) -> None:
         from concurrent.futures import ThreadPoolExecutor
 
         def take(run: str) -> bool:
             try:
-                LocalHost(local.host).fence(run)
+                LocalHost(local.host).fence.take(FenceHolder(run))
             except BusyError:
                 return False
             return True
@@ -107,7 +108,7 @@ class TestConfigure:
         version_2.mkdir(parents=True)
         configure(local, FILES, "r1")
         (version_2 / "log.1").touch()
-        assert local.has_data()
+        assert local.data.has_content()
         with pytest.raises(NotHealthyError, match=r"version-2 is not empty.*R5"):
             configure(local, {"zoo.cfg": "other"}, "r1")
         assert Path(local.host.config_dir, "zoo.cfg").read_text() == FILES["zoo.cfg"]
@@ -121,7 +122,7 @@ class TestConfigure:
     def test_names_that_could_leave_the_folder(self, local: LocalHost, name: str) -> None:
         with pytest.raises(BadInput, match="not a plain file name"):
             configure(local, {name: "x"}, "r1")
-        assert not local.exists()
+        assert not local.data.has_folders()
 
     def test_a_disk_that_cannot_be_written_is_named(self, local: LocalHost, tmp_path: Path) -> None:
         (tmp_path / "zk1").write_text("a file in the way")
@@ -148,23 +149,23 @@ class TestConfigure:
 
 class TestServer:
     def test_started_once_found_and_ended(self, local: LocalHost) -> None:
-        assert not local.is_active()
+        assert not local.service.is_active()
         process = started(local)
-        local.start()
-        assert local.processes() == [process] and local.is_active()
+        local.service.start()
+        assert local.processes() == [process] and local.service.is_active()
         assert os.getsid(process.pid) == process.pid, "it is in a session of its own"
-        local.stop(5)
-        local.stop(5)
-        assert not local.is_active() and server_process(process.pid) is None
+        local.service.stop(5)
+        local.service.stop(5)
+        assert not local.service.is_active() and server_process(process.pid) is None
 
     def test_found_without_its_record(self, local: LocalHost) -> None:
         process = started(local)
         Path(f"{local.host.config_dir}.zkprov", "server").unlink()
         assert LocalHost(local.host).processes() == [process]
-        local.start()
+        local.service.start()
         assert LocalHost(local.host).processes() == [process]
-        LocalHost(local.host).stop(5)
-        assert not local.is_active()
+        LocalHost(local.host).service.stop(5)
+        assert not local.service.is_active()
 
     @pytest.mark.parametrize("record", [b"", b"{", b'{"pid":1}', b"[]"])
     def test_found_with_a_damaged_record(self, local: LocalHost, record: bytes) -> None:
@@ -178,8 +179,8 @@ class TestServer:
         try:
             record = ServerProcess(stranger.pid, 1, f"{local.host.config_dir}/zoo.cfg")
             Path(f"{local.host.config_dir}.zkprov", "server").write_bytes(msgspec.json.encode(record))
-            assert not local.is_active()
-            local.stop(0)
+            assert not local.service.is_active()
+            local.service.stop(0)
             assert not send(record, signal.SIGKILL)
             assert stranger.poll() is None
         finally:
@@ -190,19 +191,19 @@ class TestServer:
         started(local)
         for folder in ("config2", "confi"):
             other = msgspec.structs.replace(local.host, config_dir=str(tmp_path / "zk1" / folder))
-            assert not LocalHost(other).is_active()
+            assert not LocalHost(other).service.is_active()
 
     def test_one_that_does_not_listen_is_ended_by_force(self, local: LocalHost) -> None:
         deaf = LocalHost(msgspec.structs.replace(local.host, jvm_flags=("-Dstubborn",)))
         process = started(deaf)
-        deaf.stop(0.2)
+        deaf.service.stop(0.2)
         assert server_process(process.pid) is None
 
     def test_a_frozen_one_is_active_and_is_ended(self, local: LocalHost) -> None:
         process = started(local)
         send(process, signal.SIGSTOP)
-        assert local.is_active()
-        local.stop(5)
+        assert local.service.is_active()
+        local.service.stop(5)
         assert server_process(process.pid) is None
 
     def test_a_zombie_is_not_running(self) -> None:
@@ -226,31 +227,31 @@ class TestServer:
 
     def test_without_files_or_when_disabled_it_does_not_start(self, local: LocalHost) -> None:
         with pytest.raises(NotHealthyError, match=r"no .*zoo\.cfg"):
-            local.start()
+            local.service.start()
         configure(local, FILES, "r1")
-        local.disable()
-        local.disable()
+        local.service.disable()
+        local.service.disable()
         with pytest.raises(NotHealthyError, match="disabled"):
-            local.start()
-        local.enable()
-        local.enable()
-        local.start()
-        assert local.is_active()
+            local.service.start()
+        local.service.enable()
+        local.service.enable()
+        local.service.start()
+        assert local.service.is_active()
 
     def test_java_that_cannot_be_run_is_said_so(self, local: LocalHost) -> None:
         Path(local.host.java).write_bytes(b"\x7fELF no program")
         configure(local, FILES, "r1")
         with pytest.raises(NotHealthyError, match=r"java cannot be run: Exec format error"):
-            local.start()
-        assert not local.is_active()
+            local.service.start()
+        assert not local.service.is_active()
 
     def test_one_that_ends_at_once_leaves_its_last_words(self, local: LocalHost) -> None:
         Path(local.host.java).write_text("#!/bin/sh\necho 'Unrecognized option: -Xnonsense'\nexit 1\n")
         configure(local, FILES, "r1")
         # It may end before or after `start` has seen it run.
         with contextlib.suppress(NotHealthyError):
-            local.start()
-        while local.is_active():
+            local.service.start()
+        while local.service.is_active():
             pass
         assert "Unrecognized option" in Path(local.host.log_dir, "out.log").read_text()
 
@@ -260,48 +261,48 @@ class TestSetAside:
         configure(local, FILES, "r1")
         Path(local.host.data_dir, "version-2").mkdir()
         Path(local.host.data_dir, "version-2", "snapshot.0").write_text("data")
-        moved = local.set_aside("retired-1")
+        moved = local.data.set_aside("retired-1")
         assert moved == f"{local.host.data_dir}.retired-1"
-        assert not local.exists()
+        assert not local.data.has_folders()
         assert Path(moved, "version-2", "snapshot.0").read_text() == "data"
         assert Path(f"{local.host.config_dir}.retired-1", "zoo.cfg").exists()
-        assert local.set_aside("retired-1") == moved
+        assert local.data.set_aside("retired-1") == moved
 
     def test_after_a_crash_half_way_it_goes_on(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
         Path(local.host.config_dir).rename(f"{local.host.config_dir}.x1")
         with pytest.raises(NotHealthyError, match=r"no .*zoo\.cfg"):
-            local.start()
-        assert local.set_aside("x1") == f"{local.host.data_dir}.x1"
-        assert not local.exists()
+            local.service.start()
+        assert local.data.set_aside("x1") == f"{local.host.data_dir}.x1"
+        assert not local.data.has_folders()
 
     def test_a_running_server_is_refused(self, local: LocalHost) -> None:
         started(local)
         with pytest.raises(NotHealthyError, match="running"):
-            local.set_aside("x1")
+            local.data.set_aside("x1")
         assert Path(local.host.config_dir, "zoo.cfg").exists()
 
     def test_a_label_used_before_is_refused_and_nothing_moved(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
-        local.set_aside("x1")
+        local.data.set_aside("x1")
         configure(local, FILES, "r1")
         with pytest.raises(NotHealthyError, match="both"):
-            local.set_aside("x1")
+            local.data.set_aside("x1")
         assert Path(local.host.config_dir).exists() and Path(local.host.data_dir).exists()
 
     @pytest.mark.parametrize("label", ["", "../x", "a/b", "a b", "x" * 80, "a\n"])
     def test_labels_that_cannot_be(self, local: LocalHost, label: str) -> None:
         with pytest.raises(BadInput, match="label"):
-            local.set_aside(label)
+            local.data.set_aside(label)
 
     def test_one_folder_within_another_is_moved_with_it(self, host: InventoryHost) -> None:
         local = LocalHost(msgspec.structs.replace(host, data_log_dir=f"{host.data_dir}/log"))
         configure(local, FILES, "r1")
-        assert local.set_aside("x1") == f"{host.data_dir}.x1"
+        assert local.data.set_aside("x1") == f"{host.data_dir}.x1"
         assert Path(f"{host.data_dir}.x1/log/initialize").exists()
         same = LocalHost(msgspec.structs.replace(host, data_log_dir=host.data_dir))
         configure(same, FILES, "r1")
-        assert same.set_aside("x2") == f"{host.data_dir}.x2"
+        assert same.data.set_aside("x2") == f"{host.data_dir}.x2"
 
 
 class TestCommands:
@@ -318,20 +319,20 @@ class TestCommands:
         )
 
     def test_the_operators_commands_are_run_without_a_shell(self, commanded: LocalHost) -> None:
-        assert not commanded.is_active()
-        commanded.stop(1)
-        commanded.start()
-        commanded.start()
-        assert commanded.is_active()
-        commanded.stop(1)
-        assert not commanded.is_active()
+        assert not commanded.service.is_active()
+        commanded.service.stop(1)
+        commanded.service.start()
+        commanded.service.start()
+        assert commanded.service.is_active()
+        commanded.service.stop(1)
+        assert not commanded.service.is_active()
 
     def test_a_shells_signs_are_nothing_special(self, commanded: LocalHost, tmp_path: Path) -> None:
         hostile = LocalHost(msgspec.structs.replace(commanded.host, start_command=f"true ; touch {tmp_path}/pwned"))
-        hostile.start()
+        hostile.service.start()
         assert not (tmp_path / "pwned").exists()
 
     @pytest.mark.parametrize("command, word", [("false", "exit code 1"), ("/nowhere/x", "cannot be run: No such file")])
     def test_one_that_fails_is_said_so(self, commanded: LocalHost, command: str, word: str) -> None:
         with pytest.raises(NotHealthyError, match=word):
-            LocalHost(msgspec.structs.replace(commanded.host, start_command=command)).start()
+            LocalHost(msgspec.structs.replace(commanded.host, start_command=command)).service.start()

@@ -10,6 +10,7 @@ import pytest
 from tests.support.local_hosts import FILES, configure, host, local
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import command_line
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 
@@ -18,7 +19,7 @@ __all__ = ["host", "local"]
 
 class TestInstall:
     def test_what_is_there(self, local: LocalHost) -> None:
-        local.install()
+        local.new_server.install()
 
     @pytest.mark.parametrize(
         "change, word",
@@ -31,7 +32,7 @@ class TestInstall:
     )
     def test_what_is_missing(self, host: InventoryHost, change: dict[str, str], word: str) -> None:
         with pytest.raises(NotHealthyError, match=word) as caught:
-            LocalHost(msgspec.structs.replace(host, **change)).install()
+            LocalHost(msgspec.structs.replace(host, **change)).new_server.install()
         assert "zkprov_" in caught.value.remedy
 
 
@@ -44,20 +45,22 @@ class TestReleases:
         return LocalHost(msgspec.structs.replace(host, release="3.8.6", classpath="", releases=known))
 
     def test_laid_out_and_switched(self, two: LocalHost, tmp_path: Path) -> None:
-        two.install()
-        assert two.releases() == ("3.8.6",) and two.current() == "3.8.6"
-        two.fence("r1")
-        for act in (two.install_release, two.switch):
+        two.new_server.install()
+        assert two.releases.installed() == ("3.8.6",) and two.releases.current() == "3.8.6"
+        two.fence.take(FenceHolder("r1"))
+        for act in (two.releases.install, two.releases.switch):
             with pytest.raises(NotHealthyError, match=r"missing: .*nine\.jar"):
-                act("3.9.5", "r1")
+                act("3.9.5", FenceHolder("r1"))
             with pytest.raises(NotHealthyError, match=r"no classpath is set for 3\.7\.2"):
-                act("3.7.2", "r1")
+                act("3.7.2", FenceHolder("r1"))
         (tmp_path / "nine.jar").touch()
-        two.install_release("3.9.5", "r1")
-        assert two.releases() == ("3.8.6", "3.9.5") and two.current() == "3.8.6", "what is in force is not touched"
-        two.switch("3.9.5", "r1")
-        two.switch("3.9.5", "r1")
-        assert two.current() == LocalHost(two.host).current() == "3.9.5"
+        two.releases.install("3.9.5", FenceHolder("r1"))
+        assert two.releases.installed() == ("3.8.6", "3.9.5") and two.releases.current() == "3.8.6", (
+            "what is in force is not touched"
+        )
+        two.releases.switch("3.9.5", FenceHolder("r1"))
+        two.releases.switch("3.9.5", FenceHolder("r1"))
+        assert two.releases.current() == LocalHost(two.host).current() == "3.9.5"
 
     @pytest.mark.parametrize(("major", "enough"), [(11, False), (17, True)])
     def test_an_old_java_is_refused_before_the_server_is_stopped(
@@ -68,74 +71,74 @@ class TestReleases:
         java.chmod(0o755)
         known = {"3.9.6": ReleaseSource(host.classpath), "3.10.0": ReleaseSource(host.classpath)}
         two = LocalHost(msgspec.structs.replace(host, java=str(java), release="3.9.6", releases=known))
-        two.fence("r1")
-        two.install_release("3.9.6", "r1")
+        two.fence.take(FenceHolder("r1"))
+        two.releases.install("3.9.6", FenceHolder("r1"))
         if enough:
-            two.install_release("3.10.0", "r1")
+            two.releases.install("3.10.0", FenceHolder("r1"))
         else:
             with pytest.raises(NotHealthyError, match=r"is Java 11, and ZooKeeper .* needs Java 17"):
-                two.install_release("3.10.0", "r1")
+                two.releases.install("3.10.0", FenceHolder("r1"))
 
     def test_a_cache_of_classes_is_used_for_its_own_release_only(self, two: LocalHost, tmp_path: Path) -> None:
         (tmp_path / "nine.jar").touch()
         flags = ("-Xmx80m", "-XX:AOTCache=/eight.aot", "-XX:SharedArchiveFile=/eight.jsa")
         cached = LocalHost(msgspec.structs.replace(two.host, jvm_flags=flags))
         assert cached._server._flags(cached._server.software()) == flags
-        cached.fence("r1")
-        cached.install_release("3.9.5", "r1")
-        cached.switch("3.9.5", "r1")
+        cached.fence.take(FenceHolder("r1"))
+        cached.releases.install("3.9.5", FenceHolder("r1"))
+        cached.releases.switch("3.9.5", FenceHolder("r1"))
         assert cached._server._flags(cached._server.software()) == ("-Xmx80m",)
 
     def test_the_one_in_force_is_started(self, two: LocalHost, tmp_path: Path) -> None:
         configure(two, FILES, "r1")
         (tmp_path / "nine.jar").touch()
-        two.switch("3.9.5", "r1")
-        two.start()
+        two.releases.switch("3.9.5", FenceHolder("r1"))
+        two.service.start()
         try:
             line = command_line(two.processes()[0])
             assert line[line.index("-cp") + 1] == str(tmp_path / "nine.jar")
             with pytest.raises(NotHealthyError, match="a server is running"):
-                two.switch("3.8.6", "r1")
+                two.releases.switch("3.8.6", FenceHolder("r1"))
         finally:
-            two.stop(5)
+            two.service.stop(5)
         # never another one in its place
         forgetful = LocalHost(msgspec.structs.replace(two.host, releases={}, classpath=two.host.java))
         with pytest.raises(NotHealthyError, match=r"no classpath is set for 3\.9\.5") as caught:
-            forgetful.start()
-        assert "zkprov_releases" in caught.value.remedy and not forgetful.is_active()
+            forgetful.service.start()
+        assert "zkprov_releases" in caught.value.remedy and not forgetful.service.is_active()
 
     def test_what_was_started_is_in_force_whatever_the_inventory_says_by_then(self, two: LocalHost) -> None:
         configure(two, FILES, "r1")
         assert not Path(f"{two.host.config_dir}.zkprov", "release").exists()
-        two.start()
-        two.stop(5)
+        two.service.start()
+        two.service.stop(5)
         edited = LocalHost(msgspec.structs.replace(two.host, release="3.9.5"))
-        assert edited.current() == "3.8.6"
-        edited.start()
+        assert edited.releases.current() == "3.8.6"
+        edited.service.start()
         try:
             line = command_line(edited.processes()[0])
             assert line[line.index("-cp") + 1] == two.host.releases["3.8.6"].classpath
         finally:
-            edited.stop(5)
+            edited.service.stop(5)
         # jars that are named by zkprov_classpath alone are what runs
         plain = msgspec.structs.replace(two.host, config_dir=f"{two.host.config_dir}2", releases={})
         plain = msgspec.structs.replace(plain, classpath=two.host.releases["3.8.6"].classpath)
         configure(LocalHost(plain), FILES, "r1")
-        LocalHost(plain).start()
-        LocalHost(plain).stop(5)
+        LocalHost(plain).service.start()
+        LocalHost(plain).service.stop(5)
         assert not Path(f"{plain.config_dir}.zkprov", "release").exists()
 
     def test_only_whoever_has_the_host(self, two: LocalHost) -> None:
-        two.fence("r1", 1)
-        for act in (two.install_release, two.switch):
+        two.fence.take(FenceHolder("r1", 1))
+        for act in (two.releases.install, two.releases.switch):
             with pytest.raises(BusyError):
-                act("3.8.6", "r2")
+                act("3.8.6", FenceHolder("r2"))
             with pytest.raises(InterruptedRun):
-                act("3.8.6", "r1", 0)
+                act("3.8.6", FenceHolder("r1", 0))
 
     def test_one_that_comes_in_runs_what_the_inventory_says(self, two: LocalHost, tmp_path: Path) -> None:
         (tmp_path / "nine.jar").touch()
-        two.fence("r1")
-        two.switch("3.9.5", "r1")
+        two.fence.take(FenceHolder("r1"))
+        two.releases.switch("3.9.5", FenceHolder("r1"))
         configure(two, FILES, "r1")
-        assert two.current() == "3.8.6"
+        assert two.releases.current() == "3.8.6"

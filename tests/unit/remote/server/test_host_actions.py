@@ -16,12 +16,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.support.acted_on_host import Here, either, host, put, remote
+from tests.support.acted_on_host import Here, either, host, plays_of, put, remote
 from tests.support.local_hosts import FAKE_JAVA
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS, end, running_servers
+from zkprov.hosts.parts.service import ObserverWatch
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.host.disk_mark import COPY, DISK, NOTE
 from zkprov.model.inventory.hosts import InventoryHost
@@ -32,30 +34,30 @@ __all__ = ["either", "host", "remote"]
 
 
 def test_a_fence_is_one_run_s(either: Host) -> None:
-    assert either.fenced_by() is None
-    assert either.fence("r1") is False
-    assert either.fence("r1") is True
-    assert either.fenced_by() == "r1"
+    assert either.fence.held_by() is None
+    assert either.fence.take(FenceHolder("r1")) is False
+    assert either.fence.take(FenceHolder("r1")) is True
+    assert either.fence.held_by() == "r1"
     with pytest.raises(BusyError, match="run r1 is unfinished") as busy:
-        either.fence("r2")
+        either.fence.take(FenceHolder("r2"))
     assert busy.value.place == "zk1" and "zkprov resume" in busy.value.remedy
     with pytest.raises(BusyError):
-        either.unfence("r2")
-    assert either.fenced_by() == "r1"
-    either.unfence("r1")
-    either.unfence("r1")
-    assert either.fenced_by() is None
+        either.fence.release(FenceHolder("r2"))
+    assert either.fence.held_by() == "r1"
+    either.fence.release(FenceHolder("r1"))
+    either.fence.release(FenceHolder("r1"))
+    assert either.fence.held_by() is None
 
 
 def test_a_later_attempt_takes_the_host_over(either: Host) -> None:
-    either.fence("r1", 1)
-    assert either.fence("r1", 2) is True
+    either.fence.take(FenceHolder("r1", 1))
+    assert either.fence.take(FenceHolder("r1", 2)) is True
     with pytest.raises(InterruptedRun, match="taken over"):
-        either.fence("r1", 1)
-    either.unfence("r1", 1)
-    assert either.fenced_by() == "r1", "an earlier attempt gives nothing back"
-    either.unfence("r1", 3)
-    assert either.fenced_by() is None
+        either.fence.take(FenceHolder("r1", 1))
+    either.fence.release(FenceHolder("r1", 1))
+    assert either.fence.held_by() == "r1", "an earlier attempt gives nothing back"
+    either.fence.release(FenceHolder("r1", 3))
+    assert either.fence.held_by() is None
 
 
 def test_one_of_many_gets_the_host(either: Host) -> None:
@@ -63,7 +65,7 @@ def test_one_of_many_gets_the_host(either: Host) -> None:
 
     def reach(run: str) -> None:
         try:
-            either.fence(run)
+            either.fence.take(FenceHolder(run))
         except BusyError:
             return
         won.append(run)
@@ -74,11 +76,11 @@ def test_one_of_many_gets_the_host(either: Host) -> None:
     for thread in threads:
         thread.join()
     assert len(won) == 1
-    assert either.fenced_by() == won[0]
+    assert either.fence.held_by() == won[0]
 
 
 def test_the_fence_is_the_file_that_a_local_host_writes(remote: AnsibleHost, tmp_path: Path) -> None:
-    remote.fence("r1", 2)
+    remote.fence.take(FenceHolder("r1", 2))
     fence = tmp_path / "control" / "zk1" / "run"
     assert fence.read_text() == "r1 2"
     assert fence.stat().st_mode & 0o777 == 0o600
@@ -88,36 +90,36 @@ def test_the_fence_is_the_file_that_a_local_host_writes(remote: AnsibleHost, tmp
 def test_a_control_folder_that_cannot_be_made(remote: AnsibleHost, tmp_path: Path) -> None:
     (tmp_path / "control").write_text("a file")
     with pytest.raises(NotHealthyError, match=r"cannot write .*control/zk1: Not a directory"):
-        remote.fence("r1")
-    assert remote.fenced_by() is None
+        remote.fence.take(FenceHolder("r1"))
+    assert remote.fence.held_by() is None
 
 
 def test_who_was_taken_over_neither_stops_nor_starts_here(host: InventoryHost) -> None:
     """(Over SSH the play looks for itself.) Also when the run that took it is over, and the host free."""
     slept = LocalHost(host)
     later = LocalHost(host)
-    slept.fence("r1")
-    later.fence("r1", 1)
-    for act in (slept.start, lambda: slept.stop(1)):
+    slept.fence.take(FenceHolder("r1"))
+    later.fence.take(FenceHolder("r1", 1))
+    for act in (slept.service.start, lambda: slept.service.stop(1)):
         with pytest.raises(InterruptedRun, match="taken over"):
             act()
-    later.unfence("r1", 1)
-    for act in (slept.start, lambda: slept.stop(1)):
+    later.fence.release(FenceHolder("r1", 1))
+    for act in (slept.service.start, lambda: slept.service.stop(1)):
         with pytest.raises(InterruptedRun, match="taken over"):
             act()
-    later.stop(1)
+    later.service.stop(1)
 
 
 @pytest.mark.parametrize("mutate", [None, "wipe", "wipe of the data"])
 def test_the_mark_tells_a_wiped_disk(either: Host, host: InventoryHost, mutate: str | None) -> None:
     Path(host.data_dir).mkdir(parents=True)
-    before = either.mark_disk()
-    assert either.mark_disk() == before and len(before) == 16
+    before = either.data.mark_disk()
+    assert either.data.mark_disk() == before and len(before) == 16
     data = {"version-2/snapshot.0": "s", "myid": "1"}
     logs = {"version-2/log.1": "l"}
     put(host.data_dir, data)
     put(host.data_log_dir, logs)
-    assert either.mark_disk() == before
+    assert either.data.mark_disk() == before
     for folder in (host.data_dir, host.data_log_dir):
         assert (Path(folder) / "version-2" / COPY).read_text().strip() == before
     assert (Path(host.data_dir) / NOTE).read_text().strip() == before
@@ -126,20 +128,20 @@ def test_the_mark_tells_a_wiped_disk(either: Host, host: InventoryHost, mutate: 
             path.unlink()
     if mutate == "wipe":
         (Path(host.data_dir) / DISK).unlink()
-    assert (either.mark_disk() == before) is (mutate is None)
+    assert (either.data.mark_disk() == before) is (mutate is None)
 
 
 def test_both_read_each_other_s_marks(remote: AnsibleHost, host: InventoryHost) -> None:
     put(host.data_dir, {"version-2/snapshot.0": "s"})
     put(host.data_log_dir, {"version-2/log.1": "l"})
-    assert remote.mark_disk() == LocalHost(host).mark_disk()
+    assert remote.data.mark_disk() == LocalHost(host).mark_disk()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
 def test_a_mark_is_the_folder_s_owner_s(remote: AnsibleHost, host: InventoryHost) -> None:
     Path(host.data_dir).mkdir(parents=True)
     os.chown(host.data_dir, 12345, 12346)
-    remote.mark_disk()
+    remote.data.mark_disk()
     found = (Path(host.data_dir) / DISK).stat()
     assert (found.st_uid, found.st_gid) == (12345, 12346)
 
@@ -167,44 +169,44 @@ def server(host: InventoryHost, tmp_path: Path) -> Iterator[Callable[[], None]]:
 def test_a_server_is_a_process_on_this_zoo_cfg(
     remote: AnsibleHost, host: InventoryHost, server: Callable[[], None]
 ) -> None:
-    assert not remote.is_active()
+    assert not remote.service.is_active()
     server()
-    assert remote.is_active()
+    assert remote.service.is_active()
     with pytest.raises(NotHealthyError, match="a server is running here"):
-        remote.set_aside("gone")
+        remote.data.set_aside("gone")
     assert Path(host.config_dir).exists()
 
 
 def test_what_left_is_kept_down_by_a_file(remote: AnsibleHost, tmp_path: Path) -> None:
     marker = tmp_path / "control" / "zk1" / "disabled"
-    remote.disable()
-    remote.disable()
+    remote.service.disable()
+    remote.service.disable()
     assert marker.exists()
-    remote.enable()
-    remote.enable()
+    remote.service.enable()
+    remote.service.enable()
     assert not marker.exists()
 
 
 def test_commands_are_run_as_given_and_by_no_shell(remote: AnsibleHost, host: InventoryHost, tmp_path: Path) -> None:
     def with_command(command: str) -> AnsibleHost:
         own = msgspec.structs.replace(host, start_command="true", stop_command="true", is_active_command=command)
-        return AnsibleHost(own, Here(), remote._plays)
+        return AnsibleHost(own, Here(), plays_of(remote))
 
-    assert with_command("true").is_active()
-    assert not with_command("false").is_active()
-    assert not with_command(f"test -e '{tmp_path}/a b; touch {tmp_path}/c'").is_active()
+    assert with_command("true").service.is_active()
+    assert not with_command("false").service.is_active()
+    assert not with_command(f"test -e '{tmp_path}/a b; touch {tmp_path}/c'").service.is_active()
     assert not (tmp_path / "c").exists()
     with pytest.raises(NotHealthyError, match=r"`/no/such` cannot be run: No such file"):
-        with_command("/no/such").is_active()
+        with_command("/no/such").service.is_active()
     with pytest.raises(NotHealthyError, match="a server is running here"):
-        with_command("true").set_aside("gone")
+        with_command("true").data.set_aside("gone")
 
 
 @pytest.mark.parametrize("answer", [None, 7, {"ok": 1, "problem": 3}])
 def test_an_odd_answer_is_a_problem(remote: AnsibleHost, answer: object, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Here, "run", lambda *_, **__: answer)
     with pytest.raises(NotHealthyError, match="unexpected answer"):
-        remote.fenced_by()
+        remote.fence.held_by()
 
 
 SYSTEMCTL = """#!/bin/sh
@@ -250,11 +252,11 @@ def test_a_unit_that_ends_just_before_it_is_killed(remote: AnsibleHost, systemd:
     """Disabled before, as one that is fenced or retired: systemd has forgotten it by then, and that is its end and no failure."""
     systemd.acts("deactivating", "echo ActiveState=inactive >state" if ended else "true")
     if ended:
-        remote.stop(0.1)
-        assert not remote.is_active()
+        remote.service.stop(0.1)
+        assert not remote.service.is_active()
     else:
         with pytest.raises(NotHealthyError, match="not loaded"):
-            remote.stop(0.1)
+            remote.service.stop(0.1)
 
 
 def test_a_server_that_was_started_by_hand_is_no_process_of_the_unit(
@@ -263,9 +265,9 @@ def test_a_server_that_was_started_by_hand_is_no_process_of_the_unit(
     """Systemd cannot end it, so the unit's end is not waited for."""
     systemd.acts("inactive")
     server()
-    remote.stop(0.1)
+    remote.service.stop(0.1)
     assert systemd.asked == ["stop"]
-    assert not remote.is_active()
+    assert not remote.service.is_active()
 
 
 @pytest.mark.parametrize(
@@ -276,14 +278,13 @@ def test_a_leader_ends_once_it_has_handed_over(
 ) -> None:
     systemd.acts("inactive")
     server()
-    remote.fence("r1")
+    remote.fence.take(FenceHolder("r1"))
     ready = threading.Event()
     with ThreadPoolExecutor(1) as beside:
-        stopped = beside.submit(
-            remote.stop_observer, 1, 0x100000005, 10 if committed == "its own" else 0.5, 0.02, ready
-        )
+        watch = ObserverWatch(server=1, version=0x100000005, wait_s=10 if committed == "its own" else 0.5)
+        stopped = beside.submit(remote.service.stop_observer, watch, 0.02, ready)
         assert ready.wait(60)
-        assert remote.is_active()
+        assert remote.service.is_active()
         version = {"its own": "10000000a", "a former one": "100000005", "another server's": "10000000a"}.get(committed)
         roles = ("participant", "observer") if committed == "another server's" else ("observer", "participant")
         text = "".join(f"server.{n}=10.0.0.{n}:2888:3888:{role};2181\n" for n, role in enumerate(roles, 1))
@@ -293,14 +294,14 @@ def test_a_leader_ends_once_it_has_handed_over(
             Path(host.config_dir, "new").write_text(f"tickTime=2000\ndynamicConfigFile={place}\n")
             Path(host.config_dir, "new").rename(f"{host.config_dir}/zoo.cfg")
         assert stopped.result() is (committed == "its own")
-    assert remote.is_active() is (committed != "its own")
+    assert remote.service.is_active() is (committed != "its own")
     assert ("stop" in systemd.asked) is (committed == "its own")
 
 
 def test_a_leader_that_has_ended_is_not_waited_for(remote: AnsibleHost, host: InventoryHost, systemd: Systemd) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
     systemd.acts("inactive")
-    assert remote.stop_observer(1, 0x100000005, 600, 0.02, threading.Event()) is False
+    assert remote.service.stop_observer(ObserverWatch(1, 0x100000005, 600), 0.02, threading.Event()) is False
 
 
 def test_a_restart_is_one_program(
@@ -308,11 +309,11 @@ def test_a_restart_is_one_program(
 ) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
     systemd.acts("inactive")
-    remote.fence("r1")
+    remote.fence.take(FenceHolder("r1"))
     programs = Programs(monkeypatch)
-    remote.restart(0.1)
+    remote.service.restart(0.1)
     assert systemd.asked == ["stop", "reset-failed", "start"] and programs.count == 1
-    assert remote.is_active()
+    assert remote.service.is_active()
 
 
 def test_a_restart_runs_the_operator_s_hooks(
@@ -321,9 +322,9 @@ def test_a_restart_runs_the_operator_s_hooks(
     put(host.config_dir, {"zoo.cfg": "x"})
     systemd.acts("inactive")
     ran: list[str] = []
-    monkeypatch.setattr("zkprov.hosts.ansible.host.has_hook", lambda _, name: name == "after-stop")
-    monkeypatch.setattr(remote._plays, "hooks", lambda when, part, *_: ran.append(f"{when}-{part}"))
-    remote.restart(0.1)
+    monkeypatch.setattr("zkprov.hosts.ansible.host_plays.has_hook", lambda _, name: name == "after-stop")
+    monkeypatch.setattr(plays_of(remote), "hooks", lambda when, part, *_: ran.append(f"{when}-{part}"))
+    remote.service.restart(0.1)
     assert systemd.asked == ["stop", "reset-failed", "start"]
     assert "after-stop" in ran and ran.index("after-stop") < ran.index("before-start")
 
@@ -334,13 +335,13 @@ def test_nothing_is_stopped_that_may_not_start(
 ) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
     systemd.acts("inactive")
-    remote.fence("r1", 1)
+    remote.fence.take(FenceHolder("r1", 1))
     if why == "disabled":
-        remote.disable()
+        remote.service.disable()
     else:
-        AnsibleHost(host, Here(), remote._plays).fence("r1", 2)
+        AnsibleHost(host, Here(), plays_of(remote)).fence.take(FenceHolder("r1", 2))
     with pytest.raises((NotHealthyError, InterruptedRun), match=why):
-        remote.restart(0.1)
+        remote.service.restart(0.1)
     assert "stop" not in systemd.asked
 
 
@@ -359,8 +360,8 @@ class Programs:
 
 
 def test_whether_it_is_to_stay_down_is_told(remote: AnsibleHost) -> None:
-    assert remote._run_act("disabled") is False
-    remote.disable()
-    assert remote._run_act("disabled") is True
-    remote.enable()
-    assert remote._run_act("disabled") is False
+    assert remote.transport.act("disabled") is False
+    remote.service.disable()
+    assert remote.transport.act("disabled") is True
+    remote.service.enable()
+    assert remote.transport.act("disabled") is False

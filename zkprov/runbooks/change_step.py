@@ -7,171 +7,217 @@ The plan's id shows what became of the change, whatever process was killed.
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.plan_file import load_plan
 from zkprov.engine.journal.store import Run
 from zkprov.model.errors import ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.clients import client_lines
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.plan.time_window import leaves_server_unfinished, too_late
-from zkprov.runbooks.commands import change_output, last_line
-from zkprov.runbooks.record import Outcome, StepOutcome, WaitForWindow
+from zkprov.runbooks.commands import LONGEST_MESSAGE, change_output, last_line
+from zkprov.runbooks.document import Step
+from zkprov.runbooks.record import Outcome, Records, RunbookRecord, StepResult, WaitForWindow
+from zkprov.runbooks.verbs import Verb, without_kind
 from zkprov.runbooks.windows import OpenWindow
+from zkprov.system.clock import Clock
 from zkprov.system.subprocesses import ProgramResult
-
-if TYPE_CHECKING:
-    from zkprov.runbooks.document import Step
-    from zkprov.runbooks.runner import RunbookRunner
 
 SOURCES = ("templates", "playbooks")
 PENDING = 10
-KILLED_AGAIN = 3
+"""The exit code of a command with `--detailed-exitcode` whose plan has steps."""
+MOST_KILLS = 3
 """How often the command may be killed before its step fails."""
+
+
+class RunbookRun(Protocol):
+    """What a change needs of the run of its runbook. `RunbookRunner` describes each part."""
+
+    verbs: dict[str, Verb]
+    records: Records
+    record: RunbookRecord
+    target: tuple[str, ...]
+    who: str
+    clock: Clock
+
+    @property
+    def say(self) -> Callable[[str], None]: ...
+
+    def run_zkprov(self, words: list[str]) -> ProgramResult: ...
+
+    def checkpoint(self) -> None: ...
+
+    def note_plan(self, number: int, plan_id: str) -> None: ...
 
 
 class Changes:
     """The changes in one run of a runbook. Their plans are in `folder`, each under its id."""
 
-    def __init__(self, runner: RunbookRunner, folder: Path) -> None:
+    def __init__(self, runner: RunbookRun, folder: Path) -> None:
         self._runner = runner
         self._folder = folder
 
-    def plan(self, step: Step, number: int, *, kind: str) -> StepOutcome:
+    def plan(self, step: Step, number: int) -> StepResult:
         """Make the plan, store it, and add it to the record."""
         runner = self._runner
-        verb = self._runner.verbs[kind]
-        values = {k: v for k, v in step.values.items() if k != "kind"}
+        verb = runner.verbs[step.planned_verb]
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        part = self._folder / f".{os.getpid()}.plan.json"
-        options = ["--as", runner.who, "--out", str(part), "--output", "json", "--detailed-exitcode"]
-        ended = runner.child([*verb.command, *runner.target, *options, *verb.words(values)])
+        draft = self._folder / f".{os.getpid()}.plan.json"
+        options = ["--as", runner.who, "--out", str(draft), "--output", "json", "--detailed-exitcode"]
+        ended = runner.run_zkprov([*verb.command, *runner.target, *options, *verb.words(without_kind(step.values))])
         runner.checkpoint()
-        if ended.exit_code == 0:
-            part.unlink(missing_ok=True)
-            return StepOutcome(Outcome.NOTHING, 0, "nothing to do")
+
         if ended.exit_code != PENDING:
-            part.unlink(missing_ok=True)
-            return StepOutcome(Outcome.FAILED, ended.exit_code, _headline(ended), ended.exit_code)
-        made = load_plan(part)
-        part.replace(self.file(made.id))
-        runner.note_plan(number, made.id)
-        return StepOutcome(Outcome.DONE, 0, f"plan {made.id}: {len(made.steps)} steps, {made.base} to {made.final}")
+            draft.unlink(missing_ok=True)
+            if ended.exit_code == 0:
+                return StepResult(Outcome.NOTHING, exit_code=0, message="nothing to do")
+            return StepResult.failed(ended.exit_code, _headline(ended))
 
-    def file(self, plan: str) -> Path:
-        return self._folder / f"{plan}.plan.json"
+        plan = load_plan(draft)
+        draft.replace(self._plan_file(plan.id))
+        runner.note_plan(number, plan.id)
+        return StepResult.done(f"plan {plan.id}: {len(plan.steps)} steps, {plan.base} to {plan.final}")
 
-    def change(self, step: Step, plan: str, number: int, window: OpenWindow | None) -> StepOutcome | WaitForWindow:
+    def plan_and_apply(self, step: Step, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
         """Apply the step's plan. If no run of it is known, make a new plan first."""
-        if not plan or self._run(plan) is None:
-            came = self.plan(step, number, kind=step.verb)
-            if came.outcome is not Outcome.DONE:
-                return came
-            plan = self._runner.record.steps[number].plan
-        return self.apply(step, plan, window)
-
-    def amid(self, plan: str) -> bool:
-        """Whether the plan's run was interrupted while a server was neither fully in nor fully out.
-
-        That work must then be finished, whatever the time is.
-        """
-        run = self.unfinished(plan)
-        return run is not None and self._stands_amid(run)
-
-    def unfinished(self, plan: str) -> Run | None:
-        run = self._run(plan) if plan else None
-        return run if run is not None and run.state in OPEN_STATES else None
+        if self._run_of(self._recorded_plan_id(number)) is None:
+            planning = self.plan(step, number)
+            if planning.outcome is not Outcome.DONE:
+                return planning
+        return self.apply(step, self._recorded_plan_id(number), window)
 
     def apply(
-        self, step: Step, plan: str, window: OpenWindow | None, *, since: float = 0.0
-    ) -> StepOutcome | WaitForWindow:
+        self, step: Step, plan_id: str, window: OpenWindow | None, *, since: float = 0.0
+    ) -> StepResult | WaitForWindow:
         """Start or resume the plan's run, and try again if the command was killed.
 
         `since`: when the step began. A run that was undone before that is started again,
         because `--retry` asks for it.
         """
-        for _ in range(KILLED_AGAIN):
-            came = self._applied(step, plan, window, since)
-            if came is not None:
-                return came
-        what = f"the command of this step was killed {KILLED_AGAIN} times (run {plan})"
-        return StepOutcome(Outcome.FAILED, 7, what, 7)
+        for _ in range(MOST_KILLS):
+            result = self._try_to_apply(step, plan_id, window, since)
+            if result is not None:
+                return result
+        return StepResult.failed(
+            ExitCode.INTERRUPTED, f"the command of this step was killed {MOST_KILLS} times (run {plan_id})"
+        )
 
-    def _applied(
-        self, step: Step, plan: str, window: OpenWindow | None, since: float
-    ) -> StepOutcome | WaitForWindow | None:
+    def is_unfinished(self, plan_id: str) -> bool:
+        run = self._run_of(plan_id)
+        return run is not None and run.state in OPEN_STATES
+
+    def is_mid_server(self, plan_id: str) -> bool:
+        """Whether the plan's run was interrupted while a server was neither fully in nor fully out.
+
+        That work must then be finished, whatever the time is.
+        """
+        run = self._run_of(plan_id)
+        return run is not None and run.state in OPEN_STATES and self._left_server_unfinished(run)
+
+    def _try_to_apply(
+        self, step: Step, plan_id: str, window: OpenWindow | None, since: float
+    ) -> StepResult | WaitForWindow | None:
         """One attempt. None means that another one is necessary."""
-        runner = self._runner
-        run = self._run(plan)
-        if run is not None and run.state is RunState.UNDONE and (run.ended or since) < since:
+        run = self._run_of(plan_id)
+        if run is not None and run.state is RunState.UNDONE and run.ended and run.ended < since:
             run = None
         if run is not None and run.state not in OPEN_STATES:
-            done = run.state is RunState.DONE
-            said = f"run {plan}: {run.state}"
-            return StepOutcome(Outcome.DONE, 0, said) if done else StepOutcome(Outcome.FAILED, 4, said, 4)
-        if why := self._too_late(plan, run, window):
+            message = f"run {plan_id}: {run.state}"
+            return (
+                StepResult.done(message)
+                if run.state is RunState.DONE
+                else StepResult.failed(ExitCode.NOT_HEALTHY, message)
+            )
+        if why := self._why_too_late(plan_id, run, window):
             return WaitForWindow(why)
-        ended = runner.child(self._words(step, plan, run, window))
-        resumed = run is not None
-        run = self._run(plan)
-        if ended.exit_code == 0 and run is not None and run.state is not RunState.DONE:
-            said = f"run {plan} was ended by another operator or command: {run.state}"
-            return StepOutcome(Outcome.FAILED, 4, said, 4)
-        if ended.exit_code == 0 and not (resumed and run is None):
-            self._say_clients(ended)
-            return StepOutcome(Outcome.DONE, 0, _headline(ended))
-        runner.checkpoint()
+
+        was_resumed = run is not None
+        ended = self._runner.run_zkprov(self._command(step, plan_id, window, resume=was_resumed))
+        return self._result_of(ended, plan_id, window, was_resumed=was_resumed)
+
+    def _result_of(
+        self, ended: ProgramResult, plan_id: str, window: OpenWindow | None, *, was_resumed: bool
+    ) -> StepResult | WaitForWindow | None:
+        """What the end of `apply` or `resume` means for the step. None means that another attempt is necessary."""
+        run = self._run_of(plan_id)
+        if ended.exit_code == 0:
+            if run is not None and run.state is not RunState.DONE:
+                return StepResult.failed(
+                    ExitCode.NOT_HEALTHY, f"run {plan_id} was ended by another operator or command: {run.state}"
+                )
+            if run is not None or not was_resumed:
+                self._report_clients(ended)
+                return StepResult.done(_headline(ended))
+
+        self._runner.checkpoint()
         # it was killed, or the run to resume had ended before it began anything
         if ended.exit_code <= 0:
             return None
-        # it stopped at a safe point, or found too little time left, although there was enough a moment ago
-        rests = (2, 5) if run is None else (5, 7) if run.state in OPEN_STATES else ()
-        if ended.exit_code in rests and (why := self._too_late(plan, run, window)):
+        if _may_be_out_of_time(ended.exit_code, run) and (why := self._why_too_late(plan_id, run, window)):
             return WaitForWindow(why)
-        return StepOutcome(Outcome.FAILED, ended.exit_code, _headline(ended), ended.exit_code)
+        return StepResult.failed(ended.exit_code, _headline(ended))
 
-    def _say_clients(self, ended: ProgramResult) -> None:
+    def _report_clients(self, ended: ProgramResult) -> None:
         result = change_output(ended.output).result
-        for label, text in client_lines(result.clients) if result and result.clients else ():
-            self._runner.say(f"   {label}  {text}")
+        if result and result.clients:
+            for label, text in client_lines(result.clients):
+                self._runner.say(f"   {label}  {text}")
 
-    def _words(self, step: Step, plan: str, run: Run | None, window: OpenWindow | None) -> list[str]:
+    def _command(self, step: Step, plan_id: str, window: OpenWindow | None, *, resume: bool) -> list[str]:
         runner = self._runner
-        sources = source_options(step)
-        until = ["--until", rfc3339(window.closes.timestamp())] if window is not None else []
-        if run is not None:
-            return ["resume", *runner.target, "--output", "json", *sources, *until, "--run", plan]
-        by = ["--yes", "--as", runner.who, "--output", "json"]
-        return ["apply", *runner.target, *by, *sources, *until, "--", str(self.file(plan))]
+        options = ["--output", "json", *source_options(step)]
+        if window is not None:
+            options += ["--until", rfc3339(window.closes.timestamp())]
+        if resume:
+            return ["resume", *runner.target, *options, "--run", plan_id]
+        return ["apply", *runner.target, "--yes", "--as", runner.who, *options, "--", str(self._plan_file(plan_id))]
 
-    def _run(self, plan: str) -> Run | None:
-        """The plan's run in the journal; None if there is none, or if it was
-        aborted before it began anything.
-        """
+    def _plan_file(self, plan_id: str) -> Path:
+        return self._folder / f"{plan_id}.plan.json"
+
+    def _recorded_plan_id(self, number: int) -> str:
+        return self._runner.record.steps[number].plan
+
+    def _run_of(self, plan_id: str) -> Run | None:
+        """The plan's run in the journal; None if there is none, or if it was aborted before it began anything."""
+        if not plan_id:
+            return None
         journal = self._runner.records.journal
-        found = next((r for r in journal.runs() if r.id == plan), None)
-        unbegun = found is not None and found.state is RunState.ABORTED and not journal.events(plan)
-        return None if unbegun else found
+        run = next((run for run in journal.runs() if run.id == plan_id), None)
+        if run is not None and run.state is RunState.ABORTED and not journal.events(plan_id):
+            return None
+        return run
 
-    def _stands_amid(self, run: Run) -> bool:
+    def _left_server_unfinished(self, run: Run) -> bool:
         begun = self._runner.records.journal.was_begun(run.id, run.head)
         return leaves_server_unfinished(run.plan, run.head, begun=begun)
 
-    def _too_late(self, plan: str, run: Run | None, window: OpenWindow | None) -> str:
-        """Why there is not enough time for the next server of the plan; empty if there is, or if its work must be finished."""
-        if window is None or (run is not None and self._stands_amid(run)):
+    def _why_too_late(self, plan_id: str, run: Run | None, window: OpenWindow | None) -> str:
+        """Why the window has no time for the plan's next server; empty if it has, or if that work must be finished."""
+        if window is None or (run is not None and self._left_server_unfinished(run)):
             return ""
         try:
-            made, number = (run.plan, run.head) if run is not None else (load_plan(self.file(plan)), 1)
-            measured, now = self._runner.records.journal.longest_steps(made.ensemble), self._runner.clock.now()
+            plan = load_plan(self._plan_file(plan_id)) if run is None else run.plan
+            measured = self._runner.records.journal.longest_steps(plan.ensemble)
         except ZkprovError:
             if run is not None:
                 raise
             return ""  # `apply` will report what is wrong
-        return too_late(made, number, now=now, until=window.closes.timestamp(), measured=measured)
+        next_step = 1 if run is None else run.head
+        now = self._runner.clock.now()
+        return too_late(plan, next_step, now=now, until=window.closes.timestamp(), measured=measured)
+
+
+def _may_be_out_of_time(exit_code: int, run: Run | None) -> bool:
+    """Whether the command may have stopped at a safe point, or found too little time left before it began."""
+    if run is None:
+        return exit_code in (ExitCode.WRONG_USAGE, ExitCode.BUSY)
+    return run.state in OPEN_STATES and exit_code in (ExitCode.BUSY, ExitCode.INTERRUPTED)
 
 
 def source_options(step: Step) -> list[str]:
@@ -181,12 +227,16 @@ def source_options(step: Step) -> list[str]:
 
 def _headline(ended: ProgramResult) -> str:
     """The headline of a change's result, otherwise its first error, or the last line that it printed."""
-    found = change_output(ended.output)
-    if found.result is not None and found.result.headline:
-        run = f" (run {found.result.run})" if found.result.run else ""
-        warnings = "".join(f" Warning: {text}." for text in found.result.warnings)
-        return f"{found.result.headline}{run}{warnings}"[:300]
-    if found.refusal is not None:
-        return found.refusal.headline[:300]
+    output = change_output(ended.output)
+    result = output.result
+    if result is not None and result.headline:
+        headline = result.headline
+        if result.run:
+            headline += f" (run {result.run})"
+        for warning in result.warnings:
+            headline += f" Warning: {warning}."
+        return headline[:LONGEST_MESSAGE]
+    if output.refusal is not None:
+        return output.refusal.headline[:LONGEST_MESSAGE]
     errors = [line for line in ended.said.splitlines() if line.startswith("error")]
     return last_line(errors[0] if errors else ended.said)

@@ -1,6 +1,4 @@
-"""Runs commands as processes, without a shell: zkprov's own, whose exit codes
-are stable, and the operator's.
-"""
+"""Builds the command lines of zkprov's own commands for a runbook, and reads what these commands print."""
 
 from __future__ import annotations
 
@@ -14,6 +12,9 @@ import msgspec
 from zkprov.engine.child_process import ChangeOutput
 from zkprov.system.this_zkprov import this_zkprov
 
+LONGEST_MESSAGE = 300
+"""How many characters of what a command printed go into the record of a step."""
+
 
 def zkprov(words: Sequence[str], journal: Path) -> list[str]:
     """The command line that calls this installation of zkprov."""
@@ -24,8 +25,8 @@ def typed(words: Sequence[str], journal: Path) -> str:
     """The command as an operator types it, in a shell whose environment may
     differ from that of this process.
     """
-    named = [] if is_usual_journal(journal) else ["--journal", str(journal.absolute())]
-    return shlex.join(["zkprov", *named, *words])
+    options = [] if is_usual_journal(journal) else ["--journal", str(journal.absolute())]
+    return shlex.join(["zkprov", *options, *words])
 
 
 def is_usual_journal(journal: Path) -> bool:
@@ -36,7 +37,9 @@ def is_usual_journal(journal: Path) -> bool:
 def last_line(text: str) -> str:
     """The last line that is not blank, with printable characters only."""
     lines = [line.strip() for line in text.splitlines() if line.strip()]
-    return "".join(c if c.isprintable() else "?" for c in lines[-1])[:300] if lines else ""
+    if not lines:
+        return ""
+    return "".join(character if character.isprintable() else "?" for character in lines[-1][:LONGEST_MESSAGE])
 
 
 def change_output(text: str) -> ChangeOutput:

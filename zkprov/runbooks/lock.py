@@ -16,6 +16,7 @@ from zkprov.engine.journal.process_lock import HOLDER, lock
 from zkprov.limited_read import read_text
 from zkprov.model.errors import BusyError
 from zkprov.model.limits import STATE_FILE
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 
 
@@ -38,12 +39,12 @@ def locked(folder: Path, runbook: str, ensemble: str, inventory: str, who: str) 
         finally:
             os.close(taken)
     elif _is_gone(taken):
-        what = f"runbook {runbook} of {taken} was killed on {ensemble}, but a command that it started still runs"
+        problem = f"runbook {runbook} of {taken} was killed on {ensemble}, but a command that it started still runs"
         remedy = "wait for that command, or find and end it: " + shell_command("fuser -v {}", str(path.absolute()))
-        raise StillRunning(what, place=str(path), remedy=remedy)
+        raise StillRunning(problem, place=str(path), remedy=remedy)
     else:
-        what = f"runbook {runbook} already runs on {ensemble}, started by {taken}"
-        raise BusyError(what, place=str(path), remedy="zkprov runbook status    shows its step")
+        problem = f"runbook {runbook} already runs on {ensemble}, started by {taken}"
+        raise BusyError(problem, place=str(path), remedy=Suggestion("zkprov runbook status", "shows its step"))
 
 
 def is_run(folder: Path, runbook: str, ensemble: str, inventory: str) -> bool:
@@ -52,11 +53,16 @@ def is_run(folder: Path, runbook: str, ensemble: str, inventory: str) -> bool:
     This does not take the lock itself, so it never blocks a run.
     """
     path = _path(folder, runbook, ensemble, inventory)
-    found = re.search(HOLDER, read_text(path, STATE_FILE, errors="replace")) if path.exists() else None
-    if found is None or not Path("/proc/self").exists():
-        return found is not None
+    if not path.exists():
+        return False
+    pid = _pid_of(read_text(path, STATE_FILE, errors="replace"))
+    if pid is None:
+        return False
+    if not _can_see_processes():
+        return True
     try:
-        return any(opened.exists() and opened.samefile(path) for opened in Path(f"/proc/{found[1]}/fd").iterdir())
+        open_files = Path(f"/proc/{pid}/fd").iterdir()
+        return any(file.exists() and file.samefile(path) for file in open_files)
     except PermissionError:
         return True
     except OSError:
@@ -69,5 +75,15 @@ def _path(folder: Path, runbook: str, ensemble: str, inventory: str) -> Path:
 
 
 def _is_gone(holder: str) -> bool:
-    found = re.search(HOLDER, holder)
-    return found is not None and not Path(f"/proc/{found[1]}").exists() and Path("/proc/self").exists()
+    pid = _pid_of(holder)
+    return pid is not None and _can_see_processes() and not Path(f"/proc/{pid}").exists()
+
+
+def _pid_of(holder: str) -> str | None:
+    """The process id in the text of a lock file."""
+    match = re.search(HOLDER, holder)
+    return match[1] if match else None
+
+
+def _can_see_processes() -> bool:
+    return Path("/proc/self").exists()

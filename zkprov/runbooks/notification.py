@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
+from typing import NamedTuple
+
 import msgspec
 
 from zkprov.model.text.printable import printable
@@ -9,6 +12,23 @@ from zkprov.runbooks.record import RunbookRecord, State
 from zkprov.system.notify.message import Level, Message, Summary
 
 LONGEST_TITLE = 200
+
+
+class Occasion(StrEnum):
+    """The values of `RunbookNotification.why` that this release sends."""
+
+    NOTIFY = "notify"
+    ENDED = "ended"
+    APPROVAL = "approval"
+    BLOCKED = "blocked"
+
+
+class _Urgency(NamedTuple):
+    """`opens`: the problem that begins. `closes`: the problems that are over."""
+
+    level: Level
+    opens: str = ""
+    closes: tuple[str, ...] = ()
 
 
 class RunbookNotification(msgspec.Struct, frozen=True):
@@ -27,8 +47,8 @@ class RunbookNotification(msgspec.Struct, frozen=True):
 
 
 def default_headline(record: RunbookRecord) -> str:
-    what = f"runbook {record.runbook} on {record.ensemble}: {record.state}"
-    return f"{what}: {record.why}" if record.why else what
+    headline = f"runbook {record.runbook} on {record.ensemble}: {record.state}"
+    return f"{headline}: {record.why}" if record.why else headline
 
 
 def message_of(body: bytes) -> Message:
@@ -44,28 +64,40 @@ def _summary(notification: RunbookNotification) -> Summary:
     record = notification.runbook
     headline = printable(notification.headline or default_headline(record))
     lines = [headline] if len(headline) > LONGEST_TITLE else []
-    lines.append(f"run {record.id} by {record.who}, {notification.time}".removesuffix(", "))
-    if record.steps and notification.why != "blocked":
+    lines += _details(notification)
+    urgency = _urgency(notification)
+    return Summary(
+        title=headline[:LONGEST_TITLE],
+        lines=tuple(map(printable, lines)),
+        level=urgency.level,
+        subject=f"runbook {record.runbook} {record.ensemble} {record.inventory}",
+        opens=urgency.opens,
+        closes=urgency.closes,
+    )
+
+
+def _details(notification: RunbookNotification) -> list[str]:
+    record = notification.runbook
+    origin = f"run {record.id} by {record.who}"
+    lines = [f"{origin}, {notification.time}" if notification.time else origin]
+    if record.steps and notification.why != Occasion.BLOCKED:
         step = record.steps[record.shown_position - 1]
         lines.append(f"step {record.shown_position} of {len(record.steps)}: {step.name}")
-    if notification.why == "approval":
-        lines += [f"{made.name}: {made.said}" for made in record.steps if made.verb == "plan" and made.said]
+    if notification.why == Occasion.APPROVAL:
+        lines += [f"{step.name}: {step.said}" for step in record.steps if step.verb == "plan" and step.said]
     if notification.next:
         lines += ["next:", *notification.next]
-    level, opens, closes = _urgency(notification)
-    subject = f"runbook {record.runbook} {record.ensemble} {record.inventory}"
-    return Summary(headline[:LONGEST_TITLE], tuple(map(printable, lines)), level, subject, opens, closes)
+    return lines
 
 
-def _urgency(notification: RunbookNotification) -> tuple[Level, str, tuple[str, ...]]:
-    """The level, the problem that begins, and the problems that are over."""
+def _urgency(notification: RunbookNotification) -> _Urgency:
     match notification.why:
-        case "approval":
-            return Level.WARNING, "approval", ("blocked",)
-        case "blocked":
-            return Level.FAILURE, "blocked", ()
-        case "ended" if notification.runbook.state is State.DONE:
-            return Level.SUCCESS, "", ("failed", "blocked", "approval")
-        case "ended":
-            return Level.FAILURE, "failed", ("blocked", "approval")
-    return Level.INFO, "notify", ()
+        case Occasion.APPROVAL:
+            return _Urgency(Level.WARNING, opens="approval", closes=("blocked",))
+        case Occasion.BLOCKED:
+            return _Urgency(Level.FAILURE, opens="blocked")
+        case Occasion.ENDED if notification.runbook.state is State.DONE:
+            return _Urgency(Level.SUCCESS, closes=("failed", "blocked", "approval"))
+        case Occasion.ENDED:
+            return _Urgency(Level.FAILURE, opens="failed", closes=("blocked", "approval"))
+    return _Urgency(Level.INFO, opens="notify")

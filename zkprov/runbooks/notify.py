@@ -21,9 +21,10 @@ from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.operator import operator_name
 from zkprov.live.line import working
 from zkprov.model.errors import BadInput, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.runbooks.document import Runbook
-from zkprov.runbooks.notification import RunbookNotification, default_headline, message_of
+from zkprov.runbooks.notification import Occasion, RunbookNotification, default_headline, message_of
 from zkprov.runbooks.outbox import JournalOutbox
 from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import OPEN, Records, RunbookRecord, State, StepRecord
@@ -41,9 +42,9 @@ EARLIER_S = 40.0
 
 def receivers_of(book: Runbook) -> list[Receiver]:
     """All receivers of the runbook and its steps. Raises `BadInput` if a variable names none."""
-    named = [book.notify] if book.notify else []
-    named += [receiver_in(step.values) for step in book.steps if step.verb == "notify"]
-    return list(dict.fromkeys(resolved(to, os.environ) for to in named))
+    receivers = [book.notify] if book.notify else []
+    receivers += [receiver_in(step.values) for step in book.steps if step.verb == "notify"]
+    return list(dict.fromkeys(resolved(to, os.environ) for to in receivers))
 
 
 class Notifications:
@@ -57,7 +58,7 @@ class Notifications:
         self._say = say
         self._stored = JournalOutbox(journal, self._warn) if journal else None
         self._sender = Sender(self._stored or Outbox(), clock, self._warn)
-        self._has_told = False
+        self._has_notified = False
 
     @contextlib.contextmanager
     def sending(self) -> Iterator[None]:
@@ -66,30 +67,35 @@ class Notifications:
             yield
             self.finish()
 
-    def tell(
-        self,
-        to: Receiver,
-        record: RunbookRecord,
-        why: str,
-        *,
-        headline: str = "",
-        following: Sequence[str] = (),
-        own: bool = True,
-    ) -> Waiting:
-        """Store a notification. This does not wait for the receiver.
+    def notify(
+        self, to: Receiver, record: RunbookRecord, why: Occasion, *, headline: str = "", following: Sequence[str] = ()
+    ) -> None:
+        """Store a notification for the runbook's own receiver. This does not wait for the receiver."""
+        notification = RunbookNotification(
+            why=why,
+            runbook=record,
+            time=rfc3339(self._clock.now()),
+            headline=headline or default_headline(record),
+            next=tuple(following),
+        )
+        self._add(to, notification, owner=_owner(record.runbook, record.ensemble, record.inventory))
 
-        `own`: whether it goes to the runbook's own `notify`, not to that of a step.
-        """
-        time = rfc3339(self._clock.now())
-        notification = RunbookNotification(why, record, 1, time, headline or default_headline(record), tuple(following))
-        owner = _owner(record.runbook, record.ensemble, record.inventory) if own else ""
-        self._has_told = True
-        return self._sender.add(resolved(to, os.environ), message_of(msgspec.json.encode(notification)), owner)
+    def notify_from_step(self, to: Receiver, record: RunbookRecord) -> Waiting:
+        """Store the notification of a `notify` step. It keeps its receiver if the runbook's own one changes."""
+        notification = RunbookNotification(
+            why=Occasion.NOTIFY, runbook=record, time=rfc3339(self._clock.now()), headline=default_headline(record)
+        )
+        return self._add(to, notification, owner="")
 
-    def send_now(self, one: Waiting) -> str:
+    def _add(self, to: Receiver, notification: RunbookNotification, owner: str) -> Waiting:
+        self._has_notified = True
+        message = message_of(msgspec.json.encode(notification))
+        return self._sender.add(resolved(to, os.environ), message, owner)
+
+    def send_now(self, notification: Waiting) -> str:
         """Wait for one attempt. Returns why the notification is not delivered, or an empty string."""
         with working("sending a notification", AT_EXIT_S):
-            return str(self._sender.send_now(one, self._stop, AT_EXIT_S) or "")
+            return str(self._sender.send_now(notification, self._stop, AT_EXIT_S) or "")
 
     def readdress(self, to: Receiver | None, runbook: str, ensemble: str, inventory: str) -> None:
         """Let the stored notifications of a runbook go to the receiver that it names now."""
@@ -98,14 +104,16 @@ class Notifications:
 
     def finish(self) -> None:
         """Make the last attempts of this process, and say what remains."""
-        if self._has_told:
+        if self._has_notified:
             with working("sending a notification", AT_EXIT_S):
                 self._sender.finish(self._stop, AT_EXIT_S)
         else:
             self._sender.finish(self._stop, EARLIER_S, repeat=False)
         self._sender.report_lost()
-        if self._stored is not None and (left := len(self._stored.stored())):
-            self._warn(f"{left} {'notification' if left == 1 else 'notifications'} not delivered")
+        undelivered = len(self._stored.stored()) if self._stored is not None else 0
+        if undelivered:
+            noun = "notification" if undelivered == 1 else "notifications"
+            self._warn(f"{undelivered} {noun} not delivered")
             self._say("now    stored; the next `zkprov runbook run` sends it again")
 
     def _warn(self, text: str) -> None:
@@ -124,7 +132,8 @@ SCHEDULED = "scheduled"
 REMIND_S = 20 * 3600.0
 """How long the same problem is not notified again: once a night, although a timer calls every five minutes."""
 HOUR_S = 3600.0
-FIRST_S = 300.0
+FIRST_MINUTES_S = 300.0
+"""The part of each hour in which a timer notifies if it has no journal."""
 
 
 class AlreadyNotified(Exception):
@@ -172,83 +181,96 @@ class Scheduled:
 
     def note_start(self, records: Records) -> None:
         """Record the receiver, and that nothing kept the runbook from running."""
-        known = self._update(ScheduledFile())
-        stored = self._stored(records)
-        if known != self._load(records) or stored.notify is not None:
+        known = self._refreshed(ScheduledFile())
+        is_stored_in_clear = self._stored(records).notify is not None
+        if known != self._load(records) or is_stored_in_clear:
             self._keep(records, known)
         self._notifications(records.journal).readdress(known.notify, known.runbook, known.ensemble, known.inventory)
 
-    def notify_blocked(self, records: Records, wrong: Exception) -> bool:
-        """Notify of `wrong`. Returns False if the same problem was notified recently."""
+    def notify_blocked(self, records: Records, error: Exception) -> bool:
+        """Notify of the error. Returns False if the same problem was notified recently."""
         stored = self._load(records)
         now = self._clock.now()
-        known = self._update(stored)
-        said = re.sub("[0-9]+", "#", str(wrong))
-        if stored.said == said and now - stored.at < REMIND_S:
+        known = self._refreshed(stored)
+        problem = re.sub("[0-9]+", "#", str(error))  # numbers change from call to call
+        if stored.said == problem and now - stored.at < REMIND_S:
             return False
         if known.notify is None and known.sealed:
             # nothing is recorded, so that the first call with the key notifies
             self._say("warning: no notification is sent: the stored receiver cannot be decrypted")
             self._say(f"  restore {key_path(records.journal.path)}")
             return True
-        self._keep(records, msgspec.structs.replace(known, said=said, at=now))
+
+        self._keep(records, msgspec.structs.replace(known, said=problem, at=now))
         if known.notify is None:
             return True
-        last = next(iter(records.of(known.runbook, known.ensemble, known.inventory)), None)
-        record = self._record(known, wrong)
+        last = records.newest(known.runbook, known.ensemble, known.inventory)
+        record = self._unstarted_run(known, error)
         if last is not None and last.state in OPEN:
             record = msgspec.structs.replace(last, exit_code=record.exit_code, why=record.why)
-        self._tell(records.journal, known, record, wrong)
+        self._send_blocked(records.journal, known.notify, record, error)
         return True
 
-    def blocked_without_journal(self, wrong: Exception) -> None:
+    def blocked_without_journal(self, error: Exception) -> None:
         """Notify if the journal cannot be used.
 
         Nothing can be recorded then, so notifications are limited to the first
         minutes of each hour.
         """
-        known = self._update(ScheduledFile())
-        if known.notify is None or self._clock.now() % HOUR_S > FIRST_S:
+        known = self._refreshed(ScheduledFile())
+        if known.notify is None or self._clock.now() % HOUR_S > FIRST_MINUTES_S:
             return
-        self._tell(None, known, self._record(known, wrong), wrong)
+        self._send_blocked(None, known.notify, self._unstarted_run(known, error), error)
 
-    def _tell(self, journal: Journal | None, known: ScheduledFile, record: RunbookRecord, wrong: Exception) -> None:
-        assert known.notify is not None  # noqa: S101 — both callers check that
-        headline = f"runbook {known.runbook} on {known.ensemble} cannot run: {wrong}"
-        remedy = [self._complete(line) for line in getattr(wrong, "remedy", "").splitlines()]
+    def _send_blocked(self, journal: Journal | None, to: Receiver, record: RunbookRecord, error: Exception) -> None:
+        headline = f"runbook {record.runbook} on {record.ensemble} cannot run: {error}"
+        remedy = [self._complete(line) for line in getattr(error, "remedy", "").splitlines()]
         notifications = self._notifications(journal)
-        notifications.readdress(known.notify, known.runbook, known.ensemble, known.inventory)
-        notifications.tell(known.notify, record, "blocked", headline=headline, following=remedy)
+        notifications.readdress(to, record.runbook, record.ensemble, record.inventory)
+        notifications.notify(to, record, Occasion.BLOCKED, headline=headline, following=remedy)
         notifications.finish()
 
     def _notifications(self, journal: Journal | None) -> Notifications:
-        return Notifications(journal, self._clock, threading.Event(), self._say)
+        return Notifications(journal, self._clock, stop=threading.Event(), say=self._say)
 
-    def _update(self, stored: ScheduledFile) -> ScheduledFile:
+    def _refreshed(self, stored: ScheduledFile) -> ScheduledFile:
         """The values from the file as it is now. If it cannot be read, the stored ones."""
         book = self.book
-        read = self.read
         if book is None:
             return stored
-        place = (read.ensemble, read.path) if read else (book.ensemble or stored.ensemble, stored.inventory)
+        if self.read:
+            known = ScheduledFile(runbook=book.name, ensemble=self.read.ensemble, inventory=self.read.path)
+        else:
+            ensemble = book.ensemble or stored.ensemble
+            known = ScheduledFile(runbook=book.name, ensemble=ensemble, inventory=stored.inventory)
         try:
             to = resolved(book.notify, os.environ) if book.notify else None
         except BadInput:
-            return ScheduledFile(stored.notify, book.name, *place, sealed=stored.sealed)
-        return ScheduledFile(to, book.name, *place)
+            return msgspec.structs.replace(known, notify=stored.notify, sealed=stored.sealed)
+        return msgspec.structs.replace(known, notify=to)
 
-    def _record(self, known: ScheduledFile, wrong: Exception) -> RunbookRecord:
+    def _unstarted_run(self, known: ScheduledFile, error: Exception) -> RunbookRecord:
         """The record of a run that never began."""
-        steps = tuple(StepRecord(s.name, s.verb) for s in self.book.steps) if self.book else ()
+        steps = self.book.steps if self.book else ()
         now = self._clock.now()
-        code = int(getattr(wrong, "exit_code", 1))
         return RunbookRecord(
-            secrets.token_hex(6), known.runbook, str(self.file), known.ensemble, known.inventory, "", operator_name(None),
-            now, steps, State.FAILED, now, code, why=str(wrong),
-        )  # fmt: skip
+            id=secrets.token_hex(6),
+            runbook=known.runbook,
+            place=str(self.file),
+            ensemble=known.ensemble,
+            inventory=known.inventory,
+            digest="",
+            who=operator_name(None),
+            began=now,
+            steps=tuple(StepRecord(step.name, step.verb) for step in steps),
+            state=State.FAILED,
+            ended=now,
+            exit_code=int(getattr(error, "exit_code", ExitCode.FAILED)),
+            why=str(error),
+        )
 
     def _load(self, records: Records) -> ScheduledFile:
-        """`sealed` remains only if it cannot be decrypted."""
+        """What is stored, with its receiver decrypted. `sealed` remains only if that is impossible."""
         stored = self._stored(records)
         to = unseal(stored.sealed, records.journal.path) if stored.sealed else stored.notify
         return msgspec.structs.replace(stored, notify=to, sealed="" if to else stored.sealed)

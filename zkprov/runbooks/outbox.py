@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 from collections.abc import Callable, Iterator
 
@@ -13,6 +12,7 @@ from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import ZkprovError
 from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.sealed_receiver import fingerprint, seal, unseal
+from zkprov.system.file_locks import try_lock
 from zkprov.system.notify.outbox import Outbox, Waiting
 from zkprov.system.notify.receiver import Receiver
 
@@ -36,11 +36,11 @@ class Unsent(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def unsent(journal: Journal) -> list[Unsent]:
     """All undelivered notifications, oldest first. Those in the format of a newer zkprov are left to that."""
-    found = []
+    entries = []
     for document in journal.documents(KIND):
         with contextlib.suppress(msgspec.MsgspecError, ValueError):
-            found.append(msgspec.json.decode(document, type=Unsent))
-    return [one for one in found if one.sealed or one.to]
+            entries.append(msgspec.json.decode(document, type=Unsent))
+    return [notification for notification in entries if notification.sealed or notification.to]
 
 
 class JournalOutbox(Outbox):
@@ -57,35 +57,39 @@ class JournalOutbox(Outbox):
         self._removed: set[str] = set()
         """Keys that must not be sent again, even if the journal could not delete them."""
 
-    def add(self, one: Waiting) -> None:
+    def add(self, notification: Waiting) -> None:
         try:
-            self._store(one)
+            self._store(notification)
         except ZkprovError as error:
             self._warn(f"a notification cannot be stored\n{error.problem}")
-            super().add(one)
+            super().add(notification)
 
-    def remove(self, one: Waiting) -> None:
-        super().remove(one)
-        self._removed.add(one.key)
+    def remove(self, notification: Waiting) -> None:
+        super().remove(notification)
+        self._removed.add(notification.key)
         with contextlib.suppress(ZkprovError):
-            self._journal.drop(KIND, one.key)
+            self._journal.drop(KIND, notification.key)
 
     def waiting(self) -> list[Waiting]:
-        return sorted([*self.stored(), *super().waiting()], key=lambda one: one.key)
+        return sorted([*self.stored(), *super().waiting()], key=lambda notification: notification.key)
 
     def stored(self) -> list[Waiting]:
         """Those in the journal; none if it cannot be read, which its other users report."""
         try:
-            return [self._opened(one) for one in unsent(self._journal) if one.key not in self._removed]
+            return [
+                self._decrypted(notification)
+                for notification in unsent(self._journal)
+                if notification.key not in self._removed
+            ]
         except ZkprovError:
             return []
 
     def readdress(self, owner: str, to: Receiver) -> None:
         """Give the notifications of `owner` the receiver that its runbook names now."""
-        for one in self.stored():
-            if one.owner == owner and one.to != to:
+        for notification in self.stored():
+            if notification.owner == owner and notification.to != to:
                 with contextlib.suppress(ZkprovError):
-                    self._store(msgspec.structs.replace(one, to=to))
+                    self._store(msgspec.structs.replace(notification, to=to))
 
     @contextlib.contextmanager
     def exclusive(self, to: Receiver) -> Iterator[bool]:
@@ -97,24 +101,36 @@ class JournalOutbox(Outbox):
             yield True
             return
         try:
-            yield _try_lock(descriptor)
+            yield _may_send(descriptor)
         finally:
             os.close(descriptor)
 
-    def _store(self, one: Waiting) -> None:
-        assert one.to is not None  # noqa: S101 — only a stored receiver can be unreadable
-        stored = Unsent(one.key, one.at, one.message.body.decode(), one.owner, seal(one.to, self._journal.path))
-        self._journal.keep(KIND, one.key, msgspec.json.encode(stored))
+    def _store(self, notification: Waiting) -> None:
+        assert notification.to is not None  # noqa: S101 — only a stored receiver can be unreadable
+        sealed = seal(notification.to, self._journal.path)
+        stored = Unsent(
+            key=notification.key,
+            at=notification.at,
+            body=notification.message.body.decode(),
+            owner=notification.owner,
+            sealed=sealed,
+        )
+        self._journal.keep(KIND, notification.key, msgspec.json.encode(stored))
 
-    def _opened(self, one: Unsent) -> Waiting:
-        to = one.to or unseal(one.sealed, self._journal.path)
-        return Waiting(one.key, one.at, to, message_of(one.body.encode()), one.owner)
+    def _decrypted(self, notification: Unsent) -> Waiting:
+        to = notification.to or unseal(notification.sealed, self._journal.path)
+        return Waiting(
+            key=notification.key,
+            at=notification.at,
+            to=to,
+            message=message_of(notification.body.encode()),
+            owner=notification.owner,
+        )
 
 
-def _try_lock(descriptor: int) -> bool:
-    """False if another process has the lock."""
+def _may_send(lock: int) -> bool:
+    """Take the lock. False only if another process has it, because a notification must not fail for lack of locks."""
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        return not isinstance(error, BlockingIOError)
-    return True
+        return try_lock(lock)
+    except OSError:
+        return True

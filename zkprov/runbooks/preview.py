@@ -6,11 +6,13 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
 from zkprov.plan.plan import Refusal
 from zkprov.runbooks.change_step import PENDING
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.document import Runbook
-from zkprov.runbooks.verbs import Kind, Verb
+from zkprov.runbooks.verbs import Kind, Verb, without_kind
 from zkprov.system.subprocesses import ProgramResult
 
 
@@ -37,31 +39,35 @@ def planned_changes(
     A step with a condition is not planned, and neither is one behind another change, because it
     would meet another state: servers that an earlier step adds are not there yet.
     """
-    found: list[PlannedChange] = []
-    pending = ""
+    changes: list[PlannedChange] = []
+    pending_step = ""
     for step in book.steps:
-        kind = str(step.values["kind"]) if step.verb == "plan" else step.verb
-        verb = verbs[kind]
+        verb = verbs[step.planned_verb]
         if verb.kind is not Kind.CHANGE:
             continue
-        if after := pending or (step.when.step if step.when else ""):
-            found.append(PlannedChange(step.name, after=after))
-            continue
-        values = {k: v for k, v in step.values.items() if k != "kind"}
-        options = ["--output", "json", "--detailed-exitcode"]
-        ended = run([*verb.command, *target, *options, *verb.words(values)])
-        made = _planned(step.name, ended)
-        found.append(made)
-        if made.steps != 0:
-            pending = step.name
-    return tuple(found)
+        if pending_step:
+            changes.append(PlannedChange(step.name, after=pending_step))
+        elif step.when:
+            changes.append(PlannedChange(step.name, after=step.when.step))
+        else:
+            options = ["--output", "json", "--detailed-exitcode", *verb.words(without_kind(step.values))]
+            change = _change_of(step.name, run([*verb.command, *target, *options]))
+            changes.append(change)
+            if change.steps != 0:
+                pending_step = step.name
+    return tuple(changes)
 
 
-def _planned(name: str, ended: ProgramResult) -> PlannedChange:
-    found = change_output(ended.output)
-    if ended.exit_code in (0, PENDING):
-        titles = tuple(map(found.plan.title_of, found.plan.steps)) if found.plan else ()
-        return PlannedChange(name, len(titles), titles=titles)
+def _change_of(name: str, planning: ProgramResult) -> PlannedChange:
+    output = change_output(planning.output)
+    if planning.exit_code in (0, PENDING):
+        plan = output.plan
+        titles = tuple(plan.title_of(step) for step in plan.steps) if plan else ()
+        return PlannedChange(name, steps=len(titles), titles=titles)
+    if output.refusal is not None:
+        return PlannedChange(name, refusal=output.refusal)
+    headline = last_line(planning.said).removeprefix("error: ")
     # a killed command has a negative exit code, which means nothing here
-    unplanned = Refusal("", last_line(ended.said).removeprefix("error: "), exit_code=max(ended.exit_code, 1))
-    return PlannedChange(name, refusal=found.refusal or unplanned)
+    return PlannedChange(
+        name, refusal=Refusal(rule=Rule.NONE, headline=headline, exit_code=max(planning.exit_code, ExitCode.FAILED))
+    )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from zkprov.model.errors import BadInput
@@ -13,11 +13,11 @@ from zkprov.system.notify.receiver import Receiver, service_of, webhook_of
 ADDRESSES = ("webhook", "service")
 """The keys whose values are secret."""
 KEYS = ("command", *ADDRESSES, "env")
-WORDS = "write a list of words, which is run without a shell"
+COMMAND_REMEDY = "write a list of words, which is run without a shell"
 
 
 def receiver_in(values: Mapping[str, Any]) -> Receiver:
-    """Raises `BadInput`, whose place is the wrong key, or empty."""
+    """The receiver that the values name. Raises `BadInput`, whose place is the invalid key, or empty."""
     named = [key for key in KEYS if values.get(key) not in (None, "")]
     if len(named) != 1:
         remedy = f"write command: [mail-it, ops], webhook: https://…, service: slack://… or env: {NOTIFY}"
@@ -25,7 +25,7 @@ def receiver_in(values: Mapping[str, Any]) -> Receiver:
     key = named[0]
     value = values[key]
     if key == "command":
-        return Receiver(_words(value))
+        return Receiver(_read_command(value))
     if key == "webhook":
         return webhook_of(str(value).strip(), key)
     if key == "service":
@@ -41,9 +41,15 @@ def without_addresses(text: str) -> str:
     return re.sub(r"://[^\s`]+", "://…", text)
 
 
-def _words(value: Any) -> tuple[str, ...]:
-    if isinstance(value, list) and not any(word is None or isinstance(word, dict | list) for word in value):
-        words = tuple(str(word) for word in value)
-        if words and words[0] and not any("\0" in word for word in words):
-            return words
-    raise BadInput("not a command", place="command", remedy=WORDS)
+def is_command(words: Sequence[Any]) -> bool:
+    """Whether a program can be started with these words."""
+    texts = [str(word) for word in words]
+    has_program = bool(texts) and texts[0] != ""
+    return has_program and not any("\0" in text for text in texts)
+
+
+def _read_command(value: Any) -> tuple[str, ...]:
+    is_flat_list = isinstance(value, list) and not any(word is None or isinstance(word, dict | list) for word in value)
+    if not is_flat_list or not is_command(value):
+        raise BadInput("not a command", place="command", remedy=COMMAND_REMEDY)
+    return tuple(str(word) for word in value)

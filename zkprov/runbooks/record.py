@@ -39,6 +39,9 @@ class Outcome(StrEnum):
     SKIPPED = "skipped"  # its condition did not hold
 
 
+_UNFINISHED = (Outcome.PENDING, Outcome.BEGUN)
+
+
 class StepRecord(msgspec.Struct, frozen=True):
     """A step of a run. Times are seconds since 1970. `worked_s`: its duration without waiting for windows. `plan`: the
     id of the plan that it runs.
@@ -84,27 +87,31 @@ class RunbookRecord(msgspec.Struct, frozen=True):
     @property
     def position(self) -> int:
         """The number (from 0) of the present step, or of the next one."""
-        over = (Outcome.PENDING, Outcome.BEGUN)
-        return next((i for i, s in enumerate(self.steps) if s.outcome in over), len(self.steps))
+        for number, step in enumerate(self.steps):
+            if step.outcome in _UNFINISHED:
+                return number
+        return len(self.steps)
 
     @property
     def shown_position(self) -> int:
-        """The number (from 1) of the present step, or of the step that failed. At
-        the end, that of the last step.
-        """
-        before = self.steps[self.position - 1] if self.position else None
-        failed = self.state is State.FAILED and before is not None and self.why.startswith(f"{before.name}: ")
-        return min(self.position + (not failed), len(self.steps))
+        """The number (from 1) of the present step, or of the step that failed. At the end, that of the last step."""
+        if self._was_ended_by_step():
+            return self.position
+        return min(self.position + 1, len(self.steps))
+
+    def _was_ended_by_step(self) -> bool:
+        """Whether the last finished step made the run fail. The stored record says that only in `why`."""
+        if self.state is not State.FAILED or self.position == 0:
+            return False
+        return self.why.startswith(f"{self.steps[self.position - 1].name}: ")
 
     def awaits_approval(self, name: str) -> bool:
         """Whether the step `name` waits for approval, or will."""
-        unanswered = [
-            s.name for s in self.steps if s.verb == "approve" and s.outcome in (Outcome.PENDING, Outcome.BEGUN)
-        ]
+        unanswered = [step.name for step in self.steps if step.verb == "approve" and step.outcome in _UNFINISHED]
         return self.state in OPEN and name in unanswered
 
     def step(self, name: str) -> StepRecord:
-        return next(s for s in self.steps if s.name == name)
+        return next(step for step in self.steps if step.name == name)
 
     def with_step(self, number: int, **changed: object) -> RunbookRecord:
         steps = list(self.steps)
@@ -112,17 +119,26 @@ class RunbookRecord(msgspec.Struct, frozen=True):
         return msgspec.structs.replace(self, steps=tuple(steps))
 
 
-class StepOutcome(msgspec.Struct, frozen=True):
+class StepResult(msgspec.Struct, frozen=True):
     """The step has ended.
 
-    `exit_code`: that of its command. `code`: that of the runbook, if this step ends it.
+    `exit_code`: that of its command. `runbook_exit_code`: that of the runbook, if this step ends it.
     """
 
     outcome: Outcome
     exit_code: int | None = None
-    said: str = ""
-    code: int = 0
+    message: str = ""
+    runbook_exit_code: int = 0
     approved_by: str = ""
+
+    @classmethod
+    def done(cls, message: str = "") -> StepResult:
+        return cls(Outcome.DONE, exit_code=0, message=message)
+
+    @classmethod
+    def failed(cls, exit_code: int, message: str) -> StepResult:
+        """A failure whose exit code is also that of the runbook."""
+        return cls(Outcome.FAILED, exit_code=exit_code, message=message, runbook_exit_code=exit_code)
 
 
 class WaitForWindow(msgspec.Struct, frozen=True):
@@ -159,20 +175,25 @@ class Records:
         self.journal.keep(KIND, record.id, msgspec.json.encode(record))
 
     def all(self) -> tuple[RunbookRecord, ...]:
-        found = [self._read(document) for document in self.journal.documents(KIND)]
-        return tuple(sorted(found, key=lambda r: r.began, reverse=True))
+        """All runs, the newest first."""
+        records = [self._read(document) for document in self.journal.documents(KIND)]
+        return tuple(sorted(records, key=lambda record: record.began, reverse=True))
 
     def of(self, runbook: str, ensemble: str, inventory: str) -> tuple[RunbookRecord, ...]:
         """The runs of one runbook on one ensemble, the newest first."""
-        mine = (runbook, ensemble, inventory)
-        return tuple(r for r in self.all() if (r.runbook, r.ensemble, r.inventory) == mine)
+        wanted = (runbook, ensemble, inventory)
+        return tuple(run for run in self.all() if (run.runbook, run.ensemble, run.inventory) == wanted)
+
+    def newest(self, runbook: str, ensemble: str, inventory: str) -> RunbookRecord | None:
+        runs = self.of(runbook, ensemble, inventory)
+        return runs[0] if runs else None
 
     def approve(self, approval: Approval) -> None:
         self.journal.keep(APPROVAL, f"{approval.run}/{approval.step}", msgspec.json.encode(approval))
 
     def approval(self, run: str, step: str) -> Approval | None:
-        found = self.journal.documents(APPROVAL, f"{run}/{step}")
-        return msgspec.json.decode(found[0], type=Approval) if found else None
+        documents = self.journal.documents(APPROVAL, f"{run}/{step}")
+        return msgspec.json.decode(documents[0], type=Approval) if documents else None
 
     def forget_approval(self, run: str, step: str) -> None:
         """Remove the answer, so that the step asks again."""
@@ -191,7 +212,6 @@ class Records:
 
 def measured_s(records: tuple[RunbookRecord, ...], name: str, verb: str) -> float | None:
     """The longest time that the step took in the last five runs that completed it; None if there are none."""
-    took = [
-        s.worked_s for r in records for s in r.steps if (s.name, s.verb) == (name, verb) and s.outcome is Outcome.DONE
-    ]
-    return max(took[:5], default=None)
+    steps = [step for record in records for step in record.steps if step.name == name and step.verb == verb]
+    durations_s = [step.worked_s for step in steps if step.outcome is Outcome.DONE]
+    return max(durations_s[:5], default=None)

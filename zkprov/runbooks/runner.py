@@ -9,7 +9,7 @@ import os
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import KW_ONLY, dataclass
 from datetime import UTC, datetime
@@ -24,10 +24,12 @@ from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.live.activity import Activity
 from zkprov.live.line import LiveLine, working
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.text.durations import duration_s, duration_text
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.text.durations import duration_text
 from zkprov.runbooks.change_step import Changes
 from zkprov.runbooks.commands import last_line, typed, zkprov
 from zkprov.runbooks.document import Runbook, Step
+from zkprov.runbooks.notification import Occasion
 from zkprov.runbooks.notify import Notifications
 from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import (
@@ -36,11 +38,11 @@ from zkprov.runbooks.record import (
     Records,
     RunbookRecord,
     State,
-    StepOutcome,
+    StepResult,
     WaitForWindow,
     measured_s,
 )
-from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Kind, Verb
+from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Kind, Verb, as_list, seconds_of
 from zkprov.runbooks.windows import OpenWindow, open_from
 from zkprov.system.clock import Clock
 from zkprov.system.environment import for_others, for_zkprov
@@ -48,9 +50,9 @@ from zkprov.system.subprocesses import ProgramResult
 from zkprov.system.subprocesses import run as run_child
 
 POLL_S = 0.5
-WITH_EVENTS = ("apply", "resume")
-FRESH = 0.1
-"""A window has just opened during this part of it. A step that does not fit then will never fit."""
+COMMANDS_WITH_EVENTS = ("apply", "resume")
+JUST_OPENED = 0.1
+"""A window has just opened during this part of its length. A step that does not fit then will never fit."""
 
 
 @dataclass(eq=False)
@@ -60,11 +62,6 @@ class RunbookRunner:
     Each action is recorded before it begins, and its result before the next action begins.
     A change is known by the id of its plan. Therefore a killed run can be resumed without
     doing anything twice (R9, R11).
-
-    `target`: `-i FILE -E GROUP`, the words that name the ensemble. `say`: prints messages for people.
-    `heedless`: whether the operator asked to ignore windows and freeze dates. `ask`: returns the answer
-    that was typed at the terminal, or None; with `True` it begins to ask. `follow`: gets the name of a step, and
-    yields a reader that shows the events of its change.
     """
 
     book: Runbook
@@ -72,16 +69,25 @@ class RunbookRunner:
     records: Records
     _: KW_ONLY
     target: tuple[str, ...]
+    """`-i FILE -E GROUP`, the words that name the ensemble."""
     who: str
+    """The name of the operator."""
     clock: Clock
     stop: threading.Event
     say: Callable[[str], None]
+    """Prints a message for the operator."""
     folder: Path
+    """Where the plans are stored."""
     locks: tuple[int, ...] = ()
+    """Descriptors that child processes inherit."""
     waits: bool = False
+    """Whether this process waits for the next window. Otherwise it ends, and a later call continues."""
     heedless: bool = False
+    """Whether the operator asked to ignore windows and freeze dates."""
     ask: Callable[[bool], bool | None] | None = None
+    """Returns the answer that was typed at the terminal, or None. With `True`, it begins to ask."""
     follow: Callable[[str], AbstractContextManager[Callable[[Event], None]]] | None = None
+    """Gets the name of a step, and yields a reader that shows the events of its change."""
 
     def __post_init__(self) -> None:
         self._changes = Changes(self, self.folder)
@@ -89,312 +95,415 @@ class RunbookRunner:
         self.record: RunbookRecord
 
     def run(self, record: RunbookRecord) -> RunbookRecord:
-        """Run until the end, or until the run must wait for a window. Returns the
-        record as it is in the journal.
-        """
+        """Run until the end, or until the run must wait for a window. Returns the record as it is in the journal."""
         self.notifications.readdress(self.book.notify, record.runbook, record.ensemble, record.inventory)
         with self.notifications.sending():
-            return self._run_steps(record)
+            self.record = record
+            self._save(state=State.RUNNING, why="", ended=None, exit_code=None)
+            try:
+                while self.record.state is State.RUNNING and self.record.position < len(self.book.steps):
+                    self._advance()
+            except InterruptedRun as stopped:
+                self._save(state=State.STOPPED, exit_code=stopped.exit_code, why=stopped.problem)
+            if self.record.state is State.RUNNING:
+                self._finish(State.DONE, exit_code=ExitCode.DONE, why="")
+            return self.record
 
-    def _run_steps(self, record: RunbookRecord) -> RunbookRecord:
-        self._save(record, state=State.RUNNING, why="", ended=None, exit_code=None)
-        try:
-            while self.record.position < len(self.book.steps):
-                self.checkpoint()
-                window = self.window()
-                if window is None and self.amid(self.record):
-                    # finish the work on the server that was begun, then wait
-                    self.say("outside its window: only the work on the present server is finished")
-                    window = OpenWindow(now := self.now(), now)
-                closed = not self.heedless and self.book.window is not None and window is None
-                came = WaitForWindow("no window is open") if closed else self._take(window)
-                if isinstance(came, WaitForWindow):
-                    if self._rest(came.why, window).state is not State.RUNNING:
-                        return self.record
-                elif came.outcome is Outcome.FAILED and not self.goes_on(self.record, self.record.position - 1):
-                    # the exit code of a killed command means nothing for the runbook
-                    code = came.code if came.code > 0 else 1
-                    return self._finish(
-                        State.FAILED, code, f"{self.book.steps[self.record.position - 1].name}: {came.said}"
-                    )
-        except InterruptedRun as stopped:
-            return self._save(self.record, state=State.STOPPED, exit_code=stopped.exit_code, why=stopped.problem)
-        return self._finish(State.DONE, 0, "")
+    def _advance(self) -> None:
+        """Take the next step, or wait for a window. Afterwards the state of the record says whether to continue."""
+        self.checkpoint()
+        window = self.window()
+        if window is None and self.is_mid_server(self.record):
+            self.say("outside its window: only the work on the present server is finished")
+            now = self.now()
+            window = OpenWindow(opens=now, closes=now)
+        if window is None and self._needs_window:
+            self._wait_for_next_window("no window is open", closing=None)
+            return
 
-    def goes_on(self, record: RunbookRecord, number: int) -> bool:
+        result = self._take_step(self.record.position, window)
+        if isinstance(result, WaitForWindow):
+            self._wait_for_next_window(result.why, closing=window)
+            return
+        number = self.record.position - 1
+        if result.outcome is Outcome.FAILED and not self.continues_after_failure(self.record, number):
+            # the negative exit code of a killed command means nothing for the runbook
+            exit_code = max(result.runbook_exit_code, ExitCode.FAILED)
+            self._finish(State.FAILED, exit_code=exit_code, why=f"{self.book.steps[number].name}: {result.message}")
+
+    def continues_after_failure(self, record: RunbookRecord, number: int) -> bool:
         """Whether to continue after a step that failed.
 
         If its change is unfinished, the answer is no, whatever the file says, because an
         operator must end that change.
         """
-        return self.book.steps[number].goes_on and self._changes.unfinished(self._plan(record, number)) is None
+        if not self.book.steps[number].continues_on_failure:
+            return False
+        return not self._changes.is_unfinished(self._plan_id(record, number))
 
-    def _plan(self, record: RunbookRecord, number: int) -> str:
+    def is_mid_server(self, record: RunbookRecord) -> bool:
+        """Whether the run was interrupted in the middle of a server. It must not wait for a window there."""
+        if not self._needs_window or record.position >= len(self.book.steps):
+            return False
+        has_begun = record.steps[record.position].outcome is Outcome.BEGUN
+        return has_begun and self._changes.is_mid_server(self._plan_id(record, record.position))
+
+    def _plan_id(self, record: RunbookRecord, number: int) -> str:
         """The id of the plan that a step applies; empty if there is none."""
         step = self.book.steps[number]
-        return record.step(str(step.values["plan"])).plan if step.verb == "apply" else record.steps[number].plan
+        if step.verb == "apply":
+            return record.step(str(step.values["plan"])).plan
+        return record.steps[number].plan
 
     # -- time
 
-    def windows(self) -> Iterable[OpenWindow] | None:
-        """The windows from now on, beginning with an open one; None if time does not matter."""
-        if self.book.window is None or self.heedless:
-            return None
-        return open_from(self.book.window, self.book.freezes, self.now())
+    @property
+    def _needs_window(self) -> bool:
+        return self.book.window is not None and not self.heedless
+
+    def windows(self) -> Iterator[OpenWindow]:
+        """The windows from now on, beginning with an open one. There are none if time does not matter."""
+        if self.book.window is not None and not self.heedless:
+            yield from open_from(self.book.window, self.book.freezes, self.now())
 
     def window(self) -> OpenWindow | None:
-        found = next(iter(self.windows() or ()), None)
-        return found if found is not None and found.opens <= self.now() else None
-
-    def amid(self, record: RunbookRecord) -> bool:
-        """Whether the run was interrupted in the middle of a server. It must not wait for a window there."""
-        if self.book.window is None or self.heedless or record.position >= len(self.book.steps):
-            return False
-        begun = record.steps[record.position].outcome is Outcome.BEGUN
-        return begun and self._changes.amid(self._plan(record, record.position))
+        """The window that is open now."""
+        first = next(self.windows(), None)
+        return first if first is not None and first.opens <= self.now() else None
 
     def now(self) -> datetime:
         return datetime.fromtimestamp(self.clock.now(), UTC)
+
+    def local_time_text(self, instant: datetime) -> str:
+        return instant.astimezone(ZoneInfo(self.book.zone)).strftime("%a %Y-%m-%d %H:%M:%S %Z")
 
     def takes_s(self, step: Step) -> float:
         """The expected duration of the step: from the file, otherwise as measured, otherwise by its verb."""
         if step.takes_s is not None:
             return step.takes_s
-        mine = self.records.of(self.book.name, self.target[3], self.target[1])
-        return measured_s(mine, step.name, step.verb) or self.verbs[step.verb].takes_s(step.values)
+        earlier_runs = self.records.of(self.book.name, self._ensemble, self._inventory)
+        return measured_s(earlier_runs, step.name, step.verb) or self.verbs[step.verb].takes_s(step.values)
 
-    def _rest(self, why: str, closing: OpenWindow | None) -> RunbookRecord:
-        """Wait for the next window, because this one has closed, or is too short for the next step.
+    def _wait_for_next_window(self, why: str, closing: OpenWindow | None) -> None:
+        """Wait, because no window is open, or the one that is `closing` is too short for the next step.
 
-        Without `find_pending`, the process does not wait itself, and a later call continues.
+        Without `waits`, the run is only recorded as resting.
         """
-        whole = self.book.window is not None and closing is not None and closing.length_s >= self.book.window.length_s
-        if closing and whole and 0 <= (self.now() - closing.opens).total_seconds() < FRESH * closing.length_s:
-            return self._finish(State.FAILED, 4, f"no window is long enough: {why}")
-        after = [w for w in islice(self.windows() or (), 2) if closing is None or w.opens > closing.opens]
-        following = next(iter(after), None)
+        if closing is not None and self._has_nearly_full_length_left(closing):
+            self._finish(State.FAILED, exit_code=ExitCode.NOT_HEALTHY, why=f"no window is long enough: {why}")
+            return
+        following = self._window_after(closing)
         if following is None:
-            return self._finish(State.FAILED, 4, f"{why}, and there is no further window")
-        opens = rfc3339(following.opens.timestamp())
-        self._save(self.record, state=State.RESTING, exit_code=7, why=f"{why}; the next window opens {opens}")
-        self.say(f"waiting: {why}; the next window opens {self.local(following.opens)}")
-        if not self.waits:
-            return self.record
-        self._wait_until(following.opens.timestamp(), "waiting for the next window")
-        return self._save(self.record, state=State.RUNNING, exit_code=None, why="")
+            self._finish(State.FAILED, exit_code=ExitCode.NOT_HEALTHY, why=f"{why}, and there is no further window")
+            return
 
-    def _wait_until(self, time_s: float, phase: str) -> None:
-        since_s = self.clock.now()
+        opens = following.opens.timestamp()
+        self._save(
+            state=State.RESTING, exit_code=ExitCode.INTERRUPTED, why=f"{why}; the next window opens {rfc3339(opens)}"
+        )
+        self.say(f"waiting: {why}; the next window opens {self.local_time_text(following.opens)}")
+        if self.waits:
+            self._sleep_until(opens, "waiting for the next window")
+            self._save(state=State.RUNNING, exit_code=None, why="")
+
+    def _has_nearly_full_length_left(self, window: OpenWindow) -> bool:
+        """Whether the window has just opened, and no freeze cuts it short. No later window has more time then."""
+        if self.book.window is None or window.length_s < self.book.window.length_s:
+            return False
+        open_for_s = (self.now() - window.opens).total_seconds()
+        return 0 <= open_for_s < JUST_OPENED * window.length_s
+
+    def _window_after(self, closing: OpenWindow | None) -> OpenWindow | None:
+        for window in islice(self.windows(), 2):
+            if closing is None or window.opens > closing.opens:
+                return window
+        return None
+
+    def _sleep_until(self, instant: float, phase: str) -> None:
+        """`instant`: in seconds since 1970."""
+        began = self.clock.now()
         with LiveLine() as line:
             # check the wall clock repeatedly, because it may jump, or the machine may sleep
-            while (left := time_s - self.clock.now()) > 0:
-                began = time.monotonic() - (self.clock.now() - since_s)
-                line.show(Activity("", phase, began, time_s - since_s, timed=True))
-                self._pause(min(left, 5.0))
+            while (left_s := instant - self.clock.now()) > 0:
+                waited_s = self.clock.now() - began
+                line.show(Activity("", phase, time.monotonic() - waited_s, instant - began, timed=True))
+                self._pause(min(left_s, 5.0))
 
     def _pause(self, wait_s: float) -> None:
         if self.clock.wait(self.stop, wait_s):
-            raise InterruptedRun("stopped by a signal", remedy="zkprov runbook run")
+            raise _stopped_by_signal()
 
     def checkpoint(self) -> None:
+        """Raises `InterruptedRun` if there was a signal."""
         if self.stop.is_set():
-            raise InterruptedRun("stopped by a signal", remedy="zkprov runbook run")
-
-    def local(self, at: datetime) -> str:
-        return at.astimezone(ZoneInfo(self.book.zone)).strftime("%a %Y-%m-%d %H:%M:%S %Z")
+            raise _stopped_by_signal()
 
     # -- steps
 
-    def _take(self, window: OpenWindow | None) -> StepOutcome | WaitForWindow:
-        record = self.record
-        if window is not None and window.length_s and record.window != (opens := window.opens.timestamp()):
-            # a scheduled runbook begins only once in each window
-            self.record = record = msgspec.structs.replace(record, window=opens, windows=record.windows + 1)
-        number = record.position
+    def _take_step(self, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
+        self._count_window(window)
         step = self.book.steps[number]
-        before = record.steps[number]
-        if step.when is not None and before.outcome is Outcome.PENDING and not step.when.holds(record):
-            self.say(f"{number + 1:>2} {step.name}: skipped, because its condition is not met")
-            self._save(record.with_step(number, outcome=Outcome.SKIPPED))
-            return StepOutcome(Outcome.SKIPPED)
-        divisible = self.verbs[step.verb].kind is Kind.CHANGE or step.verb in ("approve", "apply")
-        if window is not None and not divisible:
-            takes = self.takes_s(step)
-            left = (window.closes - self.now()).total_seconds()
-            if takes > left:
-                why = f"{step.name} takes {duration_text(takes)}, but only {duration_text(max(0.0, left))} remain"
-                return WaitForWindow(why)
-        self.say(f"{number + 1:>2} {step.name}: {step.verb}")
-        begun = self.clock.monotonic()
-        record = self._save(record.with_step(number, outcome=Outcome.BEGUN, began=before.began or self.clock.now()))
-        came = self._carry_out(step, record, number, window)
-        worked = self.record.steps[number].worked_s + self.clock.monotonic() - begun
-        if isinstance(came, WaitForWindow):
-            self._save(self.record.with_step(number, worked_s=worked))
-            return came
-        result = {name: getattr(came, name) for name in ("outcome", "exit_code", "said", "approved_by")}
-        self._save(self.record.with_step(number, ended=self.clock.now(), worked_s=round(worked, 3), **result))
-        said = came.said.removeprefix("Done: ")
-        self.say(f"   {came.outcome}" + (f": {said}" if said else "") + f" ({duration_text(worked)})")
-        return came
+        recorded = self.record.steps[number]
+        label = f"{number + 1:>2} {step.name}"
+        if step.when is not None and recorded.outcome is Outcome.PENDING and not step.when.holds(self.record):
+            self.say(f"{label}: skipped, because its condition is not met")
+            self._save_step(number, outcome=Outcome.SKIPPED)
+            return StepResult(Outcome.SKIPPED)
+        if window is not None and (why := self._why_too_long(step, window)):
+            return WaitForWindow(why)
 
-    def note_plan(self, number: int, plan: str) -> None:
+        self.say(f"{label}: {step.verb}")
+        started = self.clock.monotonic()
+        self._save_step(number, outcome=Outcome.BEGUN, began=recorded.began or self.clock.now())
+        result = self._carry_out(step, number, window)
+        worked_s = recorded.worked_s + self.clock.monotonic() - started
+        if isinstance(result, WaitForWindow):
+            self._save_step(number, worked_s=worked_s)
+        else:
+            self._end_step(number, result, worked_s)
+        return result
+
+    def _count_window(self, window: OpenWindow | None) -> None:
+        """Note that the run uses this window, because a scheduled runbook begins only once in each."""
+        if window is None or not window.length_s:
+            return
+        opens = window.opens.timestamp()
+        if self.record.window != opens:
+            self.record = msgspec.structs.replace(self.record, window=opens, windows=self.record.windows + 1)
+
+    def _why_too_long(self, step: Step, window: OpenWindow) -> str:
+        """Why the step cannot begin in this window; empty if it fits, or if it can continue in the next one."""
+        if self.verbs[step.verb].changes_ensemble or step.verb == "approve":
+            return ""
+        takes_s = self.takes_s(step)
+        left_s = (window.closes - self.now()).total_seconds()
+        if takes_s <= left_s:
+            return ""
+        return f"{step.name} takes {duration_text(takes_s)}, but only {duration_text(max(0.0, left_s))} remain"
+
+    def _end_step(self, number: int, result: StepResult, worked_s: float) -> None:
+        self._save_step(
+            number,
+            ended=self.clock.now(),
+            worked_s=round(worked_s, 3),
+            outcome=result.outcome,
+            exit_code=result.exit_code,
+            said=result.message,
+            approved_by=result.approved_by,
+        )
+        message = result.message.removeprefix("Done: ")
+        summary = f"{result.outcome}: {message}" if message else str(result.outcome)
+        self.say(f"   {summary} ({duration_text(worked_s)})")
+
+    def note_plan(self, number: int, plan_id: str) -> None:
         """Record the plan that was made for the step. From now on, the step applies this plan."""
-        self._save(self.record.with_step(number, plan=plan))
+        self._save_step(number, plan=plan_id)
 
-    def _carry_out(
-        self, step: Step, record: RunbookRecord, number: int, window: OpenWindow | None
-    ) -> StepOutcome | WaitForWindow:
+    def _carry_out(self, step: Step, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
         verb = self.verbs[step.verb]
+        began = self.record.steps[number].began or 0.0
+        result: StepResult | WaitForWindow
         match step.verb:
             case "wait":
-                self._wait_until(
-                    (record.steps[number].began or 0.0) + verb.takes_s(step.values), f"{step.name}: waiting"
-                )
-                return StepOutcome(Outcome.DONE)
+                self._sleep_until(began + verb.takes_s(step.values), f"{step.name}: waiting")
+                result = StepResult(Outcome.DONE)
             case "approve":
-                return self._approve(step, record, number, window)
+                result = self._get_approval(step, began, window)
             case "probe":
-                return self._probe(step)
+                result = self._run_probe(step)
             case "notify":
-                to = receiver_in(step.values)
-                told = self.notifications.tell(to, record, "notify", own=False)
-                return StepOutcome(Outcome.DONE, said=self.notifications.send_now(told))
+                result = self._notify(step)
             case "plan":
-                return self._changes.plan(step, number, kind=str(step.values["kind"]))
+                result = self._changes.plan(step, number)
             case "apply":
-                made = record.step(str(step.values["plan"]))
-                if made.outcome is not Outcome.DONE:
-                    return StepOutcome(Outcome.NOTHING, said=f"{made.name}: {made.outcome}")
-                source = next(s for s in self.book.steps if s.name == made.name)
-                return self._changes.apply(source, made.plan, window, since=record.steps[number].began or 0.0)
-        if verb.kind is Kind.CHANGE:
-            return self._changes.change(step, record.steps[number].plan, number, window)
-        return self._look(verb, step)
+                result = self._apply_earlier_plan(step, began, window)
+            case _ if verb.kind is Kind.CHANGE:
+                result = self._changes.plan_and_apply(step, number, window)
+            case _:
+                result = self._run_short_command(verb, step)
+        return result
 
-    def _look(self, verb: Verb, step: Step) -> StepOutcome:
-        ended = self.child([*verb.command, *self.target, *verb.words(step.values)])
+    def _notify(self, step: Step) -> StepResult:
+        notification = self.notifications.notify_from_step(receiver_in(step.values), self.record)
+        return StepResult(Outcome.DONE, message=self.notifications.send_now(notification))
+
+    def _apply_earlier_plan(self, step: Step, began: float, window: OpenWindow | None) -> StepResult | WaitForWindow:
+        planning = self.record.step(str(step.values["plan"]))
+        if planning.outcome is not Outcome.DONE:
+            return StepResult(Outcome.NOTHING, message=f"{planning.name}: {planning.outcome}")
+        return self._changes.apply(self.book.step(planning.name), planning.plan, window, since=began)
+
+    # -- commands
+
+    @property
+    def _inventory(self) -> str:
+        return self.target[1]
+
+    @property
+    def _ensemble(self) -> str:
+        return self.target[3]
+
+    def _run_short_command(self, verb: Verb, step: Step) -> StepResult:
+        ended = self.run_zkprov([*verb.command, *self.target, *verb.words(step.values)])
         if ended.exit_code == 0:
-            return StepOutcome(Outcome.DONE, 0)
-        if ended.exit_code == 7:
+            return StepResult.done()
+        if ended.exit_code == ExitCode.INTERRUPTED:
             self.checkpoint()
-        return StepOutcome(Outcome.FAILED, ended.exit_code, last_line(ended.said or ended.output), ended.exit_code)
+        return StepResult.failed(ended.exit_code, last_line(ended.said or ended.output))
 
-    def child(self, words: list[str], *, show: bool = True) -> ProgramResult:
+    def run_zkprov(self, words: list[str]) -> ProgramResult:
         """Run one of zkprov's own commands, and show its progress.
 
         It inherits the runbook's lock, as probes do. While it outlives the
         runbook, no other run can begin.
         """
         if self.follow is None:
-            return self._run_zkprov(words, show, lambda: None)
-        step = self.book.steps[self.record.position].name
-        with tempfile.TemporaryDirectory(prefix="zkprov-runbook-") as folder, self.follow(step) as read:
+            return self._run_child(words, meanwhile=lambda: None)
+        step_name = self.book.steps[self.record.position].name
+        with tempfile.TemporaryDirectory(prefix="zkprov-runbook-") as folder, self.follow(step_name) as show_event:
             events = EventFile(Path(folder) / "events")
-            if words[0] in WITH_EVENTS:
-                words = [words[0], f"--events={events.path}", *words[1:]]
+            command, *options = words
+            if command in COMMANDS_WITH_EVENTS:
+                options.insert(0, f"--events={events.path}")
 
-            def read_events() -> None:
+            def show_new_events() -> None:
                 for event in events.new_events():
-                    read(event)
+                    show_event(event)
 
-            return self._run_zkprov(words, show, read_events)
+            return self._run_child([command, *options], meanwhile=show_new_events)
 
-    def _run_zkprov(self, words: list[str], show: bool, meanwhile: Callable[[], None]) -> ProgramResult:
+    def _run_child(self, words: list[str], meanwhile: Callable[[], None]) -> ProgramResult:
         return run_child(
             zkprov(words, self.records.journal.path),
             stop=self.stop,
             environment=for_zkprov(os.environ),
             keep_open=self.locks,
-            show=show,
             raw=True,
             zkprov_command=words[0],
             meanwhile=meanwhile,
         )
 
-    def _probe(self, step: Step) -> StepOutcome:
-        words = step.values["command"]
-        assert isinstance(words, list)  # noqa: S101 — checked when it was read
-        limit_s = duration_s(str(step.values["timeout"])) if "timeout" in step.values else DEFAULT_PROBE_S
-        environment = {
-            "ZKPROV_INVENTORY": self.target[1],
-            "ZKPROV_ENSEMBLE": self.target[3],
+    def _run_probe(self, step: Step) -> StepResult:
+        limit_s = seconds_of(step.values.get("timeout"), default=DEFAULT_PROBE_S)
+        variables = {
+            "ZKPROV_INVENTORY": self._inventory,
+            "ZKPROV_ENSEMBLE": self._ensemble,
             "ZKPROV_RUNBOOK": self.book.name,
         }
         with working(f"{step.name}: running the probe", limit_s):
             ended = run_child(
-                [str(w) for w in words],
+                [str(word) for word in as_list(step.values["command"])],
                 stop=self.stop,
                 timeout_s=limit_s,
-                environment=for_others(os.environ, environment),
+                environment=for_others(os.environ, variables),
                 keep_open=self.locks,
                 whole=True,
             )
         self.checkpoint()
+
         if ended.late:
-            return StepOutcome(Outcome.FAILED, ended.exit_code, f"not finished within {duration_text(limit_s)}", 4)
-        if ended.exit_code:
-            said = f"exit code {ended.exit_code}: {last_line(ended.said or ended.output)}"
-            return StepOutcome(Outcome.FAILED, ended.exit_code, said, 4)
-        return StepOutcome(Outcome.DONE, 0, last_line(ended.output))
+            message = f"not finished within {duration_text(limit_s)}"
+        elif ended.exit_code:
+            message = f"exit code {ended.exit_code}: {last_line(ended.said or ended.output)}"
+        else:
+            return StepResult.done(last_line(ended.output))
+        return StepResult(
+            Outcome.FAILED, exit_code=ended.exit_code, message=message, runbook_exit_code=ExitCode.NOT_HEALTHY
+        )
 
-    def _approve(
-        self, step: Step, record: RunbookRecord, number: int, window: OpenWindow | None
-    ) -> StepOutcome | WaitForWindow:
-        message = str(step.values.get("message", "")) or f"{self.book.name}: continue after {step.name}?"
-        within = duration_s(str(step.values["within"])) if "within" in step.values else DEFAULT_APPROVAL_S
-        until = (record.steps[number].began or self.clock.now()) + within
-        self.say(f"   waits up to {duration_text(max(0.0, until - self.clock.now()))} for approval: {message}")
-        here = "type y or n, or " if self.ask is not None else ""
-        self.say(f"   {here}run this (--refuse rejects the step):")
-        file = os.path.abspath(self.book.place)  # noqa: PTH100 — Path does not take `..` out
-        # `--` keeps a name that begins with a dash from becoming an option; `--refuse` must come before it
-        names = ["--", file, step.name] if step.name.startswith("-") else [file, step.name]
-        approve = typed(["runbook", "approve", "--run", record.id, *names], self.records.journal.path)
-        refuse = typed(["runbook", "approve", "--refuse", "--run", record.id, *names], self.records.journal.path)
-        self.say(f"   {approve}")
-        if self.book.notify is not None and self.records.approval(record.id, step.name) is None:
-            headline = f"runbook {self.book.name} on {record.ensemble}: {step.name} waits for approval: {message}"
-            self.notifications.tell(
-                self.book.notify, record, "approval", headline=headline, following=(approve, refuse)
-            )
+    # -- approvals
+
+    def _get_approval(self, step: Step, began: float, window: OpenWindow | None) -> StepResult | WaitForWindow:
+        within_s = seconds_of(step.values.get("within"), default=DEFAULT_APPROVAL_S)
+        until = (began or self.clock.now()) + within_s
+        self._request_approval(step, left_s=max(0.0, until - self.clock.now()))
+
         # a live line would overwrite the answer while it is typed
-        limit_s = max(0.0, until - self.clock.now())
-        with nullcontext() if self.ask else working(f"{step.name}: waiting for approval", limit_s):
-            return self._await_approval(step, record, until, within, window)
+        left_s = max(0.0, until - self.clock.now())
+        with nullcontext() if self.ask else working(f"{step.name}: waiting for approval", left_s):
+            result = self._await_answer(step, until, window)
+        return result or StepResult.failed(ExitCode.NOT_HEALTHY, f"not approved within {duration_text(within_s)}")
 
-    def _await_approval(
-        self, step: Step, record: RunbookRecord, until: float, within: float, window: OpenWindow | None
-    ) -> StepOutcome | WaitForWindow:
-        first = True
+    def _request_approval(self, step: Step, left_s: float) -> None:
+        """Print the question and the command that answers it, and send both to the runbook's receiver."""
+        record = self.record
+        question = str(step.values.get("message", "")) or f"{self.book.name}: continue after {step.name}?"
+        approve = self._approval_command(step)
+        at_terminal = "type y or n, or " if self.ask is not None else ""
+        self.say(f"   waits up to {duration_text(left_s)} for approval: {question}")
+        self.say(f"   {at_terminal}run this (--refuse rejects the step):")
+        self.say(f"   {approve}")
+
+        if self.book.notify is not None and self.records.approval(record.id, step.name) is None:
+            self.notifications.notify(
+                self.book.notify,
+                record,
+                Occasion.APPROVAL,
+                headline=f"runbook {self.book.name} on {record.ensemble}: {step.name} waits for approval: {question}",
+                following=(approve, self._approval_command(step, "--refuse")),
+            )
+
+    def _approval_command(self, step: Step, *options: str) -> str:
+        file = os.path.abspath(self.book.place)  # noqa: PTH100 — Path does not take `..` out
+        # `--` keeps a name that begins with a dash from becoming an option
+        names = ["--", file, step.name] if step.name.startswith("-") else [file, step.name]
+        return typed(["runbook", "approve", *options, "--run", self.record.id, *names], self.records.journal.path)
+
+    def _await_answer(self, step: Step, until: float, window: OpenWindow | None) -> StepResult | WaitForWindow | None:
+        """None if there is no answer by `until`. That is a time of the wall clock, because it outlasts the process."""
+        is_first = True
         while True:
-            found = self.records.approval(record.id, step.name)
-            answer = self.ask(first) if self.ask is not None else None
-            first = False
-            if found is None and answer is not None:
-                found = Approval(record.id, step.name, self.who, self.clock.now(), answer, "at the terminal")
+            approval = self._read_answer(step, is_first=is_first)
+            is_first = False
             # an answer after the time limit does not count
-            if found is not None and found.at <= until:
-                said = f"by {found.who}" + (f": {found.reason}" if found.reason else "")
-                if found.yes:
-                    return StepOutcome(Outcome.DONE, 0, said, approved_by=found.who)
-                return StepOutcome(Outcome.FAILED, 3, f"refused {said}", 3)
-            left = until - self.clock.now()
-            if left <= 0:
-                return StepOutcome(Outcome.FAILED, 4, f"not approved within {duration_text(within)}", 4)
+            if approval is not None and approval.at <= until:
+                return _result_of(approval)
+            left_s = until - self.clock.now()
+            if left_s <= 0:
+                return None
             if window is not None and self.now() >= window.closes:
                 return WaitForWindow(f"{step.name} still waits for approval")
-            self._pause(min(left, POLL_S))
+            self._pause(min(left_s, POLL_S))
 
-    # -- ends
+    def _read_answer(self, step: Step, *, is_first: bool) -> Approval | None:
+        """The answer in the journal, otherwise the one that was typed at the terminal."""
+        stored = self.records.approval(self.record.id, step.name)
+        typed_yes = self.ask(is_first) if self.ask is not None else None
+        if stored is not None or typed_yes is None:
+            return stored
+        return Approval(
+            run=self.record.id,
+            step=step.name,
+            who=self.who,
+            at=self.clock.now(),
+            yes=typed_yes,
+            reason="at the terminal",
+        )
 
-    def _finish(self, state: State, code: int, why: str) -> RunbookRecord:
-        record = self._save(self.record, state=state, exit_code=code, ended=self.clock.now(), why=why)
+    # -- the record
+
+    def _finish(self, state: State, *, exit_code: int, why: str) -> None:
+        self._save(state=state, exit_code=exit_code, ended=self.clock.now(), why=why)
         if self.book.notify is not None:
-            self.notifications.tell(self.book.notify, record, "ended")
-        return record
+            self.notifications.notify(self.book.notify, self.record, Occasion.ENDED)
 
-    def _save(self, record: RunbookRecord, **changed: object) -> RunbookRecord:
-        self.record = msgspec.structs.replace(record, **changed)
+    def _save_step(self, number: int, **changed: object) -> None:
+        self.record = self.record.with_step(number, **changed)
         self.records.keep(self.record)
-        return self.record
+
+    def _save(self, **changed: object) -> None:
+        self.record = msgspec.structs.replace(self.record, **changed)
+        self.records.keep(self.record)
+
+
+def _result_of(approval: Approval) -> StepResult:
+    message = f"by {approval.who}"
+    if approval.reason:
+        message += f": {approval.reason}"
+    if approval.yes:
+        return StepResult(Outcome.DONE, exit_code=0, message=message, approved_by=approval.who)
+    return StepResult.failed(ExitCode.UNSAFE, f"refused {message}")
+
+
+def _stopped_by_signal() -> InterruptedRun:
+    return InterruptedRun("stopped by a signal", remedy="zkprov runbook run")

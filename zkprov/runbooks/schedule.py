@@ -35,9 +35,16 @@ class TimerEnvironment(msgspec.Struct, frozen=True):
 
 def timer_environment(environment: Mapping[str, str]) -> TimerEnvironment:
     """The variables that a timer must set, so that the runbook has the environment with which it was checked."""
-    read = {n: v for n, v in sorted(environment.items()) if v and _READ.fullmatch(n)}
-    withheld = tuple(name for name, value in read.items() if _is_secret(name, value) or not value.isprintable())
-    return TimerEnvironment({n: v for n, v in read.items() if n not in withheld}, withheld)
+    plain = {}
+    withheld = []
+    for name, value in sorted(environment.items()):
+        if not value or not _READ.fullmatch(name):
+            continue
+        if _is_secret(name, value) or not value.isprintable():
+            withheld.append(name)
+        else:
+            plain[name] = value
+    return TimerEnvironment(plain, tuple(withheld))
 
 
 def _is_secret(name: str, value: str) -> bool:
@@ -47,7 +54,7 @@ def _is_secret(name: str, value: str) -> bool:
 
 
 EVERY_MIN = 5
-NOTHING = TimerEnvironment({}, ())
+NOTHING = TimerEnvironment(plain={}, withheld=())
 
 
 def secrets_file(name: str) -> str:
@@ -60,6 +67,8 @@ def systemd(
 ) -> dict[str, str]:
     """File name → its text, for /etc/systemd/system. `words`: the command, with full paths."""
     unit = f"zkprov-{name}"
+    working_directory = folder.replace("%", "%%")
+    command = " ".join(_quote_for_systemd(word) for word in words)
     service = f"""\
 [Unit]
 Description=zkprov runbook {name}
@@ -69,8 +78,8 @@ After=network-online.target
 [Service]
 Type=oneshot
 User={user}
-WorkingDirectory={folder.replace("%", "%%")}
-{_environment(name, environment)}ExecStart={" ".join(_systemd(w) for w in words)}
+WorkingDirectory={working_directory}
+{_environment_lines(name, environment)}ExecStart={command}
 TimeoutStartSec=infinity
 # zkprov ends within 5 s after SIGTERM, and continues at the next call
 KillMode=mixed
@@ -93,27 +102,27 @@ WantedBy=timers.target
 def cron(words: Sequence[str], folder: str, user: str, name: str, environment: TimerEnvironment = NOTHING) -> str:
     """A line for /etc/cron.d. `%` is escaped, because it has a meaning for cron."""
     file = shlex.quote(secrets_file(name))
-    secrets = f"set -a && {{ [ ! -r {file} ] || . {file}; }} && set +a && "
-    given = "".join(f"{variable}={shlex.quote(value)} " for variable, value in environment.plain.items())
-    command = f"cd {shlex.quote(folder)} && {secrets}{given}{shlex.join(words)}".replace("%", "\\%")
+    load_secrets = f"set -a && {{ [ ! -r {file} ] || . {file}; }} && set +a && "
+    variables = "".join(f"{variable}={shlex.quote(value)} " for variable, value in environment.plain.items())
+    command = f"cd {shlex.quote(folder)} && {load_secrets}{variables}{shlex.join(words)}".replace("%", "\\%")
     return f"*/{EVERY_MIN} * * * * {user} {command}\n"
 
 
-def _environment(name: str, environment: TimerEnvironment) -> str:
+def _environment_lines(name: str, environment: TimerEnvironment) -> str:
     """The lines that set variables.
 
     `Environment=` has the escapes and specifiers of other settings, except that `$` has no meaning.
     """
     lines = []
     for variable, value in environment.plain.items():
-        said = f"{variable}={value}".replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
-        lines.append(f'Environment="{said}"\n')
+        escaped = f"{variable}={value}".replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
+        lines.append(f'Environment="{escaped}"\n')
     # `-` lets the runbook start without this file, so that it can report what is missing
     lines.append(f"EnvironmentFile=-{secrets_file(name)}\n")
     return "".join(lines)
 
 
-def _systemd(word: str) -> str:
+def _quote_for_systemd(word: str) -> str:
     """A word in a unit file. `%`, `$` and quotes are escaped, because they have a meaning for systemd."""
-    said = word.replace("\\", "\\\\").replace("%", "%%").replace("$", "$$").replace('"', '\\"')
-    return f'"{said}"' if any(c in word for c in " \t'\";\\") else said
+    escaped = word.replace("\\", "\\\\").replace("%", "%%").replace("$", "$$").replace('"', '\\"')
+    return f'"{escaped}"' if any(character in word for character in " \t'\";\\") else escaped

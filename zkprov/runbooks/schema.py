@@ -1,6 +1,7 @@
-"""The JSON Schema of runbook files, for editors and for `document.py`.
+"""The JSON Schema of runbook files: the one declaration of their keys, types and allowed values.
 
-`document.py` also checks what a schema cannot express, such as whether a window ever opens.
+Editors read it as it is. `document.py` checks files against its parts with `fits` and `has_type`, because a general
+validator names no remedies. It also checks what a schema cannot express, such as whether a window ever opens.
 """
 
 from __future__ import annotations
@@ -13,13 +14,33 @@ from zkprov.runbooks.verbs import Option, Verb
 
 Schema = dict[str, Any]
 
+_PYTHON_TYPES: dict[str, tuple[type, ...]] = {
+    "string": (str,),
+    "integer": (int,),
+    "number": (int, float),
+    "boolean": (bool,),
+    "array": (list,),
+    "object": (dict,),
+}
+
 FORMAT = 1
 RUNBOOK_NAME: Schema = {
     "type": "string",
     "pattern": "^[a-z0-9][a-z0-9_-]{0,60}$",
     "description": "Name of the runbook.",
 }
+ENSEMBLE: Schema = {"type": "string", "description": "Group of the only ensemble that it may run on."}
 PARAMETER_NAME: Schema = {"pattern": "^[A-Za-z_][A-Za-z0-9_]{0,40}$"}
+PARAMETER_VALUE: Schema = {"type": ["string", "number", "boolean"]}
+PARAMETERS: Schema = {
+    "type": "object",
+    "propertyNames": PARAMETER_NAME,
+    "additionalProperties": PARAMETER_VALUE,
+    "description": "Names and values. Use {{ name }} in steps, and --set name=value for another value.",
+}
+RECURRENCE: Schema = {"type": "string", "description": "An RRULE of RFC 5545.", "examples": ["FREQ=WEEKLY;BYDAY=SA"]}
+COMMAND_WORD: Schema = {"type": ["string", "integer"]}
+STEPS: Schema = {"type": "array", "minItems": 1, "items": {"$ref": "#/$defs/step"}}
 STEP_NAME: Schema = {"type": "string", "maxLength": 60, "description": "Name of the step. [default: its verb]"}
 ON_FAILURE: Schema = {"enum": ["stop", "continue"], "default": "stop"}
 OUTCOME: Schema = {"enum": ["done", "nothing", "failed", "skipped"]}
@@ -46,14 +67,15 @@ WINDOW: Schema = _mapping(
             "description": "Local time at which the first window opens, without a zone.",
             "examples": ["2026-12-05T01:00"],
         },
-        "recurrence": {"type": "string", "description": "An RRULE of RFC 5545.", "examples": ["FREQ=WEEKLY;BYDAY=SA"]},
+        "recurrence": RECURRENCE,
         "length": _DURATION,
     },
 )
 FREEZE: Schema = _mapping(required=["from"], properties={"from": _DATE, "to": _DATE, "reason": {"type": "string"}})
+FREEZES: Schema = {"type": "array", "items": FREEZE, "description": "Dates without changes."}
 NOTIFY: Schema = _mapping(
     properties={
-        "command": {"type": "array", "items": {"type": ["string", "integer"]}, "minItems": 1},
+        "command": {"type": "array", "items": COMMAND_WORD, "minItems": 1},
         "webhook": {"type": "string", "pattern": "^https?://"},
         "service": {"type": "string", "description": "Such as slack://…; needs zkprov[notify]."},
         "env": {"enum": ["ZKPROV_NOTIFY"], "description": "Take the receiver from this variable."},
@@ -78,29 +100,33 @@ def runbook_schema(verbs: Mapping[str, Verb]) -> Schema:
         "properties": {
             "format": {"const": FORMAT},
             "runbook": RUNBOOK_NAME,
-            "ensemble": {"type": "string", "description": "Group of the only ensemble that it may run on."},
-            "parameters": {
-                "type": "object",
-                "propertyNames": PARAMETER_NAME,
-                "additionalProperties": {"type": ["string", "number", "boolean"]},
-                "description": "Names and values. Use {{ name }} in steps, and --set name=value for another value.",
-            },
+            "ensemble": ENSEMBLE,
+            "parameters": PARAMETERS,
             "window": WINDOW,
-            "freeze": {"type": "array", "items": FREEZE, "description": "Dates without changes."},
+            "freeze": FREEZES,
             "notify": NOTIFY,
-            "steps": {"type": "array", "minItems": 1, "items": {"$ref": "#/$defs/step"}},
+            "steps": STEPS,
         },
         "$defs": {"step": _step(verbs)},
     }
 
 
+def has_type(value: Any, schema: Schema) -> bool:
+    """Whether the value has one of the types that `schema` names. A boolean is not a number."""
+    declared = schema["type"]
+    names = [declared] if isinstance(declared, str) else declared
+    return any(type(value) in _PYTHON_TYPES[name] for name in names)
+
+
 def fits(value: Any, schema: Schema) -> bool:
-    """Whether `schema` allows a text, a number or one of its own values; not for lists and mappings."""
+    """Whether the value is valid for the schema of a text, an integer or a choice."""
     if "enum" in schema:
         return value in schema["enum"]
     if schema.get("type") == "integer":
-        return type(value) is int and schema["minimum"] <= value <= schema["maximum"]
-    if not isinstance(value, str) or len(value) > schema.get("maxLength", len(value)):
+        return has_type(value, schema) and bool(schema["minimum"] <= value <= schema["maximum"])
+    if not isinstance(value, str):
+        return False
+    if "maxLength" in schema and len(value) > schema["maxLength"]:
         return False
     return "pattern" not in schema or re.fullmatch(schema["pattern"], value) is not None
 
@@ -120,23 +146,31 @@ def _step(verbs: Mapping[str, Verb]) -> Schema:
 
 def _verb(verb: Verb) -> Schema:
     if verb.kinds:
-        every = {o.name: _option(o) for of in verb.kinds.values() for o in of.options}
-        properties = {"kind": {"enum": list(verb.kinds)}, **every}
-        return _object(verb.help, properties, ["kind"])
-    return _object(verb.help, {o.name: _option(o) for o in verb.options}, [o.name for o in verb.options if o.required])
+        properties: Schema = {"kind": {"enum": list(verb.kinds)}}
+        for planned in verb.kinds.values():
+            properties |= _options(planned)
+        required = ["kind"]
+    else:
+        properties = _options(verb)
+        required = [option.name for option in verb.options if option.required]
+
+    mapping = _mapping(description=verb.help, properties=properties)
+    if required:
+        return mapping | {"required": required}
+    return mapping | {"type": ["object", "null"]}
 
 
-def _object(text: str, properties: Schema, required: list[str]) -> Schema:
-    found = _mapping(description=text, properties=properties)
-    return found | ({"required": required} if required else {"type": ["object", "null"]})
+def _options(verb: Verb) -> dict[str, Schema]:
+    return {option.name: _option(option) for option in verb.options}
 
 
 def _option(option: Option) -> Schema:
-    one: Schema = {"type": ["string", "number"]}
+    allowed: Schema = {"type": ["string", "number"]}
     if option.flag:
-        one = {"type": ["boolean", "string"]}
+        allowed = {"type": ["boolean", "string"]}
     elif option.choices:
         # a parameter is allowed too
-        one = {"anyOf": [{"enum": list(option.choices)}, {"pattern": "\\{\\{"}]}
-    found = _one_or_many(one) if option.many else one
-    return {**found, "description": option.help} if option.help else found
+        allowed = {"anyOf": [{"enum": list(option.choices)}, {"pattern": "\\{\\{"}]}
+    if option.many:
+        allowed = _one_or_many(allowed)
+    return {**allowed, "description": option.help} if option.help else allowed

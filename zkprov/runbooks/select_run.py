@@ -1,7 +1,5 @@
 """Selects the run that a call of a runbook continues: a new one, an unfinished
 one, a failed one, or none.
-
-It also predicts when the steps will run.
 """
 
 from __future__ import annotations
@@ -10,28 +8,25 @@ import hashlib
 import json
 import secrets
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.text.durations import duration_s
-from zkprov.plan.plan import Options
+from zkprov.model.suggestion import manual_step
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.change_step import source_options
 from zkprov.runbooks.commands import typed
-from zkprov.runbooks.document import Runbook, Step
-from zkprov.runbooks.preview import PlannedChange
-from zkprov.runbooks.record import OPEN, Outcome, Records, RunbookRecord, State, StepRecord, measured_s
+from zkprov.runbooks.document import Runbook
+from zkprov.runbooks.record import OPEN, Outcome, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.runner import RunbookRunner
-from zkprov.runbooks.verbs import Kind, Verb
-from zkprov.runbooks.windows import OpenWindow, frozen_at, open_from
+from zkprov.runbooks.timeline import Timeline as Timeline  # noqa: PLC0414 - TRANSITION: use runbooks.timeline
+from zkprov.runbooks.timeline import reboots as reboots  # noqa: PLC0414 - TRANSITION: use runbooks.timeline
+from zkprov.runbooks.timeline import timeline_of as timeline_of  # noqa: PLC0414 - TRANSITION: use runbooks.timeline
+from zkprov.runbooks.windows import OpenWindow, frozen_at
 
 
 class Call(msgspec.Struct, frozen=True):
@@ -48,178 +43,203 @@ class UnfinishedChange(BusyError):
     """The last run has failed and left its change unfinished. An operator must continue or end that change."""
 
 
-def choose_run(runner: RunbookRunner, file: Path, read: Inventory, call: Call) -> RunbookRecord | None:
+def choose_run(runner: RunbookRunner, file: Path, inventory: Inventory, call: Call) -> RunbookRecord | None:
     """The record to continue; None if there is nothing to run now.
 
     Raises `BusyError` outside a window, `UnfinishedChange` instead of beginning a run that could change
     nothing, and `StaleError` if the steps have changed since an unfinished run began.
     """
     book = runner.book
-    records = runner.records
-    now = runner.clock.now()
     if call.scheduled:
         has_window(book)
-    last = next(iter(records.of(book.name, read.ensemble, read.path)), None)
+    last = runner.records.newest(book.name, inventory.ensemble, inventory.path)
+    unfinished = last if last is not None and last.state in OPEN else None
     window = runner.window()
-    open_one = last if last is not None and last.state in OPEN else None
-    amid = open_one is not None and not call.anew and same_content(book, open_one.digest) and runner.amid(open_one)
-    closed = book.window is not None and window is None and not call.reason and not call.wait and not amid
-    if closed and not call.scheduled:
+
+    is_closed = window is None and _needs_open_window(runner, call, unfinished)
+    if is_closed and not call.scheduled:
         remedy = "add --wait to wait for it, or --outside-window --reason …"
         raise BusyError(_why_closed(runner), place=book.place, remedy=remedy)
-    if open_one is not None and call.anew:
-        gone = "given up by --anew; an unfinished change remains: zkprov history"
-        records.keep(msgspec.structs.replace(open_one, state=State.FAILED, ended=now, why=gone))
-        runner.say(f"gave up run {open_one.id}" + ("; the next window starts with the first step" if closed else ""))
-        open_one = None
-    if closed:
-        # a changed runbook is reported now, not at night
-        if open_one is not None and (changed := changed_since(runner, file, open_one)) is not None:
-            raise changed
+    if unfinished is not None and call.anew:
+        _give_up(runner, unfinished, is_closed=is_closed)
+        unfinished = None
+    if is_closed:
+        if unfinished is not None:
+            # a changed runbook is reported now, not at night
+            _check_unchanged(runner, file, unfinished)
         return None
-    if call.retry and open_one is None:
-        if last is None or last.state is not State.FAILED:
-            raise BadInput("there is no failed run to continue", place=book.place, remedy="leave --retry out")
-        open_one = _retried(runner, last) if same_content(book, last.digest) else last
-    if open_one is not None:
-        if (changed := changed_since(runner, file, open_one)) is not None:
-            raise changed
-        return msgspec.structs.replace(open_one, digest=digest_of(book), outside=call.reason or open_one.outside)
-    opens = window.opens.timestamp() if window else None
-    if call.scheduled and not call.anew and opens is not None and last is not None and last.window == opens:
+
+    if call.retry and unfinished is None:
+        unfinished = _run_to_retry(runner, last)
+    if unfinished is not None:
+        _check_unchanged(runner, file, unfinished)
+        return msgspec.structs.replace(unfinished, digest=digest_of(book), outside=call.reason or unfinished.outside)
+
+    if call.scheduled and not call.anew and _has_run_in(window, last):
         return None
-    if last is not None and last.state is State.FAILED:
-        _check_no_unfinished_change(runner, file, last)
+    _check_no_unfinished_change(runner, file, last)
+    return _begin_run(runner, file, inventory, window, call)
+
+
+def _needs_open_window(runner: RunbookRunner, call: Call, unfinished: RunbookRecord | None) -> bool:
+    """Whether the call can do nothing outside a window."""
+    if runner.book.window is None or call.reason or call.wait:
+        return False
+    if unfinished is None or call.anew or not same_content(runner.book, unfinished.digest):
+        return True
+    return not runner.is_mid_server(unfinished)
+
+
+def _has_run_in(window: OpenWindow | None, last: RunbookRecord | None) -> bool:
+    return window is not None and last is not None and last.window == window.opens.timestamp()
+
+
+def _give_up(runner: RunbookRunner, run: RunbookRecord, *, is_closed: bool) -> None:
+    why = "given up by --anew; an unfinished change remains: zkprov history"
+    runner.records.keep(msgspec.structs.replace(run, state=State.FAILED, ended=runner.clock.now(), why=why))
+    message = f"gave up run {run.id}"
+    if is_closed:
+        message += "; the next window starts with the first step"
+    runner.say(message)
+
+
+def _begin_run(
+    runner: RunbookRunner, file: Path, inventory: Inventory, window: OpenWindow | None, call: Call
+) -> RunbookRecord:
+    book = runner.book
+    now = runner.clock.now()
+    timestamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now))
     record = RunbookRecord(
-        f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime(now))}-{secrets.token_hex(3)}",
-        book.name, str(file), read.ensemble, read.path, digest_of(book), runner.who, now,
-        tuple(StepRecord(s.name, s.verb) for s in book.steps),
-        window=opens, windows=1 if window else 0, outside=call.reason,
-    )  # fmt: skip
-    records.keep(record)
+        id=f"{timestamp}-{secrets.token_hex(3)}",
+        runbook=book.name,
+        place=str(file),
+        ensemble=inventory.ensemble,
+        inventory=inventory.path,
+        digest=digest_of(book),
+        who=runner.who,
+        began=now,
+        steps=tuple(StepRecord(step.name, step.verb) for step in book.steps),
+        window=window.opens.timestamp() if window else None,
+        windows=1 if window else 0,
+        outside=call.reason,
+    )
+    runner.records.keep(record)
     return record
 
 
-def _retried(runner: RunbookRunner, last: RunbookRecord) -> RunbookRecord:
-    """The record in which the step that ended the run is pending again. Successful steps stay as they are."""
-    failed = [i for i, s in enumerate(last.steps) if s.outcome is Outcome.FAILED]
-    again = next((i for i in failed if not runner.goes_on(last, i)), None)
-    if again is None:
-        return last
-    step = last.steps[again]
-    runner.records.forget_approval(last.id, step.name)
+def _run_to_retry(runner: RunbookRunner, last: RunbookRecord | None) -> RunbookRecord:
+    """The failed run, in which the step that ended it is pending again. Successful steps stay as they are."""
+    if last is None or last.state is not State.FAILED:
+        raise BadInput("there is no failed run to continue", place=runner.book.place, remedy="leave --retry out")
+    if not same_content(runner.book, last.digest):
+        return last  # the caller reports that the runbook has changed
+    for number, step in enumerate(last.steps):
+        if step.outcome is Outcome.FAILED and not runner.continues_after_failure(last, number):
+            return _with_step_pending(runner.records, last, number)
+    return last
+
+
+def _with_step_pending(records: Records, run: RunbookRecord, number: int) -> RunbookRecord:
+    step = run.steps[number]
+    records.forget_approval(run.id, step.name)
     # a new plan would repeat a change that is unfinished, or that an operator has finished meanwhile
-    kept = {r.id for r in runner.records.journal.runs(last.ensemble, (*OPEN_STATES, RunState.DONE))}
-    plan = step.plan if step.plan in kept else ""
-    return last.with_step(again, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan)
+    unfinished_or_done = records.journal.runs(run.ensemble, (*OPEN_STATES, RunState.DONE))
+    keeps_plan = any(change.id == step.plan for change in unfinished_or_done)
+    plan_id = step.plan if keeps_plan else ""
+    return run.with_step(number, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan_id)
 
 
-def _check_no_unfinished_change(runner: RunbookRunner, file: Path, failed: RunbookRecord) -> None:
-    """Raises `UnfinishedChange`. Only the failed run can continue its change; a new run would be refused."""
-    changes = _unfinished_changes(runner, failed)
-    if not changes:
+def _check_no_unfinished_change(runner: RunbookRunner, file: Path, last: RunbookRecord | None) -> None:
+    """Raises `UnfinishedChange`. Only a failed run can continue its change; a new run would be refused."""
+    if last is None or last.state is not State.FAILED:
         return
-    if (changed := changed_since(runner, file, failed)) is not None:
-        raise changed
-    at = failed.shown_position
-    plan = changes[0]
-    where = f"step {at} ({failed.steps[at - 1].name})"
-    remedy = [
-        f"fix the cause, then: {_run_command(runner, file, '--retry')}",
-        f"or give up the change: {_change_command(runner, failed, 'abort', plan)}",
-    ]
-    what = f"the last run failed at {where}, and its change {plan} is unfinished"
-    raise UnfinishedChange(what, place=runner.book.place, remedy="\n".join(remedy))
+    plan_ids = _unfinished_changes(runner, last)
+    if not plan_ids:
+        return
+    _check_unchanged(runner, file, last)
+
+    position = last.shown_position
+    step_name = last.steps[position - 1].name
+    retry = _run_command(runner, file, "--retry")
+    abort = _change_command(runner, last, "abort", plan_ids[0])
+    raise UnfinishedChange(
+        f"the last run failed at step {position} ({step_name}), and its change {plan_ids[0]} is unfinished",
+        place=runner.book.place,
+        remedy=[manual_step(f"fix the cause, then: {retry}"), manual_step(f"or give up the change: {abort}")],
+    )
 
 
 def _unfinished_changes(runner: RunbookRunner, run: RunbookRecord) -> list[str]:
-    unfinished = {r.id for r in runner.records.journal.unfinished(run.ensemble)}
-    return sorted({s.plan for s in run.steps} & unfinished)
+    """The ids of the run's plans that were begun and not ended."""
+    unfinished = {change.id for change in runner.records.journal.unfinished(run.ensemble)}
+    return sorted({step.plan for step in run.steps} & unfinished)
 
 
 def _run_command(runner: RunbookRunner, file: Path, *options: str) -> str:
     """The command that runs the runbook. It has no secret, because it is printed, stored and sent."""
-    book = runner.book
-    given = [f"--set={name}={'VALUE' if name in book.secret else value}" for name, value in book.given.items()]
-    return typed(["runbook", "run", str(file), *runner.target, *given, *options], runner.records.journal.path)
+    words = ["runbook", "run", str(file), *runner.target]
+    for name, value in runner.book.given.items():
+        shown = "VALUE" if name in runner.book.secret else value
+        words.append(f"--set={name}={shown}")
+    return typed([*words, *options], runner.records.journal.path)
 
 
-def _change_command(runner: RunbookRunner, run: RunbookRecord, command: str, plan: str) -> str:
+def _change_command(runner: RunbookRunner, run: RunbookRecord, command: str, plan_id: str) -> str:
     """`resume` or `abort` for a change of the run, with the templates and playbooks of its step."""
-    names = {s.name for s in run.steps if s.plan == plan}
-    sources = [word for step in runner.book.steps if step.name in names for word in source_options(step)]
-    return typed([command, *runner.target, *sources, plan], runner.records.journal.path)
+    step_names = {step.name for step in run.steps if step.plan == plan_id}
+    words = [command, *runner.target]
+    for step in runner.book.steps:
+        if step.name in step_names:
+            words += source_options(step)
+    return typed([*words, plan_id], runner.records.journal.path)
 
 
 def has_window(book: Runbook) -> None:
     """Raises `BadInput` for a runbook without a window, because a timer would begin it at each call."""
     if book.window is None:
-        what = "it has no window, so a timer would start it every few minutes"
-        raise BadInput(what, place=book.place, remedy="add a window; see docs/runbooks.md")
+        problem = "it has no window, so a timer would start it every few minutes"
+        raise BadInput(problem, place=book.place, remedy="add a window; see docs/runbooks.md")
+
+
+def _check_unchanged(runner: RunbookRunner, file: Path, run: RunbookRecord) -> None:
+    if (error := changed_since(runner, file, run)) is not None:
+        raise error
 
 
 def changed_since(runner: RunbookRunner, file: Path, run: RunbookRecord) -> StaleError | None:
-    """What to do about an unfinished run whose runbook has other steps now; None if they are the same."""
+    """The error for an unfinished run whose runbook has other steps now; None if they are the same."""
     book = runner.book
     if same_content(book, run.digest):
         return None
-    timed = ["--scheduled"] if book.window is not None else []
-    again = _run_command(runner, file, "--anew", *timed)
+
     remedy = ["restore the steps, and the run continues"]
-    stands = _unfinished_changes(runner, run)
-    resume = [_change_command(runner, run, "resume", plan) for plan in stands]
-    remedy += [f"or finish its unfinished change: {command}" for command in resume]
-    remedy.append(f"{'and then' if stands else 'or'} start again with the first step: {again}")
-    at = run.shown_position
-    where = f"run {run.id}, at step {at} of {len(run.steps)}: {run.steps[at - 1].name}"
-    what = f"the runbook or a parameter has changed since this run began ({where})"
-    return StaleError(what, place=book.place, remedy="\n".join(remedy))
+    plan_ids = _unfinished_changes(runner, run)
+    for plan_id in plan_ids:
+        resume = _change_command(runner, run, "resume", plan_id)
+        remedy.append(f"or finish its unfinished change: {resume}")
+    options = ["--anew"] if book.window is None else ["--anew", "--scheduled"]
+    conjunction = "and then" if plan_ids else "or"
+    remedy.append(f"{conjunction} start again with the first step: {_run_command(runner, file, *options)}")
+
+    position = run.shown_position
+    where = f"run {run.id}, at step {position} of {len(run.steps)}: {run.steps[position - 1].name}"
+    problem = f"the runbook or a parameter has changed since this run began ({where})"
+    return StaleError(problem, place=book.place, remedy=[manual_step(line) for line in remedy])
 
 
 def _why_closed(runner: RunbookRunner) -> str:
-    frozen = frozen_at(runner.book.freezes, runner.book.zone, runner.now())
-    following = next(iter(runner.windows() or ()), None)
-    opens = f"; the next opens {runner.local(following.opens)}" if following else ", and there is no further one"
-    if frozen is not None:
-        return f"frozen until {frozen.last}" + (f" ({frozen.reason})" if frozen.reason else "") + opens
-    return f"no window is open{opens}"
+    freeze = frozen_at(runner.book.freezes, runner.book.zone, runner.now())
+    if freeze is None:
+        why = "no window is open"
+    elif freeze.reason:
+        why = f"frozen until {freeze.last} ({freeze.reason})"
+    else:
+        why = f"frozen until {freeze.last}"
 
-
-def timeline_of(
-    book: Runbook, verbs: Mapping[str, Verb], journal: Journal, read: Inventory | None, now: datetime
-) -> Timeline:
-    """When each step would run from now on, by the times that the journal has for this ensemble.
-
-    It asks no server, and changes nothing.
-    """
-    mine = Records(journal).of(book.name, read.ensemble, read.path) if read else ()
-    unit = journal.longest_steps(read.ensemble) if read else {}
-    steps = []
-    for step in book.steps:
-        verb = verbs[step.verb]
-        took = step.takes_s if step.takes_s is not None else measured_s(mine, step.name, step.verb)
-        takes_s = took or verb.takes_s(step.values)
-        divisible = verb.kind is Kind.CHANGE or step.verb == "apply"
-        steps.append((step.name, takes_s, min(takes_s, _part_s(book, step, unit)) if divisible else takes_s))
-    windows = open_from(book.window, book.freezes, now) if book.window else None
-    return schedule_steps(steps, windows, now)
-
-
-def reboots(book: Runbook, step: Step) -> bool:
-    return step.verb != "plan" and _planned(book, step).values.get("reboot") in (True, "true")
-
-
-def _planned(book: Runbook, step: Step) -> Step:
-    """The step with the options of the change: for `apply`, an earlier `plan`."""
-    return next((s for s in book.steps if step.verb == "apply" and s.name == step.values["plan"]), step)
-
-
-def _part_s(book: Runbook, step: Step, measured: Mapping[str, float]) -> float:
-    """How long the step may take for one server. `measured`: see `Journal.longest_steps`."""
-    if reboots(book, step):
-        limit = _planned(book, step).values.get("reboot-timeout")
-        return measured.get("reboot", Options().reboot_timeout_s if limit is None else duration_s(str(limit)))
-    return max((s for kind, s in measured.items() if kind != "reboot"), default=60.0)
+    following = next(runner.windows(), None)
+    if following is None:
+        return f"{why}, and there is no further one"
+    return f"{why}; the next opens {runner.local_time_text(following.opens)}"
 
 
 def digest_of(book: Runbook) -> str:
@@ -228,7 +248,10 @@ def digest_of(book: Runbook) -> str:
     Windows, freeze dates and `notify` are not part of it, so they may change during a run. Neither are comments,
     white space, key order and quotes.
     """
-    steps = [[s.name, s.verb, _as_text(s.values), msgspec.to_builtins(s.when), s.goes_on] for s in book.steps]
+    steps = [
+        [step.name, step.verb, _as_text(step.values), msgspec.to_builtins(step.when), step.continues_on_failure]
+        for step in book.steps
+    ]
     return hashlib.sha256(json.dumps(steps, sort_keys=True).encode()).hexdigest()
 
 
@@ -250,89 +273,5 @@ def _as_text(value: Any) -> Any:
 
 
 def _digest_of_bytes(book: Runbook) -> str:
-    said = repr(sorted(book.parameters.items()))
-    return hashlib.sha256(f"{book.digest}\0{said}".encode("utf-8", "surrogateescape")).hexdigest()
-
-
-MOST_WINDOWS = 100
-
-
-class PlannedStep(msgspec.Struct, frozen=True):
-    """A step, or a part of one.
-
-    `window`: the number of its window, from 0. `rests`: whether the step
-    continues in the next window.
-    """
-
-    name: str
-    window: int
-    begins: datetime
-    ends: datetime
-    rests: bool = False
-
-
-class Timeline(msgspec.Struct, frozen=True):
-    """`windows`: those that are used, in order. `unplaced`: the steps for which none
-    is left, or none is long enough. `unplaced_s`: how long the first of them takes.
-    `changes`: the plans that the changes have now.
-    """
-
-    windows: tuple[OpenWindow, ...]
-    planned: tuple[PlannedStep, ...]
-    unplaced: tuple[str, ...] = ()
-    unplaced_s: float = 0.0
-    changes: tuple[PlannedChange, ...] = ()
-
-
-def schedule_steps(
-    steps: Iterable[tuple[str, float, float]], windows: Iterable[OpenWindow] | None, now: datetime
-) -> Timeline:
-    """Place each step in a window, from `now` on.
-
-    `steps`: (name, duration, duration of one part), in seconds. A step can stop between two
-    parts, and a part begins only if it ends before the window closes. Without `windows`, each
-    step follows the last one at once.
-    """
-    at = now
-    planned = list[PlannedStep]()
-    if windows is None:
-        for name, takes_s, _ in steps:
-            planned.append(PlannedStep(name, 0, at, at + timedelta(seconds=takes_s)))
-            at = planned[-1].ends
-        return Timeline((), tuple(planned))
-    coming: Iterator[OpenWindow] = iter(windows)
-    used: list[OpenWindow] = []
-
-    def opened() -> bool:
-        """Continue in the next window. Returns False if there is none."""
-        nonlocal at
-        found = next(coming, None) if len(used) < MOST_WINDOWS else None
-        if found is not None:
-            used.append(found)
-            at = max(at, found.opens)
-        return found is not None
-
-    unplaced: list[str] = []
-    unplaced_s = 0.0
-    for name, takes_s, part_s in steps:
-        if unplaced:  # steps keep their order
-            unplaced.append(name)
-            continue
-        left_s = takes_s
-        while True:
-            room_s = (used[-1].closes - at).total_seconds() if used else -1.0
-            fits_s = left_s if left_s <= room_s else part_s * int(room_s // part_s) if part_s > 0 else 0.0
-            if fits_s > 0 or left_s <= room_s:
-                ends = at + timedelta(seconds=fits_s)
-                left_s -= fits_s
-                planned.append(PlannedStep(name, len(used) - 1, at, ends, rests=left_s > 0))
-                at = ends
-                if left_s <= 0:
-                    break
-            if not opened():
-                unplaced.append(name)
-                unplaced_s = takes_s
-                if planned and planned[-1].rests:  # there is no next window in which it could continue
-                    planned[-1] = msgspec.structs.replace(planned[-1], rests=False)
-                break
-    return Timeline(tuple(used), tuple(planned), tuple(unplaced), unplaced_s)
+    parameters = repr(sorted(book.parameters.items()))
+    return hashlib.sha256(f"{book.digest}\0{parameters}".encode("utf-8", "surrogateescape")).hexdigest()

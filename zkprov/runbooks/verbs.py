@@ -6,21 +6,27 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from zkprov.model.errors import BadInput
 from zkprov.model.text.durations import EXAMPLES, duration_s
-from zkprov.runbooks.receivers import WORDS, receiver_in
+from zkprov.runbooks.receivers import COMMAND_REMEDY, is_command, receiver_in
 
 Value = str | int | float | bool | list[Any]
-Problem = tuple[str, str, str]
-"""(key, what is wrong, remedy)"""
 UNMEASURED_S = 10.0
 CHANGE_S = 600.0
 DEFAULT_APPROVAL_S = 86400.0
 DEFAULT_PROBE_S = 60.0
+
+
+class OptionProblem(NamedTuple):
+    """What is wrong with the options of a step. `key`: the option; empty if the problem concerns no single one."""
+
+    key: str
+    text: str
+    remedy: str
 
 
 class Kind(StrEnum):
@@ -62,117 +68,147 @@ class Verb(msgspec.Struct, frozen=True):
     """For the verb `plan`: the verbs that it can plan, by `kind`."""
 
     def option(self, name: str) -> Option | None:
-        return next((o for o in self.options if o.name == name), None)
+        return next((option for option in self.options if option.name == name), None)
 
     def words(self, values: Mapping[str, Value]) -> list[str]:
         """The words after `command`. A value cannot become an option, whatever is in it."""
-        named: list[str] = []
-        placed: list[str] = []
+        words: list[str] = []
+        arguments: list[str] = []
         for option in self.options:
             if option.name not in values:
                 continue
             value = values[option.name]
             if option.flag:
-                named += [f"--{option.name}"] if value in (True, "true") else []
+                if is_true(value):
+                    words.append(f"--{option.name}")
             elif option.argument:
-                placed += _texts(value)
+                arguments += [str(item) for item in as_list(value)]
             else:
-                for one in _texts(value):
-                    named += [f"--{option.name}={one}"]
-        return [*named, *(["--", *placed] if placed else [])]
+                words += [f"--{option.name}={item}" for item in as_list(value)]
+        return [*words, "--", *arguments] if arguments else words
 
     def takes_s(self, values: Mapping[str, Value]) -> float:
         """The expected duration in seconds, as long as it was never measured."""
         if self.name == "wait":
-            return _seconds(values.get("for"), 0.0)
+            return seconds_of(values.get("for"), default=0.0)
         if self.name == "probe":
-            return _seconds(values.get("timeout"), DEFAULT_PROBE_S)
+            return seconds_of(values.get("timeout"), default=DEFAULT_PROBE_S)
         if self.name == "approve":
             return 0.0
-        return CHANGE_S if self.kind is Kind.CHANGE or self.name == "apply" else UNMEASURED_S
+        return CHANGE_S if self.changes_ensemble else UNMEASURED_S
 
-    def problems(self, values: Mapping[str, Value], before: Mapping[str, str]) -> Iterator[Problem]:
-        """The problems with `values`. `before`: the names of earlier steps, with their verbs."""
+    @property
+    def changes_ensemble(self) -> bool:
+        """Whether it runs a plan. Such a step can stop between two servers, and continue in a later window."""
+        return self.kind is Kind.CHANGE or self.name == "apply"
+
+    def problems(self, values: Mapping[str, Value], earlier: Mapping[str, str]) -> Iterator[OptionProblem]:
+        """The problems with `values`. `earlier`: the names of earlier steps, with their verbs."""
         if self.kinds:
-            verb = self.kinds.get(str(values.get("kind")))
-            if verb is None:
-                known = f"set kind to one of: {', '.join(self.kinds)}"
-                yield "kind" if "kind" in values else "", "not a kind of plan", known
-            else:
-                yield from verb.problems({k: v for k, v in values.items() if k != "kind"}, before)
-            return
-        wrong = False
+            yield from self._plan_problems(values, earlier)
+        elif form_problems := list(self._form_problems(values)):
+            yield from form_problems
+        elif self.parse is not None:
+            if message := self.parse(self.words(values)):
+                yield OptionProblem(key="", text=message, remedy=f"zkprov {' '.join(self.command)} --help")
+        elif self.kind is Kind.OWN:
+            yield from _own_problems(self.name, values, earlier)
+
+    def _plan_problems(self, values: Mapping[str, Value], earlier: Mapping[str, str]) -> Iterator[OptionProblem]:
+        planned = self.kinds.get(str(values.get("kind")))
+        if planned is None:
+            key = "kind" if "kind" in values else ""
+            yield OptionProblem(key, "not a kind of plan", f"set kind to one of: {', '.join(self.kinds)}")
+        else:
+            yield from planned.problems(without_kind(values), earlier)
+
+    def _form_problems(self, values: Mapping[str, Value]) -> Iterator[OptionProblem]:
+        """The options that are unknown, have the wrong type, or are missing."""
         for key, value in values.items():
             option = self.option(key)
-            problem = f"unknown option `{key}`" if option is None else _misfit(option, value)
-            if problem:
-                wrong = True
-                known = f"options of {self.name}: {', '.join(o.name for o in self.options) or 'none'}"
-                yield key, problem, known if option is None else option.help or "see zkprov -h"
+            if option is None:
+                known = ", ".join(option.name for option in self.options) or "none"
+                yield OptionProblem(key, f"unknown option `{key}`", f"options of {self.name}: {known}")
+            elif problem := _value_problem(option, value):
+                yield OptionProblem(key, problem, option.help or "see zkprov -h")
         for option in self.options:
             if option.required and option.name not in values:
-                wrong = True
-                yield "", f"{self.name} needs `{option.name}`", option.help or f"write {option.name} below it"
-        if wrong:
-            return
-        if self.parse is not None:
-            if said := self.parse(self.words(values)):
-                yield "", said, f"zkprov {' '.join(self.command)} --help"
-        elif self.kind is Kind.OWN:
-            yield from _own_problems(self.name, values, before)
+                remedy = option.help or f"write {option.name} below it"
+                yield OptionProblem(key="", text=f"{self.name} needs `{option.name}`", remedy=remedy)
 
 
-def _own_problems(name: str, values: Mapping[str, Value], before: Mapping[str, str]) -> Iterator[Problem]:
+def _own_problems(verb: str, values: Mapping[str, Value], earlier: Mapping[str, str]) -> Iterator[OptionProblem]:
+    """The problems with the values of a verb that only runbooks have."""
     for key in ("for", "within", "timeout"):
-        if key in values:
-            try:
-                duration_s(str(values[key]))
-            except ValueError:
-                yield key, f"not a duration: {values[key]!r}", f"write e.g. {EXAMPLES}"
-    if name == "apply":
+        try:
+            seconds_of(values.get(key), default=0.0)
+        except ValueError:
+            yield OptionProblem(key, f"not a duration: {values[key]!r}", f"write e.g. {EXAMPLES}")
+
+    if verb == "apply":
         step = str(values.get("plan"))
-        if before.get(step) != "plan":
-            plans = ", ".join(n for n, verb in before.items() if verb == "plan") or "none"
-            yield "plan", f"{step!r} is not an earlier `plan` step", f"earlier `plan` steps: {plans}"
-    if name == "notify":
+        plans = [name for name, its_verb in earlier.items() if its_verb == "plan"]
+        if step not in plans:
+            listed = ", ".join(plans) or "none"
+            yield OptionProblem("plan", f"{step!r} is not an earlier `plan` step", f"earlier `plan` steps: {listed}")
+    elif verb == "notify":
         try:
             receiver_in(values)
         except BadInput as error:
-            yield error.place, error.problem, error.remedy
-    elif "command" in values:
+            yield OptionProblem(error.place, error.problem, error.remedy)
+    elif verb == "probe":
         command = values["command"]
-        if not isinstance(command, list) or not command or not str(command[0]) or any("\0" in str(w) for w in command):
-            yield "command", "not a command", WORDS
+        if not isinstance(command, list) or not is_command(command):
+            yield OptionProblem("command", "not a command", COMMAND_REMEDY)
 
 
-def _misfit(option: Option, value: Value) -> str:
+def _value_problem(option: Option, value: Value) -> str:
+    """Why the option cannot have this value; empty if it can."""
     if option.flag:
-        return "" if isinstance(value, bool) or value in ("true", "false") else "neither true nor false"
+        is_boolean = isinstance(value, bool) or value in ("true", "false")
+        return "" if is_boolean else "neither true nor false"
     if isinstance(value, list) and not option.many:
         return "a list instead of one value"
-    texts = value if isinstance(value, list) else [value]
-    if not texts:
+    if value == []:
         return "the list is empty"
-    for one in texts:
-        if one is None or isinstance(one, dict | list) or (isinstance(one, bool) and not option.many):
-            return "neither a text nor a number"
-        if any(c in str(one) for c in "\0\n\r"):
-            return "it has more than one line"
-        if option.choices and str(one) not in option.choices:
-            return f"not one of {', '.join(option.choices)}"
+    for item in as_list(value):
+        if problem := _item_problem(option, item):
+            return problem
     return ""
 
 
-def _texts(value: Value) -> list[str]:
-    return [str(one) for one in value] if isinstance(value, list) else [str(value)]
+def _item_problem(option: Option, item: Any) -> str:
+    is_scalar = item is not None and not isinstance(item, dict | list)
+    if not is_scalar or (isinstance(item, bool) and not option.many):
+        return "neither a text nor a number"
+    if any(character in str(item) for character in "\0\n\r"):
+        return "it has more than one line"
+    if option.choices and str(item) not in option.choices:
+        return f"not one of {', '.join(option.choices)}"
+    return ""
 
 
-def _seconds(value: Value | None, default: float) -> float:
-    return default if value is None else duration_s(str(value))
+def as_list(value: Any) -> list[Any]:
+    """The items of a value that the file may have as a list or as a single item."""
+    return value if isinstance(value, list) else [value]
+
+
+def is_true(flag: Value | None) -> bool:
+    """Whether a flag is set. A flag that comes from a parameter is a text."""
+    return flag in (True, "true")
+
+
+def seconds_of(duration: Value | None, *, default: float) -> float:
+    return default if duration is None else duration_s(str(duration))
+
+
+def without_kind(values: Mapping[str, Value]) -> dict[str, Value]:
+    """The options of a change, without the one by which a `plan` step names that change."""
+    return {key: value for key, value in values.items() if key != "kind"}
 
 
 def _own(name: str, text: str, *options: Option) -> Verb:
-    return Verb(name, Kind.OWN, text, options)
+    return Verb(name, Kind.OWN, help=text, options=options)
 
 
 _COMMAND = "Command as a list of words, run without a shell."

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, time, timedelta
+from itertools import islice, pairwise
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -24,6 +25,8 @@ BY_DAY = frozenset({"BYMONTH", "BYDAY", "BYHOUR", "BYMINUTE", "BYSECOND"})
 """The BY… parts that DAILY and WEEKLY allow. With others, a rule may match no day, and would be
 searched day by day up to the year 9999.
 """
+_NOT_ONE_RULE = "it must be one RRULE, like FREQ=WEEKLY;BYDAY=SA"
+_CHECKED_FOR_OVERLAP = 2000
 
 
 class Freeze(msgspec.Struct, frozen=True):
@@ -72,32 +75,45 @@ def rule_of(window: Window, after: datetime | None = None) -> rrule | None:
     """
     if not window.recurrence:
         return None
-    said = window.recurrence.removeprefix("RRULE:")
-    parts = dict(part.partition("=")[::2] for part in said.upper().split(";"))
-    if not re.fullmatch(r"[A-Z0-9=;,+\-]+", said, re.IGNORECASE) or "FREQ" not in parts:
-        raise ValueError("it must be one RRULE, like FREQ=WEEKLY;BYDAY=SA")
+    rule_text = window.recurrence.removeprefix("RRULE:")
+    parts = _checked_parts(rule_text)
+    zone = ZoneInfo(window.zone)
+    start = window.start
+
+    if parts["FREQ"] in STEADY and after is not None:
+        period = timedelta(seconds=STEADY[parts["FREQ"]] * int(parts.get("INTERVAL", 1)))
+        skipped = max(0, (after.replace(tzinfo=None) - start) // period - 1)
+        start += skipped * period
+        if "COUNT" in parts:
+            remaining = int(parts["COUNT"]) - skipped
+            if remaining <= 0:
+                return rrule(HOURLY, dtstart=start.replace(tzinfo=zone), count=0)
+            parts["COUNT"] = str(remaining)
+            rule_text = ";".join(f"{name}={value}" for name, value in parts.items())
+
+    rule = rrulestr(rule_text, dtstart=start.replace(tzinfo=zone))
+    if not isinstance(rule, rrule):
+        raise ValueError(_NOT_ONE_RULE)
+    return rule
+
+
+def _checked_parts(rule_text: str) -> dict[str, str]:
+    """The parts of an RRULE by name. Raises `ValueError` for a rule that zkprov does not allow."""
+    parts = {}
+    for part in rule_text.upper().split(";"):
+        name, _, value = part.partition("=")
+        parts[name] = value
+
+    if not re.fullmatch(r"[A-Z0-9=;,+\-]+", rule_text, re.IGNORECASE) or "FREQ" not in parts:
+        raise ValueError(_NOT_ONE_RULE)
     if int(parts.get("INTERVAL", 1)) < 1:
         raise ValueError("INTERVAL must be 1 or more")
-    start = window.start
-    step_s = STEADY.get(parts["FREQ"])
-    by = {k for k in parts if k.startswith("BY")}
-    if step_s is not None and by:
+    filters = {name for name in parts if name.startswith("BY")}
+    if parts["FREQ"] in STEADY and filters:
         raise ValueError(f"FREQ={parts['FREQ']} allows only INTERVAL, COUNT and UNTIL")
-    if parts["FREQ"] in ("DAILY", "WEEKLY") and by - BY_DAY:
-        raise ValueError(f"{min(by - BY_DAY)} needs FREQ=MONTHLY or YEARLY")
-    if step_s is not None and after is not None:
-        every = timedelta(seconds=step_s * max(1, int(parts.get("INTERVAL", 1))))
-        passed = max(0, (after.replace(tzinfo=None) - start) // every - 1)
-        start += passed * every
-        if "COUNT" in parts:
-            parts["COUNT"] = str(int(parts["COUNT"]) - passed)
-            if int(parts["COUNT"]) <= 0:
-                return rrule(HOURLY, dtstart=start.replace(tzinfo=ZoneInfo(window.zone)), count=0)
-            said = ";".join(f"{k}={v}" for k, v in parts.items())
-    made = rrulestr(said, dtstart=start.replace(tzinfo=ZoneInfo(window.zone)))
-    if not isinstance(made, rrule):
-        raise ValueError("it must be one RRULE, like FREQ=WEEKLY;BYDAY=SA")
-    return made
+    if parts["FREQ"] in ("DAILY", "WEEKLY") and filters - BY_DAY:
+        raise ValueError(f"{min(filters - BY_DAY)} needs FREQ=MONTHLY or YEARLY")
+    return parts
 
 
 def begins(window: Window, after: datetime) -> Iterator[datetime]:
@@ -107,10 +123,10 @@ def begins(window: Window, after: datetime) -> Iterator[datetime]:
     earliest = after.astimezone(zone) - timedelta(days=1)
     latest = after + HORIZON
     rule = rule_of(window, earliest)
-    first = window.start.replace(tzinfo=zone)
+    local_times = [window.start.replace(tzinfo=zone)] if rule is None else rule.xafter(earliest, inc=True)
+
     last: datetime | None = None
-    found = iter([first]) if rule is None else rule.xafter(earliest, inc=True)
-    for local in found:
+    for local in local_times:
         instant = local.astimezone(UTC)
         if instant > latest:
             return
@@ -122,17 +138,21 @@ def begins(window: Window, after: datetime) -> Iterator[datetime]:
 def open_from(window: Window, freezes: tuple[Freeze, ...], now: datetime) -> Iterator[OpenWindow]:
     """The periods that are open now or later, in order, without the frozen dates."""
     length = timedelta(seconds=window.length_s)
-    frozen = [_frozen(f, window.zone) for f in freezes]
+    frozen_periods = [_frozen(freeze, window.zone) for freeze in freezes]
     for begin in begins(window, now - length):
-        pieces = [(begin, begin + length)]
-        for first, last in frozen:
-            pieces = [
-                piece
-                for opens, closes in pieces
-                for piece in ((opens, min(closes, first)), (max(opens, last), closes))
-                if piece[0] < piece[1]
-            ]
-        yield from (OpenWindow(opens, closes) for opens, closes in sorted(set(pieces)) if closes > now)
+        periods = {OpenWindow(begin, begin + length)}
+        for first, last in frozen_periods:
+            periods = {rest for period in periods for rest in _outside(period, first, last)}
+        for period in sorted(periods, key=lambda period: (period.opens, period.closes)):
+            if period.closes > now:
+                yield period
+
+
+def _outside(period: OpenWindow, first: datetime, last: datetime) -> list[OpenWindow]:
+    """What remains of `period` before `first` and after `last`."""
+    before = OpenWindow(period.opens, min(period.closes, first))
+    after = OpenWindow(max(period.opens, last), period.closes)
+    return [rest for rest in (before, after) if rest.opens < rest.closes]
 
 
 def frozen_at(freezes: tuple[Freeze, ...], zone: str, now: datetime) -> Freeze | None:
@@ -145,20 +165,18 @@ def frozen_at(freezes: tuple[Freeze, ...], zone: str, now: datetime) -> Freeze |
 
 
 def overlap(window: Window) -> tuple[datetime, datetime] | None:
-    """The first two begins whose windows overlap, among the first 2,000; None if there are none."""
+    """When the first two windows open that overlap, among the first 2,000; None if there are none."""
     length = timedelta(seconds=window.length_s)
-    last: datetime | None = None
-    for number, begin in enumerate(begins(window, window.start.replace(tzinfo=ZoneInfo(window.zone)).astimezone(UTC))):
-        if last is not None and begin < last + length:
-            return last, begin
-        last = begin
-        if number >= 2000:
-            return None
+    first = window.start.replace(tzinfo=ZoneInfo(window.zone)).astimezone(UTC)
+    for earlier, later in islice(pairwise(begins(window, first)), _CHECKED_FOR_OVERLAP):
+        if later < earlier + length:
+            return earlier, later
     return None
 
 
 def _frozen(freeze: Freeze, zone: str) -> tuple[datetime, datetime]:
-    days = (freeze.first, freeze.last + timedelta(days=1))
+    """When the freeze begins and ends."""
     midnight = time(tzinfo=ZoneInfo(zone))
-    first, last = (datetime.combine(day, midnight).astimezone(UTC) for day in days)
-    return first, last
+    begin = datetime.combine(freeze.first, midnight)
+    end = datetime.combine(freeze.last + timedelta(days=1), midnight)
+    return begin.astimezone(UTC), end.astimezone(UTC)

@@ -34,16 +34,14 @@ _FLOAT = re.compile(r"[-+]?([0-9]+\.[0-9]*|\.[0-9]+)([eE][-+]?[0-9]{1,3})?")
 _AFTER_INDENTATION = re.compile(r"[^ \r\n][^\r\n]*")
 _PLAIN = {"": None, "~": None, "null": None, "true": True, "false": False}
 
-Path_ = tuple[str | int, ...]
+KeyPath = tuple[str | int, ...]
+"""The keys and list indexes that lead to a part of a file."""
 
 
 class Text:
-    """The value in a file, and the line of each part.
+    """The value in a file, and the line of each part."""
 
-    A path is the keys and numbers that lead to a part.
-    """
-
-    def __init__(self, name: str, value: Any, lines: dict[Path_, int], digest: str = "") -> None:
+    def __init__(self, name: str, value: Any, lines: dict[KeyPath, int], digest: str = "") -> None:
         self.name = name
         self.value = value
         self._lines = lines
@@ -52,25 +50,33 @@ class Text:
         """The other reading of a file with no-break spaces, in case this one is not a valid runbook."""
 
     def place(self, *path: str | int) -> str:
-        """`file:line: step 2 (patch): restart` for the part at `path`. If its line is
-        unknown, that of the part around it.
-        """
-        known = path
-        while known and known not in self._lines:
-            known = known[:-1]
-        step, inside = self._step(path)
-        shown = "".join(f"[{p + 1}]" if isinstance(p, int) else f".{p}" for p in inside).lstrip(".")
-        return ": ".join(filter(None, (f"{self.name}:{self._lines.get(known, 1)}", step, shown)))
-
-    def _step(self, path: Path_) -> tuple[str, Path_]:
-        """The step at `path` in words, and the path inside it. Outside the steps, the words are empty."""
+        """Where the part at `path` is, such as `file:line: step 2 (patch): restart`."""
+        parts = [f"{self.name}:{self._line_of(path)}"]
         match path:
             case ("steps", int(number), *inside):
-                step = self.value["steps"][number]
-                name = step.get("name") if isinstance(step, dict) else None
-                named = f" ({name})" if isinstance(name, str) and name.isprintable() and 0 < len(name) <= 60 else ""
-                return f"step {number + 1}{named}", tuple(inside)
-        return "", path
+                parts += [self._step_label(number), _dotted(tuple(inside))]
+            case _:
+                parts.append(_dotted(path))
+        return ": ".join(part for part in parts if part)
+
+    def _line_of(self, path: KeyPath) -> int:
+        """The line of the part. If that is unknown, the line of the part around it."""
+        while path and path not in self._lines:
+            path = path[:-1]
+        return self._lines.get(path, 1)
+
+    def _step_label(self, number: int) -> str:
+        step = self.value["steps"][number]
+        name = step.get("name") if isinstance(step, dict) else None
+        if isinstance(name, str) and name.isprintable() and 0 < len(name) <= 60:
+            return f"step {number + 1} ({name})"
+        return f"step {number + 1}"
+
+
+def _dotted(path: KeyPath) -> str:
+    """The path as in `freeze[1].from`. The entries of a list are numbered from 1."""
+    parts = [f"[{key + 1}]" if isinstance(key, int) else f".{key}" for key in path]
+    return "".join(parts).lstrip(".")
 
 
 def read(path: Path) -> Text:
@@ -109,77 +115,99 @@ def _with_blanks_outside_texts(text: str) -> str:
     with contextlib.suppress(yaml.YAMLError):
         depth = 0
         for event in yaml.parse(plain, Loader=yaml.SafeLoader):
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+            depth += _depth_change(event)
             if depth > RUNBOOK_DEPTH.most:
                 break
-            if isinstance(event, yaml.ScalarEvent) and event.style and event.start_mark and event.end_mark:
-                # the indentation of each line, and the header of a block text, are not part of the value
-                lines = list(_AFTER_INDENTATION.finditer(plain, event.start_mark.index, event.end_mark.index))
-                for line in lines[1:] if event.style in "|>" else lines:
-                    characters[line.start() : line.end()] = text[line.start() : line.end()]
+            for span in _quoted_spans(event, plain):
+                characters[span] = text[span]
     return "".join(characters)
 
 
+def _depth_change(event: yaml.Event) -> int:
+    if isinstance(event, yaml.CollectionStartEvent):
+        return 1
+    return -1 if isinstance(event, yaml.CollectionEndEvent) else 0
+
+
+def _quoted_spans(event: yaml.Event, text: str) -> list[slice]:
+    """Where `text` has each line of a quoted value or a block text; empty for any other event."""
+    if not (isinstance(event, yaml.ScalarEvent) and event.style and event.start_mark and event.end_mark):
+        return []
+    # the indentation of each line, and the header of a block text, are not part of the value
+    lines = _AFTER_INDENTATION.finditer(text, event.start_mark.index, event.end_mark.index)
+    spans = [slice(line.start(), line.end()) for line in lines]
+    is_block_text = event.style in "|>"
+    return spans[1:] if is_block_text else spans
+
+
 def _parse(text: str, name: str, digest: str) -> Text:
-    lines: dict[Path_, int] = {}
     try:
-        documents = list(_documents(text, name))
+        _check_allowed(text, name)
+        documents = list(yaml.compose_all(text, Loader=yaml.SafeLoader))
     except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
-        line = f":{mark.line + 1}" if mark else ""
-        what = str(getattr(error, "problem", None) or error).splitlines()[0]
-        if mark and text[mark.index : mark.index + 1] == "\t":
-            what = "the line has a tab, where YAML needs blanks"
-        raise BadInput(f"not YAML: {what}", place=f"{name}{line}", remedy="correct that line") from None
+        raise _syntax_error(error, text, name) from None
     except RecursionError:
         raise TooLarge(RUNBOOK_DEPTH, name) from None
-    if len(documents) != 1 or documents[0] is None:
-        raise BadInput(
-            "the file is empty" if not documents or documents[0] is None else "it has more than one document",
-            place=name,
-            remedy="write one document; see runbooks/ for examples",
-        )
-    return Text(name, _value(documents[0], name, (), lines), lines, digest)
+
+    remedy = "write one document; see runbooks/ for examples"
+    if not documents or documents[0] is None:
+        raise BadInput("the file is empty", place=name, remedy=remedy)
+    if len(documents) > 1:
+        raise BadInput("it has more than one document", place=name, remedy=remedy)
+
+    lines: dict[KeyPath, int] = {}
+    value = _value_of(documents[0], name, (), lines)
+    return Text(name, value, lines, digest=digest)
 
 
-def _documents(text: str, name: str) -> Any:
-    loader = yaml.SafeLoader(text)
-    try:
-        depth = 0
-        for event in yaml.parse(text, Loader=yaml.SafeLoader):
-            place = f"{name}:{event.start_mark.line + 1 if event.start_mark else 1}"
-            if isinstance(event, yaml.AliasEvent) or getattr(event, "anchor", None):
-                remedy = "write the value in full, or use parameters"
-                raise BadInput("anchors and aliases are not allowed", place=place, remedy=remedy)
-            if tag := getattr(event, "tag", None):
-                raise BadInput(f"tags are not allowed: {tag}", place=place, remedy="write the value without it")
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if depth > RUNBOOK_DEPTH.most:
-                raise TooLarge(RUNBOOK_DEPTH, place)
-        while loader.check_node():
-            yield loader.get_node()
-    finally:
-        loader.dispose()
+def _syntax_error(error: yaml.YAMLError, text: str, name: str) -> BadInput:
+    mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
+    place = f"{name}:{mark.line + 1}" if mark else name
+    problem = str(getattr(error, "problem", None) or error).splitlines()[0]
+    if mark and text.startswith("\t", mark.index):
+        problem = "the line has a tab, where YAML needs blanks"
+    return BadInput(f"not YAML: {problem}", place=place, remedy="correct that line")
 
 
-def _value(node: Any, name: str, path: Path_, lines: dict[Path_, int]) -> Any:
+def _check_allowed(text: str, name: str) -> None:
+    """Raises `BadInput` for anchors, tags and too deep a nesting, before any value is built."""
+    depth = 0
+    for event in yaml.parse(text, Loader=yaml.SafeLoader):
+        line = event.start_mark.line + 1 if event.start_mark else 1
+        place = f"{name}:{line}"
+        if isinstance(event, yaml.AliasEvent) or getattr(event, "anchor", None):
+            remedy = "write the value in full, or use parameters"
+            raise BadInput("anchors and aliases are not allowed", place=place, remedy=remedy)
+        if tag := getattr(event, "tag", None):
+            raise BadInput(f"tags are not allowed: {tag}", place=place, remedy="write the value without it")
+        depth += _depth_change(event)
+        if depth > RUNBOOK_DEPTH.most:
+            raise TooLarge(RUNBOOK_DEPTH, place)
+
+
+def _value_of(node: Any, name: str, path: KeyPath, lines: dict[KeyPath, int]) -> Any:
+    """The value of a node of the file `name`. The line of each of its parts is added to `lines`."""
     lines.setdefault(path, node.start_mark.line + 1)
     if isinstance(node, yaml.SequenceNode):
-        return [_value(item, name, (*path, i), lines) for i, item in enumerate(node.value)]
+        return [_value_of(item, name, (*path, index), lines) for index, item in enumerate(node.value)]
     if isinstance(node, yaml.MappingNode):
-        found: dict[str, Any] = {}
+        mapping: dict[str, Any] = {}
         for key, item in node.value:
-            place = f"{name}:{key.start_mark.line + 1}"
-            if not isinstance(key, yaml.ScalarNode):
-                raise BadInput("the key is not a text", place=place, remedy="write `key: value`")
-            if odd := odd_character(key.value):
-                raise BadInput(f"the key has {odd}", place=place, remedy="type the line again")
-            if key.value in found:
-                raise BadInput(f"`{key.value}` is there twice", place=place, remedy="remove one of them")
-            lines[(*path, key.value)] = key.start_mark.line + 1
-            found[key.value] = _value(item, name, (*path, key.value), lines)
-        return found
+            line = key.start_mark.line + 1
+            _check_key(key, mapping, place=f"{name}:{line}")
+            lines[(*path, key.value)] = line
+            mapping[key.value] = _value_of(item, name, (*path, key.value), lines)
+        return mapping
     return _scalar(node.value) if node.style is None else node.value
+
+
+def _check_key(key: yaml.Node, earlier: Mapping[str, Any], place: str) -> None:
+    if not isinstance(key, yaml.ScalarNode):
+        raise BadInput("the key is not a text", place=place, remedy="write `key: value`")
+    if odd := odd_character(key.value):
+        raise BadInput(f"the key has {odd}", place=place, remedy="type the line again")
+    if key.value in earlier:
+        raise BadInput(f"`{key.value}` is there twice", place=place, remedy="remove one of them")
 
 
 def _scalar(text: str) -> Any:
@@ -196,25 +224,25 @@ def _scalar(text: str) -> Any:
 LAST_YEAR = 9998
 
 
-def zone(said: Any) -> str:
-    if not isinstance(said, str) or not re.fullmatch(r"[A-Za-z0-9_+\-]+(/[A-Za-z0-9_+\-]+){0,2}", said):
+def parse_zone(raw: Any) -> str:
+    if not isinstance(raw, str) or not re.fullmatch(r"[A-Za-z0-9_+\-]+(/[A-Za-z0-9_+\-]+){0,2}", raw):
         raise ValueError("not a time zone")
-    ZoneInfo(said)
-    return said
+    ZoneInfo(raw)  # raises an error for an unknown zone
+    return raw
 
 
-def local_time(said: Any) -> datetime:
-    found = datetime.fromisoformat(said)
-    if found.tzinfo is not None:
+def parse_local_time(raw: Any) -> datetime:
+    parsed = datetime.fromisoformat(raw)
+    if parsed.tzinfo is not None:
         raise ValueError("it has a zone")
-    _check_year(found.year)
-    return found
+    _check_year(parsed.year)
+    return parsed
 
 
-def a_date(said: Any) -> date:
-    found = date.fromisoformat(said)
-    _check_year(found.year)
-    return found
+def parse_date(raw: Any) -> date:
+    parsed = date.fromisoformat(raw)
+    _check_year(parsed.year)
+    return parsed
 
 
 def _check_year(year: int) -> None:
@@ -227,14 +255,16 @@ def _check_year(year: int) -> None:
         raise ValueError(f"not between the years 1970 and {LAST_YEAR}: {year}")
 
 
-def duration(said: Any) -> float:
-    if isinstance(said, bool) or not isinstance(said, str | int | float):
+def parse_duration(raw: Any) -> float:
+    if isinstance(raw, bool) or not isinstance(raw, str | int | float):
         raise TypeError("not a duration")
-    return duration_s(str(said))
+    return duration_s(str(raw))
 
 
 MARK = re.compile(r"\{\{((?:(?!\{\{).)*?)\}\}", re.DOTALL)
+"""Matches `{{ name }}`."""
 LONGEST = 4096
+"""The most characters of a value with its parameters filled in."""
 
 
 def fill_in(value: Any, parameters: Mapping[str, str]) -> Any:
@@ -247,13 +277,13 @@ def fill_in(value: Any, parameters: Mapping[str, str]) -> Any:
     if not isinstance(value, str) or "{" not in value:
         return value
 
-    def put(match: re.Match[str]) -> str:
+    def value_of_parameter(match: re.Match[str]) -> str:
         name = match[1].strip()
         if name not in parameters:
             raise ValueError(f"there is no parameter {name[:60]!r}")
         return parameters[name]
 
-    text = MARK.sub(put, value)
+    text = MARK.sub(value_of_parameter, value)
     if "{{" in MARK.sub("", value) or "{%" in value:
         raise ValueError("the only templates are parameters: `{{ name }}`")
     if len(text) > LONGEST:

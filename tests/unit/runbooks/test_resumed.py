@@ -36,12 +36,12 @@ class Stand(Scene):
     def runner(self, text: str, **more: bool) -> RunbookRunner:
         made = super().runner(text, **more)
 
-        def child(words: list[str], *, show: bool = True) -> ProgramResult:
+        def child(words: list[str]) -> ProgramResult:
             self.called.append(words)
             done = self.plays.pop(0)()
             return done if isinstance(done, ProgramResult) else ProgramResult(done)
 
-        made.child = child  # type: ignore[method-assign]
+        made.run_zkprov = child  # type: ignore[method-assign]
         return made
 
     def begin(self, runner: RunbookRunner, **more: Any) -> RunbookRecord | None:
@@ -294,7 +294,8 @@ class TestWindows:
         assert window is not None
         runner.record = stand.begin(runner)  # type: ignore[assignment]
         stand.clock.at -= HOUR
-        assert runner._rest("x", window).state is State.RESTING
+        runner._wait_for_next_window("x", window)
+        assert runner.record.state is State.RESTING
 
     def test_how_long_a_step_took_does_not_depend_on_a_clock_that_is_set(self, stand: Stand) -> None:
         class Set(type(stand.clock)):  # type: ignore[misc]

@@ -19,7 +19,7 @@ from zkprov.engine.journal.store import Journal
 from zkprov.reports.documents import ChangeDocument, as_json
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.preview import PlannedChange, planned_changes
-from zkprov.runbooks.select_run import reboots, schedule_steps, timeline_of
+from zkprov.runbooks.timeline import StepDuration, reboots, schedule_steps, timeline_of
 from zkprov.runbooks.windows import OpenWindow, open_from
 from zkprov.runbooks.yaml_reader import parse
 from zkprov.system.subprocesses import ProgramResult
@@ -34,7 +34,12 @@ class TestTimeline:
     def test_what_can_rest_is_divided_and_what_cannot_is_put_off(self) -> None:
         now = datetime.fromtimestamp(START, UTC)
         made = schedule_steps(
-            [("a", 600, 600), ("roll", 4000, 1000), ("b", 3000, 3000), ("c", 600, 600)],
+            [
+                StepDuration("a", 600, 600),
+                StepDuration("roll", 4000, 1000),
+                StepDuration("b", 3000, 3000),
+                StepDuration("c", 600, 600),
+            ],
             self.windows(),
             now,
         )
@@ -49,12 +54,12 @@ class TestTimeline:
 
     def test_what_has_no_window_left(self) -> None:
         now = datetime.fromtimestamp(START, UTC)
-        made = schedule_steps([("a", 3000, 3000)] * 4 + [("b", 60, 60)], self.windows(), now)
+        made = schedule_steps([StepDuration("a", 3000, 3000)] * 4 + [StepDuration("b", 60, 60)], self.windows(), now)
         assert made.unplaced == ("a", "b") and len(made.planned) == 3
 
     def test_without_windows_all_follows_at_once(self) -> None:
         now = datetime.fromtimestamp(START, UTC)
-        made = schedule_steps([("a", 60, 60), ("b", 30, 10)], None, now)
+        made = schedule_steps([StepDuration("a", 60, 60), StepDuration("b", 30, 10)], None, now)
         assert [(p.begins - now).total_seconds() for p in made.planned] == [0, 60] and not made.windows
 
     def test_a_host_that_reboots_is_one_part(self, tmp_path: Path) -> None:
@@ -74,7 +79,7 @@ class TestTimeline:
     def test_the_last_window_is_too_short_for_a_change(self, capsys: pytest.CaptureFixture[str]) -> None:
         """The duration is an estimate, and there is no next window in which the change could continue."""
         now = datetime.fromtimestamp(START, UTC)
-        made = schedule_steps([("roll", 12000, 1000), ("check", 10, 10)], self.windows(), now)
+        made = schedule_steps([StepDuration("roll", 12000, 1000), StepDuration("check", 10, 10)], self.windows(), now)
         assert [p.rests for p in made.planned] == [True, True, False]
         timeline(made, runbook(parse(steps(PASS, top=WINDOW), "r.yml"), verbs(), now))
         said = capsys.readouterr().out

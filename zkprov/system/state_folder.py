@@ -10,9 +10,9 @@ from zkprov.model.errors import BadInput
 
 def default_path() -> Path:
     """`$ZKPROV_JOURNAL`, else `zkprov/journal.db` under the state folder of the XDG rules. Raises `BadInput`."""
-    given = os.environ.get("ZKPROV_JOURNAL")
-    if given:
-        return Path(given)
+    named = os.environ.get("ZKPROV_JOURNAL")
+    if named:
+        return Path(named)
     state = os.environ.get("XDG_STATE_HOME") or str(_home() / ".local" / "state")
     return Path(state) / "zkprov" / "journal.db"
 
@@ -21,5 +21,5 @@ def _home() -> Path:
     try:
         return Path.home()
     except RuntimeError:
-        what = "the journal has no place, because this user has no home folder"
-        raise BadInput(what, remedy="set ZKPROV_JOURNAL or XDG_STATE_HOME") from None
+        problem = "the journal has no place, because this user has no home folder"
+        raise BadInput(problem, remedy="set ZKPROV_JOURNAL or XDG_STATE_HOME") from None

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import codecs
 import contextlib
+import math
 import os
 import re
 import signal
 import subprocess
 import threading
-import time
 from collections.abc import Callable, Mapping, Sequence
+from typing import IO
 
 import msgspec
 
@@ -20,13 +21,14 @@ from zkprov.live.area import AREA
 from zkprov.model.limits import PROGRAM_OUTPUT
 from zkprov.model.text.printable import harmless
 from zkprov.system.environment import for_others
+from zkprov.system.waiting import Deadline
 
 STOPPED_WITHIN_S = 8.0
 """How long after SIGTERM a program is killed. zkprov itself ends within 5 s."""
 POLL_S = 0.05
-MOST_SAID = 2000
+LONGEST_MESSAGES = 2000
 """How many characters of a program's messages are kept."""
-LONG = 100_000
+LONGEST_LINE = 100_000
 """A longer line is printed before it is complete."""
 
 
@@ -39,7 +41,7 @@ class ProgramResult(msgspec.Struct, frozen=True):
     late: bool = False
 
 
-def run(
+def run(  # noqa: PLR0913 - independent options with defaults, as for `subprocess.run`
     words: Sequence[str],
     *,
     stop: threading.Event,
@@ -56,7 +58,7 @@ def run(
     """Runs a program until it ends. It gets SIGTERM after `stop` or `timeout_s`. The exit code is 127 if it cannot be started.
 
     `given`: its standard input
-    `environment`: by default, that for other programs (`model.environment`)
+    `environment`: by default, that for other programs (`system.environment`)
     `keep_open`: file descriptors that it inherits, with their locks
     `show`: also print its messages to stderr
     `raw`: print them unchanged, because the program is a zkprov; otherwise control characters are removed
@@ -83,65 +85,71 @@ def run(
     except (OSError, ValueError) as error:
         logged.end(error)
         return ProgramResult(127, said=f"cannot be started: {getattr(error, 'strerror', None) or error}")
-    output = bytearray()
-    said = bytearray()
-    readers = [
-        threading.Thread(target=_read, args=(process.stdout, output, None), daemon=True),
-        threading.Thread(
-            target=_read,
-            args=(process.stderr, said, (_pass_on if raw else LinePrinter()) if show else None),
-            daemon=True,
-        ),
-    ]
+
+    output = _StreamReader(process.stdout, show=None)
+    printer = _pass_on if raw else LinePrinter()
+    messages = _StreamReader(process.stderr, show=printer if show else None)
+    output.start()
+    messages.start()
     # in a thread, because a program that does not read its input would block this one
-    writer = threading.Thread(target=_give, args=(process, given), daemon=True)
-    for thread in (*readers, writer):
-        thread.start()
+    threading.Thread(target=_write_input, args=(process, given), daemon=True).start()
     with logged:
-        late = _await(process, stop, timeout_s, whole, meanwhile)
+        late = _await_end(process, stop, timeout_s, meanwhile, with_children=whole)
         log.wait_for_last_lines()
         logged.answer("stopped at its time limit" if late else debug_log.exit_text(process.returncode))
-    for reader in readers:
-        reader.join(1)
-    last = [line for line in said.decode("utf-8", "replace").splitlines() if line.strip()]
-    return ProgramResult(process.returncode, output.decode("utf-8", "replace"), "\n".join(last)[-MOST_SAID:], late)
+    output.join(1)
+    messages.join(1)
+
+    lines = [line for line in messages.text.splitlines() if line.strip()]
+    return ProgramResult(process.returncode, output=output.text, said="\n".join(lines)[-LONGEST_MESSAGES:], late=late)
 
 
-def _give(process: subprocess.Popen[bytes], given: str) -> None:
+def _write_input(process: subprocess.Popen[bytes], text: str) -> None:
     if process.stdin is not None:
         with contextlib.suppress(OSError):
-            process.stdin.write(given.encode())
+            process.stdin.write(text.encode())
         with contextlib.suppress(OSError):
             process.stdin.close()
 
 
-def _await(
+def _await_end(
     process: subprocess.Popen[bytes],
     stop: threading.Event,
     timeout_s: float | None,
-    whole: bool,
     meanwhile: Callable[[], None],
+    *,
+    with_children: bool,
 ) -> bool:
-    began = time.monotonic()
-    asked = None
+    """Wait until the process has ended. Returns whether its time ran out."""
+    deadline = Deadline(math.inf if timeout_s is None else timeout_s)
+    kill_at: Deadline | None = None
     late = False
-    while True:
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            process.wait(POLL_S)
-            return late
+    while not _ends_within(process, POLL_S):
         meanwhile()
-        now = time.monotonic()
-        late = late or (timeout_s is not None and now - began > timeout_s)
-        if (late or stop.is_set()) and asked is None:
-            asked = now
-            if whole:
-                with contextlib.suppress(ProcessLookupError, PermissionError):
-                    os.killpg(process.pid, signal.SIGTERM)
+        late = deadline.is_over
+        if kill_at is not None:
+            if kill_at.is_over:
+                _signal_group(process, signal.SIGKILL)
+        elif late or stop.is_set():
+            kill_at = Deadline(STOPPED_WITHIN_S)
+            if with_children:
+                _signal_group(process, signal.SIGTERM)
             else:
                 process.terminate()
-        if asked is not None and now - asked > STOPPED_WITHIN_S:
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(process.pid, signal.SIGKILL)
+    return late
+
+
+def _ends_within(process: subprocess.Popen[bytes], seconds: float) -> bool:
+    try:
+        process.wait(seconds)
+    except subprocess.TimeoutExpired:
+        return False
+    return True
+
+
+def _signal_group(process: subprocess.Popen[bytes], number: signal.Signals) -> None:
+    with contextlib.suppress(ProcessLookupError, PermissionError):
+        os.killpg(process.pid, number)
 
 
 def _pass_on(part: bytes) -> None:
@@ -157,21 +165,35 @@ class LinePrinter:
         self._rest = ""
 
     def __call__(self, part: bytes) -> None:
+        is_last = not part
+        text = self._rest + self._decoder.decode(part, final=is_last)
         # a progress bar overwrites itself with \r; each state becomes a line
-        text = re.sub("\r+\n?", "\n", self._rest + self._decoder.decode(part, final=not part))
-        at = text.rfind("\n") + 1 if part and len(text) < LONG else len(text)
-        self._rest = text[at:]
-        if at:
-            _pass_on(harmless(text[:at]).encode("utf-8", "replace"))
+        text = re.sub("\r+\n?", "\n", text)
+        # an incomplete line waits for its rest
+        end = len(text) if is_last or len(text) >= LONGEST_LINE else text.rfind("\n") + 1
+        self._rest = text[end:]
+        if end:
+            _pass_on(harmless(text[:end]).encode("utf-8", "replace"))
 
 
-def _read(stream: object, into: bytearray, show: Callable[[bytes], None] | None) -> None:
-    read = getattr(stream, "read1", None)
-    while read is not None and (part := read(65536)):
-        # a program may print without end
-        if len(into) < PROGRAM_OUTPUT.most:
-            into += part
-        if show is not None:
-            show(part)
-    if show is not None:
-        show(b"")
+class _StreamReader(threading.Thread):
+    """Reads a program's output until it ends. `show`: gets each part, and an empty one at the end."""
+
+    def __init__(self, stream: IO[bytes] | None, show: Callable[[bytes], None] | None) -> None:
+        super().__init__(daemon=True)
+        self._stream = stream
+        self._show = show or (lambda _: None)
+        self._kept = bytearray()
+
+    @property
+    def text(self) -> str:
+        return self._kept.decode("utf-8", "replace")
+
+    def run(self) -> None:
+        read_available = getattr(self._stream, "read1", None)
+        while read_available is not None and (part := read_available(65536)):
+            # a program may print without end
+            if len(self._kept) < PROGRAM_OUTPUT.most:
+                self._kept += part
+            self._show(part)
+        self._show(b"")

@@ -49,16 +49,24 @@ def status_failure(status: int) -> Failure:
     return Failure(f"HTTP {status} {phrase}".strip(), Kind.REFUSED if is_refusal else Kind.OTHER)
 
 
-def network_failure(wrong: BaseException) -> Failure:
+def network_failure(error: BaseException) -> Failure:
     """The failure for an exception of requests or smtplib. Their texts are not used, because they quote the address."""
     from requests.exceptions import ProxyError
 
-    causes = filter(None, map(_cause, reversed(list(_chain(wrong)))))
-    cause = next(causes, type(wrong).__name__)
-    return Failure(f"the proxy: {cause}" if isinstance(wrong, ProxyError) else cause, _kind(wrong))
+    cause = _deepest_cause(error)
+    if isinstance(error, ProxyError):
+        cause = f"the proxy: {cause}"
+    return Failure(cause, _kind(error))
 
 
-def _kind(wrong: BaseException) -> Kind:
+def _deepest_cause(error: BaseException) -> str:
+    for earlier in reversed(list(_chain(error))):
+        if cause := _cause(earlier):
+            return cause
+    return type(error).__name__
+
+
+def _kind(error: BaseException) -> Kind:
     import smtplib
     import ssl
 
@@ -72,38 +80,38 @@ def _kind(wrong: BaseException) -> Kind:
         ssl.SSLCertVerificationError,
         smtplib.SMTPAuthenticationError,
     )
-    chain = list(_chain(wrong))
-    if any(isinstance(one, before_sending) for one in chain):
+    chain = list(_chain(error))
+    if any(isinstance(cause, before_sending) for cause in chain):
         return Kind.UNREACHABLE
-    if any(isinstance(one, smtplib.SMTPDataError) for one in chain):
+    if any(isinstance(cause, smtplib.SMTPDataError) for cause in chain):
         return Kind.REFUSED
-    if any(isinstance(one, TimeoutError) for one in chain):
+    if any(isinstance(cause, TimeoutError) for cause in chain):
         return Kind.UNANSWERED
     return Kind.OTHER
 
 
-def _chain(wrong: BaseException | None) -> Iterator[BaseException]:
+def _chain(error: BaseException | None) -> Iterator[BaseException]:
     """The exception, and then those that led to it."""
     for _ in range(20):
-        if wrong is None:
+        if error is None:
             return
-        yield wrong
+        yield error
         # urllib3 passes some causes only as an argument
-        wrapped = next((one for one in wrong.args if isinstance(one, BaseException)), None)
-        wrong = wrong.__cause__ or wrapped or wrong.__context__
+        wrapped = next((argument for argument in error.args if isinstance(argument, BaseException)), None)
+        error = error.__cause__ or wrapped or error.__context__
 
 
-def _cause(wrong: BaseException) -> str:
+def _cause(error: BaseException) -> str:  # noqa: C901, PLR0911 - a table, with one case for each class
     """Empty if this exception says nothing that helps."""
     import http.client
     import smtplib
     import ssl
 
-    match wrong:
+    match error:
         case ssl.SSLCertVerificationError():
-            return f"its certificate is not trusted: {wrong.verify_message}"
+            return f"its certificate is not trusted: {error.verify_message}"
         case ssl.SSLError():
-            return f"TLS failed: {wrong.reason or 'the connection was closed'}"
+            return f"TLS failed: {error.reason or 'the connection was closed'}"
         case socket.gaierror():
             return "the host name cannot be resolved"
         case TimeoutError():
@@ -119,7 +127,7 @@ def _cause(wrong: BaseException) -> str:
         case smtplib.SMTPNotSupportedError():
             return "the mail server does not offer STARTTLS or a login"
         case smtplib.SMTPResponseException():
-            return f"the mail server answers {wrong.smtp_code}"
+            return f"the mail server answers {error.smtp_code}"
         case OSError(errno=int(number)):
             return os.strerror(number).lower()
     return ""

@@ -29,8 +29,8 @@ SHORTEST_ATTEMPT_S = 0.1
 UNREADABLE = Failure("its stored address cannot be decrypted")
 
 
-class Deadline(msgspec.Struct, frozen=True):
-    """When sending ends: at `stop`, or at `until` by the monotonic clock."""
+class SendingTime(msgspec.Struct, frozen=True):
+    """The time in which notifications may be sent. It ends at `stop`, or at `until` by the monotonic clock."""
 
     clock: Clock
     stop: threading.Event
@@ -75,20 +75,22 @@ class Lane:
         if self.is_sending:
             return math.inf
         asked_for_pause = self.failure is not None and self.failure.pause_s > 0
-        return -math.inf if (early or self._has_news) and not asked_for_pause else self._due
+        if (early or self._has_news) and not asked_for_pause:
+            return -math.inf
+        return self._due
 
-    def note_new(self, one: Waiting) -> None:
-        self._untried.add(one.key)
+    def note_new(self, notification: Waiting) -> None:
+        self._untried.add(notification.key)
         self._has_news = True
 
-    def start(self, deadline: Deadline) -> None:
+    def start(self, deadline: SendingTime) -> None:
         """Begin a round, in which each notification gets one attempt at most."""
         self._has_news = False
         thread = threading.Thread(target=self._work, args=(deadline,), daemon=True, name="zkprov-notify")
         thread.start()
         self.thread = thread
 
-    def _work(self, deadline: Deadline) -> None:
+    def _work(self, deadline: SendingTime) -> None:
         failure: Failure | None = UNREADABLE
         if self._to is not None:
             with self._outbox.exclusive(self._to) as alone:
@@ -108,55 +110,59 @@ class Lane:
             self._due = now + pause_s
             self._failed(self._to, failure, pause_s)
 
-    def _send_round(self, to: Receiver, deadline: Deadline) -> Failure | None:
+    def _send_round(self, to: Receiver, deadline: SendingTime) -> Failure | None:
         """Returns the last failure, if a notification that failed still waits."""
         failed: dict[str, Failure] = {}
-        while deadline.left_s and (one := self._next(failed)):
-            is_first_attempt = one.key in self._untried
-            self._untried.discard(one.key)
+        while deadline.left_s:
+            notification = self._next(failed)
+            if notification is None:
+                break
+            is_first_attempt = notification.key in self._untried
+            self._untried.discard(notification.key)
             timeout_s = max(SHORTEST_ATTEMPT_S, min(TIMEOUT_S, deadline.left_s))
-            failure = deliver(to, one.message, deadline.stop, timeout_s)
+            failure = deliver(to, notification.message, deadline.stop, timeout_s)
             if failure is None or failure.kind is Kind.PARTIAL:
-                self._give_up_older(one, "the receiver took only a newer one")
-                self._outbox.remove(one)
+                self._give_up_older(notification, "the receiver took only a newer one")
+                self._outbox.remove(notification)
                 if failure is not None:
                     self._warn(f"{to}: the notification is not repeated\n{failure.cause}")
                 continue
-            failed[one.key] = failure
+            failed[notification.key] = failure
             if failure.kind is Kind.UNANSWERED and not deadline.stop.is_set():
-                self._give_up_older(one, "a newer one may have arrived")
+                self._give_up_older(notification, "a newer one may have arrived")
             if failure.pause_s or failure.kind is Kind.UNREACHABLE:
                 break
             # after a single 503, the order is worth one more attempt
             if failure.kind is Kind.OTHER and is_first_attempt:
                 break
-        waiting = {one.key for one in self._queue()}
-        return next((failed[key] for key in reversed(failed) if key in waiting), None)
+        waiting = {notification.key for notification in self._queue()}
+        remaining = [failure for key, failure in failed.items() if key in waiting]
+        return remaining[-1] if remaining else None
 
     def _next(self, failed: dict[str, Failure]) -> Waiting | None:
         """The notification to try next in this round. One that was added meanwhile counts too."""
         self._has_news = False
-        left = [one for one in self._queue() if one.key not in failed]
+        left = [notification for notification in self._queue() if notification.key not in failed]
         # these failures may be slow, and may concern all notifications
         troubles = sum(failure.kind is not Kind.REFUSED for failure in failed.values())
         if troubles > 1:
-            left = [one for one in left if one.key in self._untried]
+            left = [notification for notification in left if notification.key in self._untried]
         if not left:
             return None
         return left[-1] if troubles else left[0]
 
     def _queue(self) -> list[Waiting]:
-        return [one for one in self._outbox.waiting() if one.to == self._to]
+        return [notification for notification in self._outbox.waiting() if notification.to == self._to]
 
     def _give_up_older(self, newer: Waiting, why: str) -> None:
-        for one in self._queue():
-            if one.key < newer.key and one.message.summary.subject == newer.message.summary.subject:
-                give_up(one, why, self._outbox, self._warn)
+        for notification in self._queue():
+            if notification.key < newer.key and notification.message.summary.subject == newer.message.summary.subject:
+                give_up(notification, why, self._outbox, self._warn)
 
 
-def give_up(one: Waiting, why: str, outbox: Outbox, warn: Callable[[str], None]) -> None:
-    outbox.remove(one)
-    warn(f"a notification was given up: {why}\n{one.message.summary.title}")
+def give_up(notification: Waiting, why: str, outbox: Outbox, warn: Callable[[str], None]) -> None:
+    outbox.remove(notification)
+    warn(f"a notification was given up: {why}\n{notification.message.summary.title}")
 
 
 def pause_after(failures: int, failure: Failure) -> float:

@@ -15,7 +15,7 @@ class Waiting(msgspec.Struct, frozen=True):
     """An undelivered notification.
 
     `key`: unique, and sorts as `at` does. `at`: when it arose, in seconds since 1970. `to`: None if the stored address
-    cannot be read. `owner`: who named the receiver, and may name another one later.
+    cannot be read. `owner`: the runbook that named the receiver, and may name another one later.
     """
 
     key: str
@@ -31,11 +31,11 @@ class Outbox:
     def __init__(self) -> None:
         self._in_memory: dict[str, Waiting] = {}
 
-    def add(self, one: Waiting) -> None:
-        self._in_memory[one.key] = one
+    def add(self, notification: Waiting) -> None:
+        self._in_memory[notification.key] = notification
 
-    def remove(self, one: Waiting) -> None:
-        self._in_memory.pop(one.key, None)
+    def remove(self, notification: Waiting) -> None:
+        self._in_memory.pop(notification.key, None)
 
     def waiting(self) -> list[Waiting]:
         """The oldest first."""

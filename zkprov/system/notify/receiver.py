@@ -53,8 +53,8 @@ class Receiver(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def scheme_of(address: str) -> str:
     """In lower case; empty if `address` does not begin with `scheme://`."""
-    found = _SCHEME.match(address)
-    return found[1].lower() if found else ""
+    match = _SCHEME.match(address)
+    return match[1].lower() if match else ""
 
 
 def shown_host(address: str) -> str:

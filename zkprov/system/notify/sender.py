@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 
 from zkprov.system.clock import Clock
 from zkprov.system.notify.failure import NO_ANSWER, Failure
-from zkprov.system.notify.lane import Deadline, Lane, give_up
+from zkprov.system.notify.lane import Lane, SendingTime, give_up
 from zkprov.system.notify.message import Message
 from zkprov.system.notify.outbox import Outbox, Waiting
 from zkprov.system.notify.receiver import Receiver
@@ -46,17 +46,18 @@ class Sender:
     def add(self, to: Receiver, message: Message, owner: str = "") -> Waiting:
         """Put a notification into the outbox. This does not wait for the receiver."""
         # the order must survive a clock that stands still or is set back
-        self._last_at = at = max(self._clock.now(), self._last_at + 1e-5)
-        one = Waiting(f"{at:017.6f}-{secrets.token_hex(3)}", at, to, message, owner)
+        at = max(self._clock.now(), self._last_at + 1e-5)
+        self._last_at = at
+        notification = Waiting(key=f"{at:017.6f}-{secrets.token_hex(3)}", at=at, to=to, message=message, owner=owner)
         with self._lanes_lock:
-            self._outbox.add(one)
-            self._lane(to).note_new(one)
-        return one
+            self._outbox.add(notification)
+            self._lane(to).note_new(notification)
+        return notification
 
     @contextlib.contextmanager
     def in_background(self) -> Iterator[None]:
         """A thread sends and repeats notifications during this block, whatever the block waits for."""
-        deadline = Deadline(self._clock, threading.Event())
+        deadline = SendingTime(self._clock, threading.Event())
 
         def work() -> None:
             self._start_due(deadline)
@@ -71,21 +72,21 @@ class Sender:
         finally:
             deadline.stop.set()
             thread.join(ENDING_S)
-            _await(self._threads(), deadline)
+            _await_threads(self._threads(), deadline)
 
-    def send_now(self, one: Waiting, stop: threading.Event, within_s: float) -> Failure | None:
-        """Wait for one attempt at the receiver of `one`. Returns why `one` still waits; None if it does not."""
-        deadline = Deadline(self._clock, stop, self._clock.monotonic() + within_s)
+    def send_now(self, notification: Waiting, stop: threading.Event, within_s: float) -> Failure | None:
+        """Wait for one attempt at the receiver of the notification. Returns why the notification still waits; None if it does not."""
+        deadline = SendingTime(self._clock, stop, self._clock.monotonic() + within_s)
         with self._lanes_lock:
-            lane = self._lane(one.to)
+            lane = self._lane(notification.to)
         while True:
             self._start_due(deadline, only=lane)
-            _await([lane.thread] if lane.thread else [], deadline)
-            if all(other.key != one.key for other in self._outbox.waiting()):
+            _await_threads([lane.thread] if lane.thread else [], deadline)
+            if all(other.key != notification.key for other in self._outbox.waiting()):
                 return None
             is_pending = lane.is_sending or lane.due() <= self._clock.monotonic()
             if not deadline.left_s or not (is_pending or lane.is_locked):
-                return LOCKED if lane.is_locked else lane.failure or NO_ANSWER
+                return LOCKED if lane.is_locked else (lane.failure or NO_ANSWER)
             if is_pending:
                 stop.wait(POLL_S)
             else:
@@ -96,9 +97,9 @@ class Sender:
 
         `early`: also at receivers whose pause is not over, unless they have asked for it.
         """
-        deadline = Deadline(self._clock, stop, self._clock.monotonic() + within_s)
+        deadline = SendingTime(self._clock, stop, self._clock.monotonic() + within_s)
         self._start_due(deadline, early=early)
-        _await(self._threads(), deadline)
+        _await_threads(self._threads(), deadline)
 
     def finish(self, stop: threading.Event, within_s: float, *, repeat: bool = True) -> None:
         """Before the process ends: try at once, and `repeat` as long as `within_s` allows."""
@@ -107,7 +108,7 @@ class Sender:
             self.send_due(stop, within_s, early=True)
             return
         self._ends = self._clock.monotonic() + within_s
-        deadline = Deadline(self._clock, stop, self._ends)
+        deadline = SendingTime(self._clock, stop, self._ends)
         self._start_due(deadline, early=True)
         while deadline.left_s:
             with self._lanes_lock:
@@ -118,18 +119,20 @@ class Sender:
                 self._start_due(deadline)
             elif threads:
                 threads[0].join(POLL_S)
-            elif due >= self._ends or self._clock.wait(stop, max(POLL_S, due - self._clock.monotonic())):
+            elif due >= self._ends:
                 break
-        _await(self._threads(), deadline)
+            else:
+                self._clock.wait(stop, max(POLL_S, due - self._clock.monotonic()))
+        _await_threads(self._threads(), deadline)
 
     def report_lost(self) -> None:
         """Name the notifications that end with this process."""
-        for one in self._outbox.lost_at_exit():
-            self._warn(f"a notification was lost\n{one.message.summary.title}")
+        for notification in self._outbox.lost_at_exit():
+            self._warn(f"a notification was lost\n{notification.message.summary.title}")
 
-    def _start_due(self, deadline: Deadline, *, early: bool = False, only: Lane | None = None) -> None:
+    def _start_due(self, deadline: SendingTime, *, early: bool = False, only: Lane | None = None) -> None:
         with self._lanes_lock:
-            lanes = [self._lane(one.to) for one in self._without_old()]
+            lanes = [self._lane(notification.to) for notification in self._without_old()]
             self._lanes = {
                 to: lane for to, lane in self._lanes.items() if lane in lanes or lane is only or lane.is_sending
             }
@@ -155,14 +158,14 @@ class Sender:
     def _without_old(self) -> list[Waiting]:
         """The waiting notifications, after those beyond `MOST` and `KEPT_S` were given up."""
         waiting = self._outbox.waiting()
-        for one in waiting[:-MOST]:
-            give_up(one, f"more than {MOST} are waiting", self._outbox, self._warn)
+        for notification in waiting[:-MOST]:
+            give_up(notification, f"more than {MOST} are waiting", self._outbox, self._warn)
         kept = []
-        for one in waiting[-MOST:]:
-            if one.at < self._clock.now() - KEPT_S:
-                give_up(one, "it has waited for seven days", self._outbox, self._warn)
+        for notification in waiting[-MOST:]:
+            if notification.at < self._clock.now() - KEPT_S:
+                give_up(notification, "it has waited for seven days", self._outbox, self._warn)
             else:
-                kept.append(one)
+                kept.append(notification)
         return kept
 
     def _report_failure(self, to: Receiver | None, failure: Failure, pause_s: float) -> None:
@@ -174,7 +177,7 @@ class Sender:
             self._print_warning(text)
 
 
-def _await(threads: list[threading.Thread], deadline: Deadline) -> None:
+def _await_threads(threads: list[threading.Thread], deadline: SendingTime) -> None:
     for thread in threads:
         while thread.is_alive() and deadline.left_s:
             thread.join(POLL_S)

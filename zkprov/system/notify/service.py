@@ -195,5 +195,5 @@ class _Causes(logging.Handler):
             return
         if record.levelno >= logging.WARNING and (status := _STATUS.search(record.getMessage())):
             self.first = status_failure(int(status[1]))
-        elif isinstance(wrong := sys.exception(), OSError):
-            self.first = network_failure(wrong)
+        elif isinstance(error := sys.exception(), OSError):
+            self.first = network_failure(error)

@@ -11,7 +11,6 @@ import os
 import re
 import socket
 import threading
-import time
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote_to_bytes, urljoin, urlsplit
@@ -28,6 +27,7 @@ from zkprov import __version__
 from zkprov.system.notify.authorities import MachineAdapter, named_bundle
 from zkprov.system.notify.failure import NO_ANSWER, NO_CONNECTION, Failure, Kind, network_failure, status_failure
 from zkprov.system.notify.receiver import shown_host, webhook_problem
+from zkprov.system.waiting import Deadline, wait_until
 
 HEADERS = {"Content-Type": "application/json", "User-Agent": f"zkprov/{__version__}"}
 _HOST = re.compile(r"[\w.:\[\]-]{1,100}")
@@ -37,7 +37,8 @@ def post(address: str, body: bytes, stop: threading.Event, timeout_s: float) -> 
     """Returns None if the webhook has accepted `body`. Returns after `timeout_s` or `stop` at the latest."""
     if remedy := webhook_problem(address):
         return Failure(f"its address is not valid: {remedy}")
-    proxy = _proxy_for(_split_credentials(address)[0])
+    url, _ = _split_credentials(address)
+    proxy = _proxy_for(url)
     failure = _post_in_time(address, body, proxy, stop, timeout_s)
     if failure is None or not proxy:
         return failure
@@ -51,7 +52,9 @@ def _proxy_for(url: str) -> str:
 
 def _shown_proxy(proxy: str) -> str:
     """Its host and port. The scheme is optional, and the password may have any character."""
-    host = proxy.rpartition("@")[2].rpartition("://")[2].partition("/")[0]
+    without_credentials = proxy.rpartition("@")[2]
+    without_scheme = without_credentials.rpartition("://")[2]
+    host = without_scheme.partition("/")[0]
     return host if _HOST.fullmatch(host) else "with an invalid address"
 
 
@@ -65,9 +68,7 @@ def _post_in_time(address: str, body: bytes, proxy: str, stop: threading.Event, 
     # in a thread, because the time limit of requests covers neither a name lookup nor an answer that comes byte by byte
     thread = threading.Thread(target=work, daemon=True, name="zkprov-webhook")
     thread.start()
-    until = time.monotonic() + timeout_s
-    while thread.is_alive() and time.monotonic() < until and not stop.is_set():
-        thread.join(0.1)
+    wait_until(lambda: not thread.is_alive(), Deadline(timeout_s), every_s=0.1, pause=thread.join, stop=stop)
     if results:
         return results[0]
     failure = NO_ANSWER if adapter.has_connected else NO_CONNECTION

@@ -17,12 +17,15 @@ from zkprov.lab.incident import FILE, Incident, incident_of, keep
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.lab.shapes.scene import Scene
-from zkprov.lab.shapes.shape import Shape
+from zkprov.lab.shapes.shape import Needs, Shape
+from zkprov.lab.spec import LabSpec
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import Suggestion
 
 OLD = "old"
-_QUICK = {"fastleader.maxNotificationInterval": "2000"}
+_QUICK_ELECTIONS = {"fastleader.maxNotificationInterval": "2000"}
 """In ms. By default, a server that missed a notification may wait up to a minute before it asks again."""
 
 
@@ -37,7 +40,11 @@ def break_lab(
     scene.write(OLD, scene.old)
     shape.make(scene)
     incident = Incident(
-        shape.name, tuple(scene.did), tuple(scene.sides), tuple(scene.writers), round(time.monotonic() - began, 1)
+        shape=shape.name,
+        did=tuple(scene.did),
+        sides=tuple(scene.sides),
+        writers=tuple(scene.writers),
+        took_s=round(time.monotonic() - began, 1),
     )
     keep(lab.folder, incident)
     return incident
@@ -56,46 +63,41 @@ def ready_for(name: str, shape: Shape, *, release: str | None = None, home: Path
     needs = shape.needs
     lab = Lab(folder_of(name, home))
     if lab.read() is None:
-        lab = Lab.create(
-            name,
-            needs.servers,
-            needs.release or DEFAULT_RELEASE,
+        spec = LabSpec(
+            name=name,
+            servers=needs.servers,
+            release=needs.release or DEFAULT_RELEASE,
             static=needs.static is not False,
-            settings={**needs.settings, **_QUICK},
+            settings={**needs.settings, **_QUICK_ELECTIONS},
             names=needs.names,
-            home=home,
         )
-    elif unfit := next(misfits(lab, shape), None):
+        lab = Lab.from_spec(spec, home=home)
+    elif misfit := next(misfits(lab, shape), None):
         raise BadInput(
-            f"the lab {name!r} does not fit {shape.name}: {unfit}",
+            f"the lab {name!r} does not fit {shape.name}: {misfit}",
             place="--name",
-            remedy=f"zkprov lab break {shape.name} --name {_other(name, shape)}    creates another lab",
+            remedy=Suggestion(
+                f"zkprov lab break {shape.name} --name {_other_name(name, shape)}", "creates another lab"
+            ),
         )
     lab.up()
     return lab
 
 
 def misfits(lab: Lab, shape: Shape) -> Iterator[str]:
+    """The reasons why the scenario cannot be played in this lab."""
     needs = shape.needs
-    first = lab.hosts[0]
     if (lab.folder / FILE).exists():
-        was = incident_of(lab.folder)
-        yield f"it was broken before ({was.shape})" if was else "it was broken before, but not completely"
+        earlier = incident_of(lab.folder)
+        yield f"it was broken before ({earlier.shape})" if earlier else "it was broken before, but not completely"
     if len(lab.founders) != needs.servers:
         yield f"it has {len(lab.founders)} servers, not {needs.servers}"
     if needs.static is not None and lab.static != needs.static:
-        yield f"its configuration is {'static' if lab.static else 'dynamic'}"
+        yield "its configuration is static" if lab.static else "its configuration is dynamic"
     if needs.release not in (None, lab.release):
         yield f"it runs ZooKeeper {lab.release}, not {needs.release}"
-    for key, value in needs.settings.items():
-        if first.settings.get(key) != value:
-            yield (
-                f"its zoo.cfg has {key}={first.settings[key]}" if key in first.settings else f"its zoo.cfg has no {key}"
-            )
-    if needs.names and first.address == "127.0.0.1":
-        yield "its servers have no host names"
-    if first.posture is not TlsMode.PLAIN or first.has_sasl:
-        yield "it uses TLS or SASL"
+    yield from _setting_misfits(lab.hosts[0], needs)
+
     others = [host for host in lab.hosts if host not in lab.founders]
     spares = [host for host in others if not LocalHost(host).exists()]
     if len(spares) < needs.spares:
@@ -104,7 +106,18 @@ def misfits(lab: Lab, shape: Shape) -> Iterator[str]:
         yield "servers were added to it"
 
 
-def _other(name: str, shape: Shape) -> str:
+def _setting_misfits(host: InventoryHost, needs: Needs) -> Iterator[str]:
+    for key, needed in needs.settings.items():
+        actual = host.settings.get(key)
+        if actual != needed:
+            yield f"its zoo.cfg has no {key}" if actual is None else f"its zoo.cfg has {key}={actual}"
+    if needs.names and host.address == "127.0.0.1":
+        yield "its servers have no host names"
+    if host.posture is not TlsMode.PLAIN or host.has_sasl:
+        yield "it uses TLS or SASL"
+
+
+def _other_name(name: str, shape: Shape) -> str:
     """A name for another lab, with characters that are allowed in names."""
     other = shape.name.replace("-", "_")
     return other if other != name else f"{other}_2"

@@ -5,6 +5,7 @@ jgo itself writes directly to the final name, and only logs a wrong checksum.
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import os
 import threading
@@ -23,9 +24,15 @@ from zkprov.model.limits import CHECKSUM_FILE, DOWNLOAD, TooLarge
 if TYPE_CHECKING:
     from jgo.maven import Artifact
 
+_CHUNK_BYTES = 65_536
+
 
 class NoSuchFile(Exception):
     """No repository has a file of that name."""
+
+
+class _NotInRepository(Exception):
+    """One repository has no such file. Another one may."""
 
 
 class CheckedResolver(PythonResolver):
@@ -43,24 +50,22 @@ class CheckedResolver(PythonResolver):
         """Raises `NoSuchFile`, `NotHealthyError`, and the exceptions of requests if the network fails."""
         for repository in artifact.context.remote_repos.values():
             url = f"{repository}/{artifact.component.path_prefix.as_posix()}/{artifact.filename}"
-            for _ in range(2):
-                found = self._fetch(url, artifact)
-                if found is None:
-                    break
-                path, whole = found
-                if whole:
-                    return path
-            else:
-                what = f"{artifact.filename} was damaged in two downloads: its SHA-1 is wrong"
-                raise NotHealthyError(what, remedy="run the command again; if that does not help, check your proxy")
+            with contextlib.suppress(_NotInRepository):
+                return self._fetch_intact(url, artifact)
         raise NoSuchFile(f"there is no {artifact.filename}")
 
-    def _fetch(self, url: str, artifact: Artifact) -> tuple[Path, bool] | None:
+    def _fetch_intact(self, url: str, artifact: Artifact) -> Path:
+        for _ in range(2):
+            if path := self._fetch(url, artifact):
+                return path
+        problem = f"{artifact.filename} was damaged in two downloads: its SHA-1 is wrong"
+        raise NotHealthyError(problem, remedy="run the command again; if that does not help, check your proxy")
+
+    def _fetch(self, url: str, artifact: Artifact) -> Path | None:
+        """The downloaded file; None if it was damaged."""
         timeout = artifact.context.timeout
         session = self._session()
         published = self._published_sha1(url, artifact)
-        if published is None:
-            return None
         target = artifact.cached_path
         assert target is not None  # noqa: S101 — the context has a repo_cache
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -72,35 +77,29 @@ class CheckedResolver(PythonResolver):
                 session.get(url, stream=True, timeout=timeout) as response,
                 unfinished.open("wb") as file,
             ):
-                logged.answer("" if response.ok else f"HTTP {response.status_code}")
-                if response.status_code == 404:
-                    return None
-                response.raise_for_status()
-                for chunk in response.iter_content(chunk_size=1 << 16):
+                _check_status(response, logged)
+                for chunk in response.iter_content(chunk_size=_CHUNK_BYTES):
                     file.write(chunk)
                     if file.tell() > DOWNLOAD.most:
                         raise TooLarge(DOWNLOAD, artifact.filename)
                     digest.update(chunk)
                     self._advance(artifact.filename, len(chunk))
-            whole = digest.hexdigest() == published
-            if whole:
-                unfinished.replace(target)
-            return target, whole
+            if digest.hexdigest() != published:
+                return None
+            unfinished.replace(target)
+            return target
         finally:
             unfinished.unlink(missing_ok=True)
 
-    def _published_sha1(self, url: str, artifact: Artifact) -> str | None:
-        """The first word of the checksum file; None if the repository has no such file."""
+    def _published_sha1(self, url: str, artifact: Artifact) -> str:
+        """The first word of the checksum file."""
         content = b""
         with (
             Exchange(public_url(url), f"download {artifact.filename}.sha1") as logged,
             self._session().get(f"{url}.sha1", stream=True, timeout=artifact.context.timeout) as response,
         ):
-            logged.answer("" if response.ok else f"HTTP {response.status_code}")
-            if response.status_code == 404:
-                return None
-            response.raise_for_status()
-            for chunk in response.iter_content(chunk_size=1 << 16):
+            _check_status(response, logged)
+            for chunk in response.iter_content(chunk_size=_CHUNK_BYTES):
                 content += chunk
                 if len(content) > CHECKSUM_FILE.most:
                     raise TooLarge(CHECKSUM_FILE, f"{artifact.filename}.sha1")
@@ -113,3 +112,10 @@ class CheckedResolver(PythonResolver):
         if session is None:
             session = self._per_thread.session = requests.Session()
         return session
+
+
+def _check_status(response: requests.Response, logged: Exchange) -> None:
+    logged.answer("" if response.ok else f"HTTP {response.status_code}")
+    if response.status_code == 404:
+        raise _NotInRepository
+    response.raise_for_status()

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import msgspec
 
 from zkprov.hosts.templates import OF_VOTERS
 from zkprov.lab import sasl
+from zkprov.lab.provision import release_number
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import InventoryHost
@@ -17,7 +18,7 @@ from zkprov.model.release.release import Release
 from zkprov.model.security.tls_mode import ClientFiles
 
 # A server takes 100 MB and starts fast: no profiling compiler, one collector thread, nothing written for jps.
-JVM_FLAGS = (
+JVM_FLAGS: tuple[str, ...] = (
     "-Xms16m",
     "-Xmx80m",
     "-XX:+UseSerialGC",
@@ -27,6 +28,7 @@ JVM_FLAGS = (
     "-Xss512k",
 )
 
+_DYNAMIC_FILE = "zoo.cfg.dynamic.0"
 _OF_A_SERVER = (
     *("id", "address", "client_host", "client_port", "secure_client_port", "quorum_port", "election_port"),
     *("admin_port", "admin_address", "config_dir", "data_dir", "data_log_dir", "log_dir"),
@@ -52,7 +54,7 @@ def default_settings(release: str, tick_ms: int, super_digest: str, whitelist: s
         "autopurge.purgeInterval": "1",
         **OF_VOTERS,
     }
-    if tuple(map(int, release.split("."))) >= (3, 6, 0):  # 3.5 does not know it
+    if release_number(release) >= (3, 6, 0):  # 3.5 does not know it
         settings["db.autocreate"] = "false"
     return settings
 
@@ -62,27 +64,32 @@ def server_of(host: InventoryHost) -> Server:
     return Server(host.id, (host.server_address,), client=host.client_part)
 
 
-def list_of(founders: Sequence[InventoryHost]) -> Members:
+def configuration_of(hosts: Sequence[InventoryHost]) -> Members:
     """The configuration of these servers, with quorum groups if they have any."""
-    members = Members.of(*(server_of(h) for h in founders))
-    groups: dict[int, list[int]] = {}
-    for host in founders:
-        if host.quorum_group is not None and host.id is not None:
-            groups.setdefault(host.quorum_group, []).append(host.id)
-    weights = {h.id: h.quorum_weight for h in founders if h.id is not None and h.quorum_weight is not None}
-    named = tuple((g, tuple(ids)) for g, ids in sorted(groups.items()))
-    return msgspec.structs.replace(members, groups=named, weights=tuple(sorted(weights.items())) if groups else ())
+    servers = [server_of(host) for host in hosts]
+    ids_of_group: dict[int, list[int]] = {}
+    weights: dict[int, int] = {}
+    for host, server in zip(hosts, servers, strict=True):
+        if host.quorum_group is not None:
+            ids_of_group.setdefault(host.quorum_group, []).append(server.id)
+        if host.quorum_weight is not None:
+            weights[server.id] = host.quorum_weight
+
+    return msgspec.structs.replace(
+        Members.of(*servers),
+        groups=tuple((group, tuple(ids)) for group, ids in sorted(ids_of_group.items())),
+        weights=tuple(sorted(weights.items())) if ids_of_group else (),
+    )
 
 
 # Not written by the templates, because a lab also makes ensembles that the rules forbid, to test the refusals.
 def founders_files(host: InventoryHost, founders: Sequence[InventoryHost]) -> dict[str, str]:
     """The files of one of the first servers. `initialize` lets an empty server vote."""
-    dynamic = "zoo.cfg.dynamic.0"
-    members = list_of(founders)
+    settings = {**_own_settings(host), "dynamicConfigFile": f"{host.config_dir}/{_DYNAMIC_FILE}"}
     return {
         **sasl.file_of(host),
-        "zoo.cfg": _properties({**_own_settings(host), "dynamicConfigFile": f"{host.config_dir}/{dynamic}"}),
-        dynamic: "".join(f"{line}\n" for line in members.lines),
+        "zoo.cfg": _properties(settings),
+        _DYNAMIC_FILE: _text_of(configuration_of(founders).lines),
         "myid": f"{host.id}\n",
         "initialize": "",
     }
@@ -90,39 +97,41 @@ def founders_files(host: InventoryHost, founders: Sequence[InventoryHost]) -> di
 
 def joiner_files(host: InventoryHost, members: Sequence[InventoryHost]) -> dict[str, str]:
     """The files of a joiner, with itself as an observer, and without `initialize`."""
-    own = server_of(host).with_role(Role.OBSERVER)
+    observer = server_of(host).with_role(Role.OBSERVER)
     files = founders_files(host, members)
     del files["initialize"]
-    listed = list_of(members).with_server(own)
-    return files | {
-        name: "".join(f"{line}\n" for line in listed.lines) for name in files if name.startswith("zoo.cfg.")
-    }
+    files[_DYNAMIC_FILE] = _text_of(configuration_of(members).with_server(observer).lines)
+    return files
 
 
-def static_files(host: InventoryHost, listed: Sequence[InventoryHost]) -> dict[str, str]:
+def static_files(host: InventoryHost, members: Sequence[InventoryHost]) -> dict[str, str]:
     """The files of a server with its configuration and client port in zoo.cfg, as on most static servers."""
-    lines = "".join(f"server.{h.id}={h.server_address}\n" for h in listed)
-    lines += "".join(f"{line}\n" for line in list_of(listed).lines if not line.startswith("server."))
-    own = {
-        **{k: v for k, v in _own_settings(host).items() if k not in ("db.autocreate", "reconfigEnabled")},
-        "clientPort": str(host.client_port),
-        "clientPortAddress": host.client_host or "127.0.0.1",
-    }
-    return {"zoo.cfg": _properties(own) + lines, "myid": f"{host.id}\n", **sasl.file_of(host)}
+    settings = _own_settings(host)
+    settings.pop("db.autocreate", None)
+    settings.pop("reconfigEnabled", None)
+    settings["clientPort"] = str(host.client_port)
+    settings["clientPortAddress"] = host.client_host or "127.0.0.1"
+
+    server_lines = [f"server.{member.id}={member.server_address}" for member in members]
+    group_lines = [line for line in configuration_of(members).lines if not line.startswith("server.")]
+    zoo_cfg = _properties(settings) + _text_of(server_lines + group_lines)
+    return {"zoo.cfg": zoo_cfg, "myid": f"{host.id}\n", **sasl.file_of(host)}
 
 
 def _own_settings(host: InventoryHost) -> dict[str, str]:
-    settings = {**host.settings, "dataDir": host.data_dir, "dataLogDir": host.data_log_dir}
-    settings |= host.posture_settings
+    settings = {**host.settings, "dataDir": host.data_dir, "dataLogDir": host.data_log_dir, **host.posture_settings}
     if host.admin is None:
-        return {**settings, "admin.enableServer": "false"}
-    by_default = Release.parse(host.release or "").has_admin_by_default
-    return {
-        **settings,
-        **({} if by_default else {"admin.enableServer": "true"}),
-        "admin.serverAddress": host.admin.host,
-        "admin.serverPort": str(host.admin.port),
-    }
+        settings["admin.enableServer"] = "false"
+        return settings
+    if not Release.parse(host.release or "").has_admin_by_default:
+        settings["admin.enableServer"] = "true"
+    settings["admin.serverAddress"] = host.admin.host
+    settings["admin.serverPort"] = str(host.admin.port)
+    return settings
+
+
+def _text_of(lines: Iterable[str]) -> str:
+    return "".join(f"{line}\n" for line in lines)
 
 
 def _properties(settings: Mapping[str, str]) -> str:
@@ -135,7 +144,15 @@ def inventory_document(
     """An ordinary Ansible inventory, with the lab as its only group."""
     import yaml
 
-    first = hosts[0]
+    group = {
+        "hosts": {host.name: _host_variables(host, hosts[0]) for host in hosts},
+        "vars": _group_variables(hosts[0], auth_file, client_files),
+    }
+    text: str = yaml.safe_dump({"all": {"children": {name: group}}}, sort_keys=False, width=1000)
+    return f"# zkprov's lab {name!r}. Servers that do not run are spare. `zkprov lab up` overwrites this file.\n{text}"
+
+
+def _group_variables(first: InventoryHost, auth_file: str, client_files: ClientFiles | None) -> dict[str, Any]:
     shared: dict[str, Any] = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
@@ -166,15 +183,17 @@ def inventory_document(
             "zkprov_key_file": client_files.key,
             "zkprov_super_dn": first.super_dn,
         }
-    own = {
-        host.name: {
-            **{f"zkprov_{field}": getattr(host, field) or "" for field in _OF_A_SERVER},
-            "zkprov_admin_port": host.admin_port or 0,
-            **({"zkprov_jvm_flags": list(host.jvm_flags)} if host.jvm_flags != first.jvm_flags else {}),
-            **{f"zkprov_{f}": v for f in ("quorum_group", "quorum_weight") if (v := getattr(host, f)) is not None},
-        }
-        for host in hosts
-    }
-    document = {"all": {"children": {name: {"hosts": own, "vars": shared}}}}
-    text: str = yaml.safe_dump(document, sort_keys=False, width=1000)
-    return f"# zkprov's lab {name!r}. Servers that do not run are spare. `zkprov lab up` overwrites this file.\n{text}"
+    return shared
+
+
+def _host_variables(host: InventoryHost, first: InventoryHost) -> dict[str, Any]:
+    """The variables in which the host differs from its group, whose values are those of `first`."""
+    variables: dict[str, Any] = {f"zkprov_{field}": getattr(host, field) or "" for field in _OF_A_SERVER}
+    variables["zkprov_admin_port"] = host.admin_port or 0
+    if host.jvm_flags != first.jvm_flags:
+        variables["zkprov_jvm_flags"] = list(host.jvm_flags)
+    if host.quorum_group is not None:
+        variables["zkprov_quorum_group"] = host.quorum_group
+    if host.quorum_weight is not None:
+        variables["zkprov_quorum_weight"] = host.quorum_weight
+    return variables

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import os
 import re
@@ -11,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from zkprov.model.errors import BadInput
+from zkprov.system.file_locks import wait_for_lock
 
 INVENTORY_FILE = "inventory.yml"
 RECORD_FILE = "lab.json"
@@ -39,7 +39,8 @@ def folder_of(name: str, home: Path | None) -> Path:
     # The lab's Ansible group and its folder have this name.
     if not re.fullmatch(r"[a-z][a-z0-9_]{0,30}", name) or name in ("all", "ungrouped"):
         raise BadInput(f"not a name for a lab: {name!r}", place="--name", remedy="use lower-case letters, digits and _")
-    return (Path(os.path.realpath(home)) if home else labs_home()) / name
+    parent = Path(os.path.realpath(home)) if home else labs_home()
+    return parent / name
 
 
 @contextmanager
@@ -47,7 +48,7 @@ def locked(folder: Path) -> Iterator[None]:
     """Create the folder, and let one process at a time work in it."""
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / ".lock").open("a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+        wait_for_lock(lock)
         yield
 
 
@@ -58,5 +59,7 @@ def sha256_of(path: Path) -> str:
 
 def _xdg(variable: str, default: str) -> Path:
     # The XDG base directory specification says that a relative path in the variable is to be ignored.
-    given = os.environ.get(variable, "")
-    return (Path(given) if Path(given).is_absolute() else Path.home() / default) / "zkprov"
+    base = Path(os.environ.get(variable, ""))
+    if not base.is_absolute():
+        base = Path.home() / default
+    return base / "zkprov"

@@ -14,7 +14,7 @@ from zkprov.model.limits import STATE_FILE, TooLarge
 FILE = "incident.json"
 
 
-class Side(msgspec.Struct, frozen=True):
+class IncidentSide(msgspec.Struct, frozen=True):
     """Servers that belong together after the incident, and their leader; None if they have none."""
 
     name: str
@@ -28,7 +28,7 @@ class Incident(msgspec.Struct, frozen=True):
 
     shape: str
     did: tuple[str, ...]
-    sides: tuple[Side, ...]
+    sides: tuple[IncidentSide, ...]
     writers: tuple[Writer, ...]
     took_s: float
     format: int = 1

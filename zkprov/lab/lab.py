@@ -4,41 +4,38 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import fcntl
-import itertools
 import os
 import secrets
 import shutil
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, end, running_servers
-from zkprov.inventory.super_user import hashed
-from zkprov.lab import certificates, founding, ports, sasl
+from zkprov.lab import certificates, faststart, founding, ports, sasl
 from zkprov.lab import names as name_servers
-from zkprov.lab.busy.sizes import Data, check_data, check_memory, with_heap
+from zkprov.lab.busy.sizes import with_heap
 from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, folder_of, labs_home
-from zkprov.lab.provision import DEFAULT_RELEASE, provision
-from zkprov.lab.record import LabStatus, State, write_private
-from zkprov.lab.sasl import SaslUse
-from zkprov.lab.writers import LOAD_MODULE, stop_writers
+from zkprov.lab.provision import DEFAULT_RELEASE, Software, provision
+from zkprov.lab.ready import await_one_leader
+from zkprov.lab.record import LabStatus, ServerStatus, State, write_private
+from zkprov.lab.spec import DEFAULT_NAME, DEFAULT_SERVERS, LabSpec
+from zkprov.lab.writers import LOAD_FOLDER, LOAD_MODULE, records, stop_writers
 from zkprov.limited_read import read_bytes, read_text
-from zkprov.model.cluster.members import Seat
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost, ReleaseSource
+from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.limits import PASSWORD_FILE, STATE_FILE
-from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import NARROW_GAP, Suggestion, suggestion_lines
+from zkprov.system.file_locks import try_lock
+from zkprov.system.waiting import Deadline, attempts
 
-DEFAULT_NAME = "lab"
-DEFAULT_SERVERS = 3
-DEFAULT_TICK_MS = 2000
-DEFAULT_WHITELIST = "srvr,mntr,conf,cons,isro"
 FIRST_ZNODE = "/lab"
 _RUN = "lab"  # the run name in the fences that the lab itself takes for a moment
 
@@ -61,147 +58,103 @@ class Lab:
         servers: int = DEFAULT_SERVERS,
         release: str = DEFAULT_RELEASE,
         *,
-        also: Sequence[str] = (),
-        spares: int | None = None,
-        tick_ms: int = DEFAULT_TICK_MS,
-        whitelist: str = DEFAULT_WHITELIST,
-        admin: bool = True,
-        static: bool = False,
-        settings: Mapping[str, str | None] | None = None,
-        jvm_flags: Sequence[str] | None = None,
-        posture: TlsMode = TlsMode.PLAIN,
-        secured: SaslUse = SaslUse.NOTHING,
-        seats: Sequence[Seat] = (),
-        names: bool = False,
-        data: Data | None = None,
         home: Path | None = None,
+        **choices: Any,
     ) -> Lab:
-        """Reserve ports, fetch the software and write the inventory. No server is started.
+        """A short form of `from_spec`. `choices`: the other fields of `LabSpec`."""
+        return cls.from_spec(LabSpec(name=name, servers=servers, release=release, **choices), home=home)
 
-        `also`: other releases that its servers can be changed to.
-        `static`: whether the first servers have a static configuration and no reconfig, as before 3.5.
-        `settings`: added to the lab's own in zoo.cfg; None removes a setting.
-        `seats`: quorum groups and weights of the first servers.
-        `names`: whether `server.N` lines have names in place of 127.0.0.1 (see `lab.names`).
-        `posture`: the TLS mode. The plain client port is on 127.0.0.1 in any case.
-        `data`: what the heap and the time limits must suit. The lab is not filled.
+    @classmethod
+    def from_spec(cls, spec: LabSpec, *, home: Path | None = None) -> Lab:
+        """Reserve ports, fetch the software and write the inventory. No server is started.
 
         Raises `BadInput` for an invalid name or number, or if the lab exists, and what `provision` raises.
         """
-        spares = ports.SERVERS - servers if spares is None else spares
-        if servers < 1 or spares < 0 or servers + spares > ports.SERVERS:
-            raise BadInput(f"a lab has 1 to {ports.SERVERS} servers, not {servers}", place="--servers")
-        if not 50 <= tick_ms <= 60_000:
-            raise BadInput(f"tickTime can be 50 to 60000 ms, not {tick_ms}", place="--tick")
-        if data:
-            check_data(data)
-            check_memory(data, servers)
-        software = provision(release)
-        others = [provision(other) for other in dict.fromkeys(also) if other != release]
-        known = {s.release: ReleaseSource(s.classpath, s.java) for s in (software, *others)} if others else {}
-        lab = cls(folder_of(name, home))
+        spec.check()
+        software = provision(spec.release)
+        other_software = [provision(release) for release in spec.other_releases]
+        lab = cls(folder_of(spec.name, home))
         lab._make_folder()
         with lab._locked():
             if lab.read() is not None:
-                raise BadInput(
-                    f"the lab {name!r} already exists", place=str(lab.folder), remedy=f"zkprov lab down --name {name}"
-                )
-            lab._end_all()
-            for entry in lab.folder.iterdir():
-                shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
-            if jvm_flags is None:
-                jvm_flags = founding.JVM_FLAGS
-                # Java would run the classes in the cache, whatever release its class path
-                # names (measured with Java 25).
-                if release == DEFAULT_RELEASE and not others:
-                    from zkprov.lab.faststart import fast_start
-
-                    # Making the cache takes 8 s, which is worth it only for the default release.
-                    # It is made within the lab's folder, so that `down` can end and remove it,
-                    # even if this command is killed.
-                    jvm_flags = (*jvm_flags, *fast_start(software, jvm_flags, lab.folder / "preparing"))
-            password = secrets.token_urlsafe(24)
-            write_private(lab.auth_file, f"digest:super:{password}\n")
-            sasl.make(lab.folder, secured)
-            base = ports.claim(lab.folder)
-            common = founding.default_settings(release, tick_ms, hashed(f"super:{password}"), whitelist)
-            if data:
-                jvm_flags = with_heap(jvm_flags, data.heap_mb)
-                common |= {limit: str(ticks) for limit, ticks in data.limits(tick_ms).items()}
-            merged = {**common, **(settings or {})}
-            tls = lab.folder / "tls"
-            subject = certificates.make(tls) if posture.quorum else ""
-            files = certificates.client_files(tls) if posture.clients else None
-            # an example for the others, which have their own ports, folders and names
-            first = InventoryHost(
-                name="zk1",
-                address="127.0.0.1",
-                connection="local",
-                client_host="127.0.0.1",
-                admin_address="127.0.0.1" if admin else None,
-                release=release,
-                java=software.java,
-                classpath=software.classpath,
-                jvm_flags=tuple(jvm_flags),
-                settings={key: value for key, value in merged.items() if value is not None},
-                posture=posture,
-                key_store=str(tls / certificates.SERVER) if posture.quorum else "",
-                trust_store=str(tls / certificates.CA) if posture.quorum else "",
-                super_dn=subject if posture.clients else "",
-                quorum_sasl=secured.quorum,
-                client_sasl=secured.clients,
-                releases=known,
-                foreign_config_manager=STOPPED,
-            )
-            hosts = tuple(
-                lab._host(first, number, base + (number - 1) * ports.PORTS_EACH, named=names)
-                for number in range(1, servers + spares + 1)
-            )
-            hosts = tuple(
-                msgspec.structs.replace(host, quorum_group=seat.group, quorum_weight=seat.weight) if seat else host
-                for host, seat in itertools.zip_longest(hosts, seats)
-            )
-            if names:
-                name_servers.lay(lab.folder, hosts)
-            write_private(lab.inventory_path, founding.inventory_document(name, hosts, str(lab.auth_file), files))
-            lab._write(State(name, release, servers, hosts, static))
+                raise BadInput(f"the lab {spec.name!r} already exists", place=str(lab.folder), remedy=lab.down_command)
+            lab._remove_leftovers()
+            lab._set_up(spec, software, other_software)
         return lab
 
-    def _host(self, example: InventoryHost, number: int, port: int, *, named: bool) -> InventoryHost:
-        """The host of a server. `port`: the first of its ports. `named`: whether it has a host name."""
-        folder = self.folder / f"zk{number}"
-        return msgspec.structs.replace(
-            example,
-            name=f"zk{number}",
-            address=name_servers.name_of(self.name, number) if named else example.address,
-            id=number,
-            client_port=port,
-            quorum_port=port + 1,
-            election_port=port + 2,
-            admin_port=port + 3 if example.admin_address else None,
-            secure_client_port=port + 4,
-            config_dir=str(folder / "conf"),
-            data_dir=str(folder / "data"),
-            data_log_dir=str(folder / "datalog"),
-            log_dir=str(folder / "log"),
-            jvm_flags=(*example.jvm_flags, *(name_servers.flags(self.folder, number) if named else ())),
+    def _remove_leftovers(self) -> None:
+        """End the processes and remove the files that an interrupted command may have left."""
+        self._end_all()
+        for entry in self.folder.iterdir():
+            if entry.is_dir():
+                shutil.rmtree(entry)
+            else:
+                entry.unlink()
+
+    def _set_up(self, spec: LabSpec, software: Software, other_software: Sequence[Software]) -> None:
+        """Write the secrets, the certificates and the inventory. The record comes last: with it, the lab exists."""
+        jvm_flags = self._jvm_flags(spec, software)
+        password = secrets.token_urlsafe(24)
+        write_private(self.auth_file, f"digest:super:{password}\n")
+        sasl.write_passwords(self.folder, spec.secured)
+        first_port = ports.claim(self.folder)
+        tls = self.folder / "tls"
+        client_subject = certificates.make(tls) if spec.posture.quorum else ""
+
+        all_software = (software, *other_software) if other_software else ()
+        template = InventoryHost(
+            name="zk1",
+            address="127.0.0.1",
+            connection="local",
+            client_host="127.0.0.1",
+            admin_address="127.0.0.1" if spec.admin else None,
+            release=spec.release,
+            java=software.java,
+            classpath=software.classpath,
+            jvm_flags=jvm_flags,
+            settings=spec.zoo_cfg_settings(password),
+            posture=spec.posture,
+            key_store=str(tls / certificates.SERVER) if spec.posture.quorum else "",
+            trust_store=str(tls / certificates.CA) if spec.posture.quorum else "",
+            super_dn=client_subject if spec.posture.clients else "",
+            quorum_sasl=spec.secured.quorum,
+            client_sasl=spec.secured.clients,
+            releases={each.release: ReleaseSource(each.classpath, each.java) for each in all_software},
+            foreign_config_manager=STOPPED,
         )
+        hosts = spec.hosts(template, self.folder, first_port)
+        if spec.names:
+            name_servers.write_name_files(self.folder, hosts)
+
+        client_files = certificates.client_files(tls) if spec.posture.clients else None
+        inventory = founding.inventory_document(spec.name, hosts, str(self.auth_file), client_files)
+        write_private(self.inventory_path, inventory)
+        self._write(State(name=spec.name, release=spec.release, founders=spec.servers, hosts=hosts, static=spec.static))
+
+    def _jvm_flags(self, spec: LabSpec, software: Software) -> tuple[str, ...]:
+        flags = founding.JVM_FLAGS if spec.jvm_flags is None else tuple(spec.jvm_flags)
+        # Making the cache takes 8 s, which is worth it only for the default release. With other releases, Java would
+        # run the classes in the cache, whatever release its class path names (measured with Java 25).
+        if spec.jvm_flags is None and spec.release == DEFAULT_RELEASE and not spec.other_releases:
+            # It is made within the lab's folder, so that `down` can end and remove it, even if this command is killed.
+            flags = (*flags, *fast_start_flags(software, flags, self.folder / "preparing"))
+        return with_heap(flags, spec.data.heap_mb) if spec.data else flags
 
     @classmethod
     def open(cls, name: str = DEFAULT_NAME, *, home: Path | None = None) -> Lab:
         """The lab with that name. Raises `BadInput` if there is none."""
         lab = cls(folder_of(name, home))
         if lab.read() is None:
-            create = "zkprov lab up" + ("" if name == DEFAULT_NAME else f" --name {name}")
-            raise BadInput(f"there is no lab {name!r}", remedy=f"{create}    creates it")
+            up = "zkprov lab up" if name == DEFAULT_NAME else f"zkprov lab up --name {name}"
+            raise BadInput(f"there is no lab {name!r}", remedy=Suggestion(up, "creates it"))
         return lab
 
     @classmethod
     def list(cls, *, home: Path | None = None) -> list[Lab]:
         """All labs by name, including those whose `up` was interrupted."""
         with contextlib.suppress(FileNotFoundError):
-            folders = sorted(f for f in (home or labs_home()).iterdir() if f.is_dir())
-            return [cls(folder) for folder in folders]
+            entries = sorted((home or labs_home()).iterdir())
+            return [cls(entry) for entry in entries if entry.is_dir()]
         return []
 
     @property
@@ -211,6 +164,15 @@ class Lab:
     @property
     def auth_file(self) -> Path:
         return self.folder / "auth"
+
+    @property
+    def status_command(self) -> str:
+        """The command that shows the health of this lab, whatever inventory and ensemble the operator's settings name."""
+        return f"zkprov status {ensemble_options(str(self.inventory_path), self.name)}"
+
+    @property
+    def down_command(self) -> str:
+        return f"zkprov lab down --name {self.name}"
 
     @property
     def super_user(self) -> tuple[str, str]:
@@ -264,9 +226,6 @@ class Lab:
         Returns False if everything was up already. An interrupted first start is begun again, unless all
         of its servers run. Raises `NotHealthyError` after `timeout_s`, or if a server ends.
         """
-        from zkprov.lab.ready import await_one_leader
-        from zkprov.lab.status import status_command
-
         with self._locked():
             state = self._state()
             if not state.founded and not all(LocalHost(host).is_active() for host in self.founders):
@@ -277,15 +236,14 @@ class Lab:
                 LocalHost(host).start()
             if state.founded and not down:
                 return False
-            await_one_leader(
-                hosts, timeout_s, lambda: f"{status_command(self)}\nzkprov lab up --name {self.name}  waits again"
-            )
+            remedy = [Suggestion(self.status_command), Suggestion(f"zkprov lab up --name {self.name}", "waits again")]
+            await_one_leader(hosts, timeout_s, remedy="\n".join(suggestion_lines(remedy, NARROW_GAP)))
             if not state.founded:
-                self._first_client(hosts)
+                self._create_first_znode(hosts)
             self._write(msgspec.structs.replace(state, founded=True))
         return True
 
-    def _first_client(self, hosts: Sequence[InventoryHost]) -> None:
+    def _create_first_znode(self, hosts: Sequence[InventoryHost]) -> None:
         """Create one permanent znode, as any ensemble in use has one. It tells this history from others."""
         from kazoo.exceptions import NodeExistsError
 
@@ -307,10 +265,10 @@ class Lab:
         founders = state.hosts[: state.founders]
         for host in state.hosts:
             shutil.rmtree(Path(host.config_dir).parent, ignore_errors=True)
-        files = founding.static_files if state.static else founding.founders_files
+        files_of = founding.static_files if state.static else founding.founders_files
         for host in founders:
             LocalHost(host).install()
-            write_files(host, files(host, founders))
+            write_files(host, files_of(host, founders))
 
     def down(self) -> None:
         """Kill all servers of the lab and remove all its files, also those of an interrupted `up`."""
@@ -330,20 +288,31 @@ class Lab:
         return tuple(p for p in running_servers() if p.zoo_cfg.startswith(f"{self.folder}/"))
 
     def status(self) -> LabStatus:
-        from zkprov.lab.status import status_of
+        from zkprov.lab.busy.background import BackgroundLoad  # it imports kazoo, which is slow
 
-        return status_of(self)
+        pid_of_zoo_cfg = {process.zoo_cfg: process.pid for process in self.processes()}
+        servers = tuple(ServerStatus.of(host, pid_of_zoo_cfg.get(f"{host.config_dir}/zoo.cfg")) for host in self.hosts)
+        releases = [LocalHost(host).current() for host in self.hosts if LocalHost(host).exists()]
+        return LabStatus(
+            name=self.name,
+            release=", ".join(dict.fromkeys(releases)) or self.release,
+            folder=str(self.folder),
+            inventory=str(self.inventory_path),
+            connect=self.connect,
+            servers=servers,
+            records=tuple(str(record) for record in records(self.folder)),
+            load=BackgroundLoad(self.folder / LOAD_FOLDER).status(),
+        )
 
     def _end_all(self) -> None:
         stop_writers(self.folder)
         stop_writers(self.folder, module=LOAD_MODULE)
-        left = end(self.processes(), 0)
-        if left:
-            raise NotHealthyError(f"process {left[0].pid} does not end, even with SIGKILL", place=self.name)
+        if survivors := end(self.processes(), 0):
+            raise NotHealthyError(f"process {survivors[0].pid} does not end, even with SIGKILL", place=self.name)
 
     def read(self) -> State | None:
         """None if there is no lab, or if its creation was interrupted before it was recorded. Raises `TooLarge`."""
-        limit = dataclasses.replace(STATE_FILE, remedy=f"zkprov lab down --name {self.name}")
+        limit = dataclasses.replace(STATE_FILE, remedy=self.down_command)
         try:
             return msgspec.json.decode(read_bytes(self.folder / RECORD_FILE, limit), type=State)
         except (OSError, msgspec.MsgspecError):
@@ -352,11 +321,7 @@ class Lab:
     def _state(self) -> State:
         state = self.read()
         if state is None:
-            raise BadInput(
-                f"the lab {self.name!r} is incomplete",
-                place=str(self.folder),
-                remedy=f"zkprov lab down --name {self.name}",
-            )
+            raise BadInput(f"the lab {self.name!r} is incomplete", place=str(self.folder), remedy=self.down_command)
         return state
 
     def _write(self, state: State) -> None:
@@ -375,24 +340,17 @@ class Lab:
     @contextmanager
     def _locked(self) -> Iterator[None]:
         """Allow one command at a time for this lab, by a lock on its folder that ends with the process."""
-        deadline = time.monotonic() + self.lock_timeout_s
-        while True:
+        for _ in attempts(Deadline(self.lock_timeout_s), every_s=0.05):
             descriptor = os.open(self.folder, os.O_RDONLY | os.O_DIRECTORY)
             try:
-                if self._try_lock(descriptor):
+                if try_lock(descriptor) and self._is_own_folder(descriptor):
                     yield
                     return
             finally:
                 os.close(descriptor)
-            if time.monotonic() > deadline:
-                raise BusyError(f"another command uses the lab {self.name!r}", remedy="wait for it, or end it")
-            time.sleep(0.05)
+        raise BusyError(f"another command uses the lab {self.name!r}", remedy="wait for it, or end it")
 
-    def _try_lock(self, descriptor: int) -> bool:
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return False
+    def _is_own_folder(self, descriptor: int) -> bool:
         # While this waited, `down` may have removed the folder, and another `up` may have created a new one.
         self._make_folder()
         return os.path.samestat(os.fstat(descriptor), self.folder.stat())
@@ -403,3 +361,24 @@ def write_files(host: InventoryHost, files: Mapping[str, str]) -> None:
     local.fence(_RUN)
     local.configure(files, _RUN)
     local.unfence(_RUN)
+
+
+def fast_start_flags(software: Software, flags: Sequence[str], folder: Path) -> tuple[str, ...]:
+    """JVM flags that make servers with these `flags` start fast. If necessary, a lab in `folder` makes the cache."""
+    return faststart.cache_flags(software, flags, train=partial(_train, software, flags, folder))
+
+
+@contextmanager
+def _train(software: Software, flags: Sequence[str], folder: Path) -> Iterator[Path]:
+    """Run a leader and a follower. Yields the file in which the follower has recorded what it loads."""
+    spec = LabSpec(name="training", servers=2, release=software.release, spares=0, jvm_flags=flags)
+    lab = Lab.from_spec(spec, home=folder)
+    try:
+        recording = lab.folder / "made.aot"
+        lab.set_jvm_flags(1, (*flags, f"-XX:AOTCacheOutput={recording}"))
+        lab.up()
+        faststart.exercise_and_stop(lab.host(1), ensemble=lab.name)
+        yield recording
+    finally:
+        lab.down()
+        shutil.rmtree(folder, ignore_errors=True)

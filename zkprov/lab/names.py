@@ -7,7 +7,7 @@ from pathlib import Path
 
 from zkprov.model.inventory.hosts import LOCAL, InventoryHost
 
-_NOTHING_KEPT = "names.security"
+_SECURITY_FILE = "names.security"
 
 
 def name_of(lab: str, number: int) -> str:
@@ -17,23 +17,23 @@ def name_of(lab: str, number: int) -> str:
 
 def flags(folder: Path, number: int) -> tuple[str, ...]:
     """Flags for a JVM that reads the server's file at each lookup, and caches no answer."""
-    return (f"-Djdk.net.hosts.file={_file(folder, number)}", f"-Djava.security.properties={folder / _NOTHING_KEPT}")
+    return (f"-Djdk.net.hosts.file={_file(folder, number)}", f"-Djava.security.properties={folder / _SECURITY_FILE}")
 
 
-def lay(folder: Path, hosts: Sequence[InventoryHost]) -> None:
+def write_name_files(folder: Path, hosts: Sequence[InventoryHost]) -> None:
     """Write the files, so that each server resolves the names of all."""
     # By default, Java caches a failed lookup for 10 s. Only its security file can change that, not a system property.
-    (folder / _NOTHING_KEPT).write_text("networkaddress.cache.ttl=0\nnetworkaddress.cache.negative.ttl=0\n")
+    (folder / _SECURITY_FILE).write_text("networkaddress.cache.ttl=0\nnetworkaddress.cache.negative.ttl=0\n")
     for host in hosts:
-        know(folder, host, [h.address for h in hosts])
+        set_known_names(folder, host, [other.address for other in hosts])
 
 
-def know(folder: Path, host: InventoryHost, names: Sequence[str]) -> None:
+def set_known_names(folder: Path, host: InventoryHost, names: Sequence[str]) -> None:
     """Let the server resolve these names, and no others, from its next lookup on."""
-    place = _file(folder, host.id or 0)
-    unfinished = place.with_suffix(".part")
+    file = _file(folder, host.id or 0)
+    unfinished = file.with_suffix(".part")
     unfinished.write_text("".join(f"{LOCAL} {name}\n" for name in names))
-    unfinished.replace(place)
+    unfinished.replace(file)
 
 
 def _file(folder: Path, number: int) -> Path:

@@ -18,7 +18,9 @@ from zkprov.lab.ready import await_modes, check_runs, mode
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host import disk_mark
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import Suggestion
 from zkprov.remote.process.server_processes import process_state
+from zkprov.system.waiting import Deadline, wait_until
 
 _ANSWER_S = 10.0
 
@@ -42,13 +44,13 @@ def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
         raise BadInput(
             f"an outage needs running servers and at least two spare ones; the lab has {len(old)} and {len(spares)}",
             place=lab.name,
-            remedy="zkprov lab up --name outage    creates another lab",
+            remedy=Suggestion("zkprov lab up --name outage", "creates another lab"),
         )
-    listed = (*old[: len(new) - 1], *new)
+    configured = (*old[: len(new) - 1], *new)
     for host in new:
-        write_files(host, founding.static_files(host, listed))
+        write_files(host, founding.static_files(host, configured))
 
-    def second_leader(modes: Mapping[str, str]) -> bool:
+    def all_serve(modes: Mapping[str, str]) -> bool:
         return all(modes.values()) and list(modes.values()).count("leader") <= 1
 
     paused = [] if lab.static else [host.id for host in old if host.id is not None]
@@ -58,7 +60,7 @@ def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
             freeze(lab, server_id)
         for host in new:
             LocalHost(host).start()
-        await_modes(new, second_leader, timeout_s, f"no second leader within {timeout_s:.0f} s")
+        await_modes(new, all_serve, timeout_s, late=f"no second leader within {timeout_s:.0f} s")
     finally:
         for server_id in paused:
             thaw(lab, server_id)
@@ -72,13 +74,17 @@ def await_settled(hosts: Sequence[InventoryHost], timeout_s: float = 60.0) -> No
 
     After a pause, a server still reports its former mode, although it may be about to elect again.
     """
-    deadline = time.monotonic() + timeout_s
-    while unsettled := next((host for host in hosts if not _reaches_leader(host)), None):
+    deadline = Deadline(timeout_s)
+    while unsettled := _first_without_leader(hosts):
         check_runs(unsettled)
-        if time.monotonic() > deadline:
-            what = f"it has no leader after {timeout_s:.0f} s"
-            raise NotHealthyError(what, place=unsettled.name, remedy=f"see {unsettled.log_dir}")
+        if deadline.is_over:
+            problem = f"it has no leader after {timeout_s:.0f} s"
+            raise NotHealthyError(problem, place=unsettled.name, remedy=f"see {unsettled.log_dir}")
         time.sleep(0.05)
+
+
+def _first_without_leader(hosts: Sequence[InventoryHost]) -> InventoryHost | None:
+    return next((host for host in hosts if not _reaches_leader(host)), None)
 
 
 def _reaches_leader(host: InventoryHost) -> bool:
@@ -132,16 +138,19 @@ def wipe(lab: Lab, server_id: int) -> None:
 
 
 def _signal(lab: Lab, server_id: int, number: signal.Signals) -> None:
-    found = LocalHost(lab.host(server_id)).processes()
-    if not found or not send(found[0], number):
+    processes = LocalHost(lab.host(server_id)).processes()
+    if not processes or not send(processes[0], number):
         raise NotHealthyError("it is not running", place=f"server {server_id}", remedy="zkprov lab status")
 
 
 def _await_state(lab: Lab, server_id: int, *, frozen: bool) -> None:
-    deadline = time.monotonic() + 5.0
-    while time.monotonic() < deadline:
-        for process in LocalHost(lab.host(server_id)).processes():
-            if (process_state(process.pid)[0] == b"T") == frozen:
-                return
-        time.sleep(0.01)
-    raise NotHealthyError(f"it does not {'freeze' if frozen else 'thaw'}", place=f"server {server_id}")
+    def has_state() -> bool:
+        processes = LocalHost(lab.host(server_id)).processes()
+        return any(_is_frozen(process.pid) == frozen for process in processes)
+
+    if not wait_until(has_state, Deadline(5.0), every_s=0.01):
+        raise NotHealthyError("it does not freeze" if frozen else "it does not thaw", place=f"server {server_id}")
+
+
+def _is_frozen(pid: int) -> bool:
+    return process_state(pid)[0] == b"T"

@@ -18,11 +18,14 @@ from zkprov.lab.home import locked
 from zkprov.limited_read import read_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.limits import STATE_FILE, SYSTEM_FILE
+from zkprov.model.suggestion import Suggestion
 
 SERVERS = 9
 PORTS_EACH = 5
 _BLOCK = 50
 _LOWEST = 10_000
+_USUAL_FIRST_EPHEMERAL = 32_768
+_TMP = Path("/tmp")  # noqa: S108
 _EPHEMERAL = Path("/proc/sys/net/ipv4/ip_local_port_range")
 
 
@@ -42,7 +45,7 @@ def claim(folder: Path) -> int:
             if all(_is_free(port) for port in range(base, base + SERVERS * PORTS_EACH)):
                 mark.write_text(str(folder))
                 return base
-    remedy = "zkprov lab down --all    removes your labs"
+    remedy = Suggestion("zkprov lab down --all", "removes your labs")
     raise NotHealthyError(f"127.0.0.1 has no {_BLOCK} free ports in a row", remedy=remedy)
 
 
@@ -55,8 +58,10 @@ def release(folder: Path) -> None:
 
 @contextmanager
 def _claims() -> Iterator[Path]:
+    """Lock and yield the folder of claims. Each is named after its first port, and contains the folder of its lab."""
     # One folder for all state folders of a user, so it is in none of them. TMPDIR may differ between test processes.
-    folder = Path(tempfile.gettempdir() if not Path("/tmp").is_dir() else "/tmp") / f"zkprov-ports-{os.getuid()}"  # noqa: S108
+    parent = _TMP if _TMP.is_dir() else Path(tempfile.gettempdir())
+    folder = parent / f"zkprov-ports-{os.getuid()}"
     folder.mkdir(mode=0o700, exist_ok=True)
     if folder.is_symlink() or folder.stat().st_uid != os.getuid():
         raise NotHealthyError(f"{folder} belongs to another user", remedy=f"ask its owner to remove {folder}")
@@ -65,13 +70,16 @@ def _claims() -> Iterator[Path]:
 
 
 def _blocks() -> range:
+    """The first port of each block."""
     try:
-        low = int(read_text(_EPHEMERAL, SYSTEM_FILE).split()[0])
+        first_ephemeral = int(read_text(_EPHEMERAL, SYSTEM_FILE).split()[0])
     except (OSError, ValueError, IndexError):
-        low = 32_768
+        first_ephemeral = _USUAL_FIRST_EPHEMERAL
     # If the ephemeral range begins near our ports, a client's connection may take a port
     # of a block. Binding shows that.
-    return range(_LOWEST, (low if low > _LOWEST + 20 * _BLOCK else 32_768) - _BLOCK, _BLOCK)
+    if first_ephemeral <= _LOWEST + 20 * _BLOCK:
+        first_ephemeral = _USUAL_FIRST_EPHEMERAL
+    return range(_LOWEST, first_ephemeral - _BLOCK, _BLOCK)
 
 
 def _is_free(port: int) -> bool:

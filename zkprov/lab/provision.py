@@ -23,6 +23,7 @@ from zkprov.live.area import can_redraw
 from zkprov.live.line import counting
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.limits import STATE_FILE, TooLarge
+from zkprov.system.tasks import THREADS, at_once
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
@@ -66,6 +67,10 @@ def java() -> str:
     return str(JAVA)
 
 
+def release_number(release: str) -> tuple[int, ...]:
+    return tuple(int(part) for part in release.split("."))
+
+
 def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Software:
     """ZooKeeper `release` and its libraries. `static`: whether a release without reconfig will do.
 
@@ -75,7 +80,7 @@ def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Softwa
         raise BadInput(
             f"{release!r} is not a ZooKeeper release", place="--release", remedy=f"write it like {DEFAULT_RELEASE}"
         )
-    if tuple(map(int, release.split("."))) < (3, 5, 3) and not static:
+    if release_number(release) < (3, 5, 3) and not static:
         raise BadInput(
             f"ZooKeeper {release} has no usable reconfig (ZOOKEEPER-2014)",
             place="--release",
@@ -85,8 +90,8 @@ def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Softwa
     cache = cache_home()
     repository = cache / "maven"
     # Another file name, because an older zkprov may have left a list of jars with Logback under the usual one.
-    old = tuple(map(int, release.split("."))) < (3, 8)
-    manifest_path = cache / "releases" / (f"{release}-log4j.json" if old else f"{release}.json")
+    manifest_name = f"{release}-log4j.json" if release_number(release) < (3, 8) else f"{release}.json"
+    manifest_path = cache / "releases" / manifest_name
     paths = _from_cache(manifest_path, repository)
     if paths is None:
         try:
@@ -100,7 +105,7 @@ def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Softwa
                 place=str(error.filename or cache),
                 remedy="free some disk space, or name another folder with XDG_CACHE_HOME",
             ) from None
-    return Software(release, java_path, ":".join(str(p) for p in paths))
+    return Software(release, java_path, ":".join(str(path) for path in paths))
 
 
 def _from_cache(manifest_path: Path, repository: Path) -> list[Path] | None:
@@ -109,11 +114,15 @@ def _from_cache(manifest_path: Path, repository: Path) -> list[Path] | None:
         manifest = msgspec.json.decode(read_bytes(manifest_path, STATE_FILE), type=_Manifest)
     except (OSError, msgspec.MsgspecError, TooLarge):
         return None
-    good = [_verified(repository / jar.path, jar.sha256) for jar in manifest.jars]
-    return [repository / jar.path for jar in manifest.jars] if all(good) and good else None
+    # a list, so that every damaged jar is removed, not only the first
+    are_intact = [_verify_or_remove(repository / jar.path, jar.sha256) for jar in manifest.jars]
+    if not are_intact or not all(are_intact):
+        return None
+    return [repository / jar.path for jar in manifest.jars]
 
 
-def _verified(path: Path, sha256: str) -> bool:
+def _verify_or_remove(path: Path, sha256: str) -> bool:
+    """Whether the file has this checksum. If it has another one, it is removed."""
     try:
         if sha256_of(path) == sha256:
             return True
@@ -129,8 +138,6 @@ def _download(release: str, repository: Path, manifest_path: Path) -> list[Path]
         from jgo.maven import MavenContext
     except ImportError:
         raise NotHealthyError("the lab needs jgo, which is not installed", remedy=_LAB_EXTRA) from None
-    from concurrent.futures import ThreadPoolExecutor
-
     import requests
 
     from zkprov.lab.download import CheckedResolver, NoSuchFile
@@ -139,8 +146,7 @@ def _download(release: str, repository: Path, manifest_path: Path) -> list[Path]
         context = MavenContext(repo_cache=repository, resolver=CheckedResolver(advance), timeout=20)
         try:
             artifacts = _resolve(context, release)
-            with ThreadPoolExecutor(max_workers=6) as pool:
-                paths = list(pool.map(lambda artifact: artifact.resolve(), artifacts))
+            paths = at_once(THREADS, lambda artifact: artifact.resolve(), artifacts, most=6)
         except NoSuchFile as error:
             raise BadInput(
                 f"cannot download ZooKeeper {release} from Maven Central: {error}",
@@ -157,41 +163,50 @@ def _download(release: str, repository: Path, manifest_path: Path) -> list[Path]
 
 
 def _resolve(context: Any, release: str) -> list[Artifact]:
-    """ZooKeeper's jar, its dependencies, and the libraries that its POM leaves to the operator of a server."""
-    number = tuple(map(int, release.split(".")))
-    # Up to 3.7, ZooKeeper comes with log4j. reload4j is the maintained version of that.
-    wanted = [
-        f"org.apache.zookeeper:zookeeper:{release}",
-        "ch.qos.logback:logback-classic:MANAGED" if number >= (3, 8) else "org.slf4j:slf4j-reload4j:1.7.36",
+    """The jars that a server needs, with their dependencies."""
+    dependencies = [context.create_dependency(coordinate) for coordinate in _coordinates(release)]
+    direct, transitive = context.resolver.resolve(dependencies)
+    return [dependency.artifact for dependency in (*direct, *transitive) if _is_needed(dependency)]
+
+
+def _coordinates(release: str) -> list[str]:
+    """ZooKeeper's jar, and the libraries that its POM leaves to the operator of a server."""
+    number = release_number(release)
+    coordinates = [f"org.apache.zookeeper:zookeeper:{release}"]
+    if number >= (3, 8):
+        coordinates += ["ch.qos.logback:logback-classic:MANAGED"]
+    else:
+        # Up to 3.7, ZooKeeper comes with log4j. reload4j is the maintained version of that.
+        coordinates += ["org.slf4j:slf4j-reload4j:1.7.36", "ch.qos.reload4j:reload4j:1.2.25"]
+    if number < (3, 5):
+        # there is no AdminServer yet, and the POM has no versions of optional libraries
+        return coordinates
+
+    servlet = "org.eclipse.jetty.ee10:jetty-ee10-servlet" if number >= (3, 10) else "org.eclipse.jetty:jetty-servlet"
+    coordinates += [
         "org.eclipse.jetty:jetty-server:MANAGED",
-        "org.eclipse.jetty.ee10:jetty-ee10-servlet:MANAGED"
-        if number >= (3, 10)
-        else "org.eclipse.jetty:jetty-servlet:MANAGED",
+        f"{servlet}:MANAGED",
         "com.fasterxml.jackson.core:jackson-databind:MANAGED",
         "commons-cli:commons-cli:MANAGED",
     ]
     if number >= (3, 10):
         # optional in the POM, but needed for TLS
-        wanted += ["io.netty:netty-handler:MANAGED"]
-    if number < (3, 8):
-        wanted.insert(2, "ch.qos.reload4j:reload4j:1.2.25")
-    if number < (3, 5):
-        # there is no AdminServer yet, and the POM has no versions of optional libraries
-        wanted = wanted[:3]
+        coordinates += ["io.netty:netty-handler:MANAGED"]
     if number >= (3, 6):
-        wanted += ["org.xerial.snappy:snappy-java:MANAGED", "io.dropwizard.metrics:metrics-core:MANAGED"]
-    dependencies = [context.create_dependency(coordinate) for coordinate in wanted]
-    direct, transitive = context.resolver.resolve(dependencies)
+        coordinates += ["org.xerial.snappy:snappy-java:MANAGED", "io.dropwizard.metrics:metrics-core:MANAGED"]
+    return coordinates
+
+
+def _is_needed(dependency: Any) -> bool:
+    artifact = dependency.artifact
     machine = {"x86_64": "linux-x86_64", "aarch64": "linux-aarch_64"}.get(os.uname().machine, "linux")
-    return [
-        d.artifact
-        for d in (*direct, *transitive)
-        if d.artifact.artifactId not in _NOT_NEEDED
-        and not d.optional
-        and d.scope in (None, "compile", "runtime")
-        and d.artifact.classifier in ("", machine)
-        and not d.artifact.artifactId.startswith(("log4j", "slf4j-log4j"))
-    ]
+    return (
+        artifact.artifactId not in _NOT_NEEDED
+        and not dependency.optional
+        and dependency.scope in (None, "compile", "runtime")
+        and artifact.classifier in ("", machine)
+        and not artifact.artifactId.startswith(("log4j", "slf4j-log4j"))
+    )
 
 
 def _offline(release: str, error: Exception) -> NotHealthyError:

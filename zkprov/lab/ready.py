@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import socket
 import ssl
-import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
@@ -13,47 +12,47 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.certificates import context_for
 from zkprov.limited_read import read_tail
 from zkprov.model.disclosure import public_text
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import NotHealthyError, Remedy
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import LOG_TAIL
+from zkprov.system.waiting import Deadline, attempts
 
 _EVERY_S = 0.05
 
 
-def await_one_leader(hosts: Sequence[InventoryHost], timeout_s: float, remedy: Callable[[], str]) -> None:
+def await_one_leader(hosts: Sequence[InventoryHost], timeout_s: float, *, remedy: Remedy) -> None:
     """`remedy`: what to do if that takes too long."""
 
-    def good(modes: Mapping[str, str]) -> bool:
+    def have_one_leader(modes: Mapping[str, str]) -> bool:
         reported = list(modes.values())
         return all(reported) and reported.count("leader") == 1
 
     late = f"the servers are not ready after {timeout_s:.0f} s; they still run"
-    await_modes(hosts, good, timeout_s, late, remedy)
+    await_modes(hosts, have_one_leader, timeout_s, late=late, remedy=remedy)
 
 
 def await_modes(
     hosts: Sequence[InventoryHost],
-    good: Callable[[Mapping[str, str]], bool],
+    accept: Callable[[Mapping[str, str]], bool],
     timeout_s: float,
+    *,
     late: str,
-    remedy: Callable[[], str] | None = None,
+    remedy: Remedy = "",
 ) -> None:
-    """Wait until `good` accepts the modes by host name. Raises `NotHealthyError` if a server ends, or after `timeout_s`.
+    """Wait until `accept` is true for the modes by host name.
 
-    `late`: says that time ran out. `remedy`: what to do then.
+    Raises `NotHealthyError` if a server ends, or after `timeout_s`. `late`: says that time ran out.
+    `remedy`: what to do then.
     """
-    deadline = time.monotonic() + timeout_s
-    while True:
+    for _ in attempts(Deadline(timeout_s), every_s=_EVERY_S):
         modes = {host.name: mode(host.client.port, context_for(host)) for host in hosts}
-        if good(modes):
+        if accept(modes):
             return
         for host in hosts:
             if not modes[host.name]:
                 check_runs(host)
-        if time.monotonic() > deadline:
-            said = ", ".join(f"{name} {m or 'does not serve clients'}" for name, m in modes.items())
-            raise NotHealthyError(f"{late}: {said}", remedy=remedy() if remedy else f"see {hosts[0].log_dir}")
-        time.sleep(_EVERY_S)
+    states = [f"{name} {reported or 'does not serve clients'}" for name, reported in modes.items()]
+    raise NotHealthyError(f"{late}: {', '.join(states)}", remedy=remedy or f"see {hosts[0].log_dir}")
 
 
 def mode(port: int, tls: ssl.SSLContext | None = None) -> str:
@@ -82,17 +81,17 @@ def _ask(port: int, request: bytes, enough: int, tls: ssl.SSLContext | None) -> 
 def check_runs(host: InventoryHost) -> None:
     """Raises `NotHealthyError` with the last error in its log if the server has ended."""
     if not LocalHost(host).is_active():
-        what = f"the server ended: {_last_words(host)}"
-        raise NotHealthyError(what, place=host.name, remedy=f"see {host.log_dir}")
+        problem = f"the server ended: {_last_error(host)}"
+        raise NotHealthyError(problem, place=host.name, remedy=f"see {host.log_dir}")
 
 
-def _last_words(host: InventoryHost) -> str:
+def _last_error(host: InventoryHost) -> str:
     for name in ("zookeeper.log", "out.log"):
         try:
             lines = read_tail(Path(host.log_dir) / name, LOG_TAIL).splitlines()
         except OSError:
             continue
-        telling = [line for line in lines if "ERROR" in line or "Exception" in line or "rror:" in line] or lines
-        if telling:
-            return public_text(telling[-1].strip())[:300]
+        errors = [line for line in lines if "ERROR" in line or "Exception" in line or "rror:" in line]
+        if candidates := errors or lines:
+            return public_text(candidates[-1].strip())[:300]
     return "its log is empty"

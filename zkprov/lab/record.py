@@ -39,6 +39,12 @@ class ServerStatus(msgspec.Struct, frozen=True):
     data_log_dir: str
     log_dir: str
 
+    @classmethod
+    def of(cls, host: InventoryHost, pid: int | None) -> ServerStatus:
+        """All other fields have the values of the host's fields of the same name."""
+        copied = {field: getattr(host, field) for field in cls.__struct_fields__ if field not in ("pid", "up")}
+        return cls(pid=pid, up=pid is not None, **copied)
+
 
 class LoadStatus(msgspec.Struct, frozen=True):
     """What the clients of a load have seen so far.

@@ -79,7 +79,7 @@ def _change_server(host: InventoryHost, data: Data, limits: Mapping[str, str]) -
     if was_running:
         local.start()
         late = "the server does not serve after its restart with a larger heap"
-        await_modes([host], lambda modes: all(modes.values()), 3 * data.sync_s, late)
+        await_modes([host], lambda modes: all(modes.values()), 3 * data.sync_s, late=late)
 
 
 def _with_heap_text(text: str, data: Data) -> str:

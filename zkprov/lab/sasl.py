@@ -35,10 +35,10 @@ class SaslUse(StrEnum):
 
     @classmethod
     def of(cls, host: InventoryHost) -> SaslUse:
-        return next(s for s in cls if (s.quorum, s.clients) == (host.quorum_sasl, host.client_sasl))
+        return next(use for use in cls if (use.quorum, use.clients) == (host.quorum_sasl, host.client_sasl))
 
 
-def make(folder: Path, secured: SaslUse) -> None:
+def write_passwords(folder: Path, secured: SaslUse) -> None:
     for name, wanted in ((QUORUM_FILE, secured.quorum), (CLIENT_FILE, secured.clients)):
         if wanted:
             write_private(folder / name, f"{secrets.token_urlsafe(24)}\n")
@@ -46,9 +46,12 @@ def make(folder: Path, secured: SaslUse) -> None:
 
 def file_of(host: InventoryHost) -> dict[str, str]:
     """The JAAS file with users and passwords for one of the lab's servers; empty if it uses no SASL."""
+    if not host.has_sasl:
+        return {}
     quorum = (host.quorum_sasl_user, _password(host, QUORUM_FILE)) if host.quorum_sasl else None
     client = client_of(host)
-    return {NAME: jaas(quorum, dict([client] if client else []))} if host.has_sasl else {}
+    client_passwords = dict([client]) if client else {}
+    return {NAME: jaas(quorum, client_passwords)}
 
 
 def client_of(host: InventoryHost) -> tuple[str, str] | None:
@@ -57,12 +60,13 @@ def client_of(host: InventoryHost) -> tuple[str, str] | None:
 
 
 def variables(host: InventoryHost) -> dict[str, Any]:
-    found: dict[str, Any] = {}
+    """The inventory variables for the SASL of a lab."""
+    group: dict[str, Any] = {}
     if host.quorum_sasl:
-        found |= {"zkprov_quorum_sasl": True, "zkprov_quorum_sasl_password_file": str(_folder(host) / QUORUM_FILE)}
+        group |= {"zkprov_quorum_sasl": True, "zkprov_quorum_sasl_password_file": str(_folder(host) / QUORUM_FILE)}
     if host.client_sasl:
-        found |= {"zkprov_client_sasl": True, "zkprov_sasl_password_file": str(_folder(host) / CLIENT_FILE)}
-    return found
+        group |= {"zkprov_client_sasl": True, "zkprov_sasl_password_file": str(_folder(host) / CLIENT_FILE)}
+    return group
 
 
 def _folder(host: InventoryHost) -> Path:

@@ -15,6 +15,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.resize import resize, suits
 from zkprov.lab.writers import LOAD_FOLDER
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.suggestion import Suggestion
 
 
 def access_to(lab: Lab) -> Access:
@@ -62,7 +63,8 @@ def start_load(lab: Lab, load: Load) -> None:
     background = load_of(lab)
     if background.running:
         raise BadInput(
-            f"the lab {lab.name!r} already has a load", remedy=f"zkprov lab load --stop --name {lab.name}    ends it"
+            f"the lab {lab.name!r} already has a load",
+            remedy=Suggestion(f"zkprov lab load --stop --name {lab.name}", "ends it"),
         )
     background.start(access_to(lab), load)
 

@@ -66,37 +66,65 @@ class _Writer:
         number = self._number
         data = f"{self._name} {number}"
         if number % _SET_EVERY == 0:
-            self._set(f"{SHARED}/{number // _SET_EVERY % _SHARED_ZNODES + 1}", data)
+            shared_number = (number // _SET_EVERY) % _SHARED_ZNODES + 1
+            self._set(f"{SHARED}/{shared_number}", data)
             return
-        # Each side creates this name at about the same time. In a single ensemble, only one of them could.
-        name = f"both-{number // _BOTH_EVERY:06}" if number % _BOTH_EVERY == 1 else f"{self._name}-{number:06}"
         with contextlib.suppress(NodeExistsError):
-            self._create("create", f"{WRITES}/{name}", data)
+            self._create("create", f"{WRITES}/{self._znode_name(number)}", data)
+
+    def _znode_name(self, number: int) -> str:
+        if number % _BOTH_EVERY == 1:
+            # Each side creates this name at about the same time. In a single ensemble, only one of them could.
+            return f"both-{number // _BOTH_EVERY:06}"
+        return f"{self._name}-{number:06}"
 
     def _begin(self) -> None:
         """Create what a new session needs. The ephemeral znodes of an expired one are gone."""
         from kazoo.exceptions import NodeExistsError
 
-        for path in ("/lab", WRITES, SHARED, EPHEMERAL, *(f"{SHARED}/{i + 1}" for i in range(_SHARED_ZNODES))):
+        shared = [f"{SHARED}/{number}" for number in range(1, _SHARED_ZNODES + 1)]
+        for path in ("/lab", WRITES, SHARED, EPHEMERAL, *shared):
             with contextlib.suppress(NodeExistsError):
                 self._create("create", path, self._name)
         session = self._client.client_id[0]
-        for i in range(_EPHEMERALS):
-            path = f"{EPHEMERAL}/{self._name}-{session:x}-{i + 1}"
+        for number in range(1, _EPHEMERALS + 1):
+            path = f"{EPHEMERAL}/{self._name}-{session:x}-{number}"
             with contextlib.suppress(NodeExistsError):
                 self._create("ephemeral", path, self._name)
         self._session = session
 
     def _create(self, kind: str, path: str, data: str) -> None:
         server = self._server()
-        asked = self._client.create_async(path, data.encode(), ephemeral=kind == "ephemeral", include_data=True)
-        _, stat = asked.get(timeout=_ANSWER_S)
-        self._keep(Acknowledged(self._name, kind, path, data, stat.czxid, stat.version, time.time(), server))
+        reply = self._client.create_async(path, data.encode(), ephemeral=kind == "ephemeral", include_data=True)
+        _, stat = reply.get(timeout=_ANSWER_S)
+        self._keep(
+            Acknowledged(
+                writer=self._name,
+                kind=kind,
+                path=path,
+                data=data,
+                zxid=stat.czxid,
+                version=stat.version,
+                time=time.time(),
+                server=server,
+            )
+        )
 
     def _set(self, path: str, data: str) -> None:
         server = self._server()
         stat = self._client.set_async(path, data.encode()).get(timeout=_ANSWER_S)
-        self._keep(Acknowledged(self._name, "set", path, data, stat.mzxid, stat.version, time.time(), server))
+        self._keep(
+            Acknowledged(
+                writer=self._name,
+                kind="set",
+                path=path,
+                data=data,
+                zxid=stat.mzxid,
+                version=stat.version,
+                time=time.time(),
+                server=server,
+            )
+        )
 
     def _server(self) -> str:
         """The server of the next operation. Once the answer has come, the connection may be gone."""
@@ -112,8 +140,8 @@ class _Writer:
         self._record.flush()
 
 
-def write(name: str, record: IO[bytes], connect: str, more: Callable[[], bool]) -> None:
-    """Write to `connect` as long as `more()` is true, whatever fails in the meantime."""
+def write(name: str, record: IO[bytes], connect: str, is_wanted: Callable[[], bool]) -> None:
+    """Write to `connect` as long as `is_wanted()` is true, whatever fails in the meantime."""
     from kazoo.client import KazooClient
     from kazoo.exceptions import KazooException
 
@@ -128,7 +156,7 @@ def write(name: str, record: IO[bytes], connect: str, more: Callable[[], bool]) 
     )
     client.start_async()
     writer = _Writer(client, name, record)
-    while more():
+    while is_wanted():
         time.sleep(EVERY_S)
         if client.connected:
             with contextlib.suppress(KazooException, client.handler.timeout_exception):

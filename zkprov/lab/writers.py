@@ -12,7 +12,6 @@ import select
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from pathlib import Path
@@ -26,6 +25,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import SYSTEM_FILE, WRITER_RECORD
 from zkprov.system.environment import for_others
+from zkprov.system.waiting import Deadline, wait_until
 
 FOLDER = "writers"
 MODULE = "zkprov.lab.writer"
@@ -50,35 +50,39 @@ def start_writer(lab: Path, name: str, hosts: Sequence[InventoryHost], timeout_s
     folder = lab / FOLDER
     folder.mkdir(mode=0o700, exist_ok=True)
     record = folder / f"{name}.jsonl"
-    launch(MODULE, [str(record), ",".join(str(h.client) for h in hosts)], folder / f"{name}.err")
+    connect = ",".join(str(host.client) for host in hosts)
+    launch(MODULE, [str(record), connect], folder / f"{name}.err")
     await_writes(record, _BEGUN, timeout_s)
-    return Writer(name, str(record), tuple(h.id or 0 for h in hosts))
+    return Writer(name, str(record), tuple(host.id or 0 for host in hosts))
 
 
 def launch(module: str, arguments: Sequence[str], errors: Path) -> subprocess.Popen[bytes]:
     """Run a module in a process that outlives this one. Its output goes to `errors`."""
     environment = for_others(os.environ, {"PYTHONPATH": str(Path(zkprov.__file__).parents[1])})
     command = [sys.executable, "-P", "-m", module, *arguments]
-    with errors.open("ab") as said:
+    with errors.open("ab") as output:
         child = subprocess.Popen(
-            command, env=environment, stdin=subprocess.DEVNULL, stdout=said, stderr=said, start_new_session=True
+            command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
         )
-    _children[:] = [*(c for c in _children if c.poll() is None), child]
+    _reap_children()
+    _children.append(child)
     return child
+
+
+def _reap_children() -> None:
+    """Collect the exit codes of the processes that have ended, so that none remains as a zombie."""
+    _children[:] = [child for child in _children if child.poll() is None]
 
 
 def await_writes(record: Path, more: int, timeout_s: float = 30.0) -> None:
     """Wait until that many more operations are acknowledged. Raises `NotHealthyError` if time runs out."""
     enough = len(read(record)) + more
-    deadline = time.monotonic() + timeout_s
-    while len(read(record)) < enough:
-        if time.monotonic() > deadline:
-            raise NotHealthyError(
-                f"the test client {record.stem!r} did not complete {more} writes within {timeout_s:.0f} s",
-                place=str(record),
-                remedy=f"see {record.with_suffix('.err')}",
-            )
-        time.sleep(0.02)
+    if not wait_until(lambda: len(read(record)) >= enough, Deadline(timeout_s), every_s=0.02):
+        raise NotHealthyError(
+            f"the test client {record.stem!r} did not complete {more} writes within {timeout_s:.0f} s",
+            place=str(record),
+            remedy=f"see {record.with_suffix('.err')}",
+        )
 
 
 def read(record: Path) -> list[Acknowledged]:
@@ -129,10 +133,10 @@ def stop_writers(lab: Path, timeout_s: float = 5.0, module: str = MODULE, how: s
                 poll = select.poll()
                 poll.register(handle, select.POLLIN)
                 if not poll.poll(int(timeout_s * 1000)):
-                    what = f"the test client {pid} does not end after {how.name}"
-                    raise NotHealthyError(what, place=str(lab))
+                    problem = f"the test client {pid} does not end after {how.name}"
+                    raise NotHealthyError(problem, place=str(lab))
                 ended += 1
             finally:
                 os.close(handle)
-    _children[:] = [child for child in _children if child.poll() is None]
+    _reap_children()
     return ended

@@ -17,6 +17,7 @@ from zkprov.lab.founding import inventory_document
 from zkprov.lab.home import labs_home
 from zkprov.lab.lab import Lab
 from zkprov.lab.record import State, write_private
+from zkprov.lab.spec import host_from
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
 
@@ -38,7 +39,7 @@ def write_lab(name: str, port: int) -> Lab:
         client_host="127.0.0.1",
         admin_address="127.0.0.1",
     )
-    hosts = (lab._host(example, 1, port, named=False),)
+    hosts = (host_from(example, lab.folder, number=1, port=port),)
     write_private(lab.auth_file, "digest:super:secret\n")
     write_private(lab.inventory_path, inventory_document(name, hosts, str(lab.auth_file)))
     write_private(lab.folder / "lab.json", msgspec.json.encode(State(name, "3.9.5", 1, hosts)).decode())

@@ -16,7 +16,7 @@ from tests.pace import patient
 from zkprov.cli.lab.simulate import break_
 from zkprov.lab import breaking
 from zkprov.lab import names as name_servers
-from zkprov.lab.incident import FILE, Incident, Side, incident_of, keep
+from zkprov.lab.incident import FILE, Incident, IncidentSide, incident_of, keep
 from zkprov.lab.lab import Lab
 from zkprov.lab.record import State
 from zkprov.lab.shapes.registry import SHAPES, shape_of
@@ -126,7 +126,7 @@ def test_a_lab_is_broken_once(tmp_path: Path) -> None:
     lab = lab_of(tmp_path / "one")
     (lab.folder / FILE).write_text("")
     assert misfits(lab, "pair") == "it was broken before, but not completely"
-    incident = Incident("pair", ("did",), (Side("new", (4, 5), 5, "two"),), (), 1.5)
+    incident = Incident("pair", ("did",), (IncidentSide("new", (4, 5), 5, "two"),), (), 1.5)
     keep(lab.folder, incident)
     assert incident_of(lab.folder) == incident
     assert misfits(lab, "outage") == "it was broken before (pair)"
@@ -205,8 +205,8 @@ def test_writers_are_found_by_their_lab_and_ended(tmp_path: Path) -> None:
 
 def test_a_server_can_be_made_to_forget_a_name(tmp_path: Path) -> None:
     hosts = [InventoryHost(name=f"zk{i}", address=name_servers.name_of("a_b", i), id=i) for i in (1, 2)]
-    name_servers.lay(tmp_path, hosts)
+    name_servers.write_name_files(tmp_path, hosts)
     assert (tmp_path / "zk1.names").read_text() == "127.0.0.1 zk1.a-b.invalid\n127.0.0.1 zk2.a-b.invalid\n"
-    name_servers.know(tmp_path, hosts[0], [hosts[1].address])
+    name_servers.set_known_names(tmp_path, hosts[0], [hosts[1].address])
     assert (tmp_path / "zk1.names").read_text() == "127.0.0.1 zk2.a-b.invalid\n"
     assert str(tmp_path / "zk1.names") in " ".join(name_servers.flags(tmp_path, 1))

@@ -83,7 +83,7 @@ def path_of_client(number: int) -> str:
     return f"{app_path(number)}/clients/client-{number:04}"
 
 
-async def look_at(client: Client, path: str) -> Found:
+async def read_znode(client: Client, path: str) -> Found:
     """What the server of `client` has at `path`."""
     try:
         children, stat = await client.ask(wire.GetChildren2(path, None))
@@ -106,6 +106,10 @@ class Application:
         self._session = Session()
         self._lock = ""
         self._woken = asyncio.Event()
+
+    @property
+    def is_connected(self) -> bool:
+        return self.client is not None and self.client.connected
 
     def wake(self) -> None:
         self._woken.set()
@@ -134,7 +138,8 @@ class Application:
     async def _connect(self) -> Client:
         is_new = not self._session.id
         client = await self._shared.members.connect(self._session)
-        self._record.sessions_opened += is_new
+        if is_new:
+            self._record.sessions_opened += 1
         client.on_lost = self.wake
         client.on_watch = lambda: self._watch_again(client)
         return client
@@ -145,16 +150,22 @@ class Application:
 
     def _watch_again(self, client: Client) -> None:
         self._record.watches_fired += 1
-        client.send(wire.Exists(self._watched, True))
+        client.send(wire.Exists(self._watched, watcher=True))
 
     async def _work(self, client: Client) -> None:
         await self._compare(client)
-        client.send(wire.Exists(self._watched, True))
-        writes = (self._set_state, self._multi, self._use_queue, self._use_lock, self._close_session)
+        client.send(wire.Exists(self._watched, watcher=True))
+        percent_of_write = {
+            self._set_state: 45,
+            self._multi: 20,
+            self._use_queue: 15,
+            self._use_lock: 18,
+            self._close_session: 2,
+        }
         while client.connected and not self._shared.ending:
             await self._await_turn()
             if client.connected and not self._shared.ending:
-                (write,) = _chance.choices(writes, weights=(45, 20, 15, 18, 2))
+                (write,) = _chance.choices(list(percent_of_write), weights=list(percent_of_write.values()))
                 await write(client)
         await client.close()
 
@@ -169,16 +180,16 @@ class Application:
         """Record the writes that the new server lacks, and continue from what it has."""
         ours = self.acknowledged
         await client.ask(wire.Sync(ours.path))
-        found = await look_at(client, ours.path)
-        if lost := lost_writes(ours, found):
-            self._record.losses.append(Loss(ours.path, "{}:{}".format(*client.endpoint), lost))
-        ours.version = found.version
-        ours.creates = found.creates
-        ours.items = found.items
+        znode = await read_znode(client, ours.path)
+        if lost := lost_writes(ours, znode):
+            self._record.losses.append(Loss(ours.path, client.server_address, lost))
+        ours.version = znode.version
+        ours.creates = znode.creates
+        ours.items = znode.items
         ours.deleting = ""
-        if self._lock not in found.children:
+        if self._lock not in znode.children:
             self._lock = ""
-        if found == Found():
+        if znode == Found():
             await client.ensure(ours.path)
 
     async def _write(self, client: Client, request: Any) -> Any:

@@ -7,11 +7,12 @@ import asyncio
 import msgspec
 from kazoo.protocol import serialization as wire
 
-from zkprov.lab.busy.application import look_at
+from zkprov.lab.busy.application import read_znode
 from zkprov.lab.busy.client import Access, Endpoint, Rejected
 from zkprov.lab.busy.members import Members
 from zkprov.lab.busy.record import Loss, Record, lost_writes
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import STATUS, Suggestion
 
 
 class Audit(msgspec.Struct, frozen=True):
@@ -31,7 +32,7 @@ def audit(access: Access, record: Record, timeout_s: float = 15.0) -> Audit:
     if result is None or not result.compared:
         raise NotHealthyError(
             "cannot determine whether writes were lost: no server opens a session",
-            remedy="zkprov status\nzkprov lab load    compares again",
+            remedy=[STATUS, Suggestion("zkprov lab load", "compares again")],
         )
     return result
 
@@ -42,7 +43,9 @@ async def _audit(members: Members, record: Record, timeout_s: float) -> Audit:
         await members.read(client)
     finally:
         await client.close()
-    answers = await asyncio.gather(*(_losses_on(members, at, record, timeout_s) for at in members.endpoints.values()))
+
+    comparisons = [_losses_on(members, endpoint, record, timeout_s) for endpoint in members.endpoints.values()]
+    answers = await asyncio.gather(*comparisons)
     losses_of = dict(zip(members.endpoints, answers, strict=True))
     largest: dict[str, Loss] = {}
     for losses in answers:
@@ -66,9 +69,9 @@ async def _losses_on(members: Members, endpoint: Endpoint, record: Record, timeo
     try:
         await client.ask(wire.Sync("/"))
         for acknowledged in record.clients:
-            found = await look_at(client, acknowledged.path)
-            if lost := lost_writes(acknowledged, found, still_writing=not record.complete):
-                losses.append(Loss(acknowledged.path, "{}:{}".format(*endpoint), lost))
+            znode = await read_znode(client, acknowledged.path)
+            if lost := lost_writes(acknowledged, znode, still_writing=not record.complete):
+                losses.append(Loss(acknowledged.path, client.server_address, lost))
     except (ConnectionError, Rejected):
         return None
     finally:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import signal
-import time
 from pathlib import Path
 
 import msgspec
@@ -18,6 +17,8 @@ from zkprov.lab.record import LoadStatus, write_private
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.limits import STATE_FILE
+from zkprov.model.suggestion import STATUS, manual_step
+from zkprov.system.waiting import Deadline, attempts
 
 _ERRORS_FILE = "errors.log"
 _STOP_S = 30.0
@@ -55,23 +56,21 @@ class BackgroundLoad:
         errors.unlink(missing_ok=True)
         write_private(self.folder / REQUEST_FILE, msgspec.json.encode(Request(access, load)).decode())
         process = writers.launch(writers.LOAD_MODULE, [f"{self.folder}/"], errors)
-        deadline = time.monotonic() + timeout_s
-        while True:
-            ended = process.poll() is not None
+
+        for _ in attempts(Deadline(timeout_s), every_s=0.05):
+            has_ended = process.poll() is not None
             record = self.record()
             if record and record.writes and (record.sessions_opened >= load.sessions or record.complete):
                 return
-            if ended:
-                raise NotHealthyError("the load ended before it wrote", remedy=f"zkprov status\nsee {errors}")
-            if time.monotonic() > deadline:
-                self.stop()
-                what = f"the load did not open {load.sessions} sessions and write within {timeout_s:.0f} s"
-                raise NotHealthyError(what, remedy="zkprov status")
-            time.sleep(0.05)
+            if has_ended:
+                raise NotHealthyError("the load ended before it wrote", remedy=[STATUS, manual_step(f"see {errors}")])
+        self.stop()
+        problem = f"the load did not open {load.sessions} sessions and write within {timeout_s:.0f} s"
+        raise NotHealthyError(problem, remedy=STATUS)
 
     def stop(self) -> None:
         """Let the load close its sessions and complete its record."""
-        writers.stop_writers(self.folder, _STOP_S, writers.LOAD_MODULE, signal.SIGTERM)
+        writers.stop_writers(self.folder, _STOP_S, module=writers.LOAD_MODULE, how=signal.SIGTERM)
 
     def record(self) -> Record | None:
         """The last record; None if no load has run."""

@@ -33,7 +33,10 @@ _PING_XID = -2
 _FAILED_OPERATION = -1
 _INT = struct.Struct("!i")
 _REQUEST = struct.Struct("!iii")
+"""The head of a request: length, xid and type."""
+_XID_AND_TYPE_BYTES = 8
 _REPLY = struct.Struct("!iqi")
+"""The head of a reply: xid, zxid and error code."""
 
 Endpoint = tuple[str, int]
 
@@ -113,10 +116,22 @@ class Client(asyncio.Protocol):
             raise
         return client
 
+    @property
+    def server_address(self) -> str:
+        host, port = self.endpoint
+        return f"{host}:{port}"
+
     async def _shake_hands(self) -> None:
         session = self.session
         timeout_ms = int(SESSION_TIMEOUT_S * 1000)
-        hello = wire.Connect(0, session.last_zxid, timeout_ms, session.id, session.password, False).serialize()
+        hello = wire.Connect(
+            protocol_version=0,
+            last_zxid_seen=session.last_zxid,
+            time_out=timeout_ms,
+            session_id=session.id,
+            passwd=session.password,
+            read_only=False,
+        ).serialize()
         self._transport.write(_INT.pack(len(hello)) + hello)
         frame = await self._welcome
         if frame is None:
@@ -148,7 +163,7 @@ class Client(asyncio.Protocol):
             self.drop()
             return
         self._silent_pings += 1
-        self._transport.write(_REQUEST.pack(8, _PING_XID, wire.Ping.type))
+        self._transport.write(_REQUEST.pack(_XID_AND_TYPE_BYTES, _PING_XID, wire.Ping.type))
         self._loop.call_later(every_s, self._ping, every_s)
 
     def send(self, request: Any) -> asyncio.Future[bytes | None]:
@@ -159,7 +174,7 @@ class Client(asyncio.Protocol):
             return reply
         body = request.serialize()
         self._xid += 1
-        self._transport.write(_REQUEST.pack(len(body) + 8, self._xid, request.type) + body)
+        self._transport.write(_REQUEST.pack(_XID_AND_TYPE_BYTES + len(body), self._xid, request.type) + body)
         self._replies.append(reply)
         return reply
 
@@ -212,9 +227,9 @@ class Client(asyncio.Protocol):
                 return
             frame = bytes(self._received[_INT.size : end])
             del self._received[:end]
-            self._take(frame)
+            self._dispatch(frame)
 
-    def _take(self, frame: bytes) -> None:
+    def _dispatch(self, frame: bytes) -> None:
         if not self._welcome.done():
             self._welcome.set_result(frame)
             return
@@ -233,7 +248,7 @@ async def reply_to(request: Any, reply: asyncio.Future[bytes | None]) -> bytes:
     frame = await reply
     if frame is None:
         raise ConnectionError("the connection was lost")
-    code = _REPLY.unpack_from(frame)[2]
+    _, _, code = _REPLY.unpack_from(frame)
     if code:
         raise Rejected(code)
     # A multi has its error codes in its results, and all of them are errors if one is.

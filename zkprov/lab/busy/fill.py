@@ -9,7 +9,7 @@ import asyncio
 import random
 from collections import deque
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 from kazoo.protocol import serialization as wire
@@ -75,6 +75,12 @@ def fill(access: Access, data: Data, progress: Callable[[int], None] = lambda _:
                 raise NotHealthyError(f"cannot fill the lab: {error}", remedy="zkprov status") from None
 
 
+class _SentMulti(NamedTuple):
+    request: Any
+    reply: asyncio.Future[bytes | None]
+    znodes_after: int
+
+
 class _NoSession(ConnectionError):
     """No server opened a session in time."""
 
@@ -95,18 +101,18 @@ async def _fill_through(client: Client, data: Data, progress: Callable[[int], No
         await client.ensure(f"{app_path(app)}/topics")
     stored, stat = await client.ask(wire.GetData(ROOT, None))
     total = msgspec.json.decode(stored, type=Filled) if stored else Filled()
-    in_flight: deque[tuple[Any, asyncio.Future[bytes | None], int]] = deque()
+    in_flight: deque[_SentMulti] = deque()
 
     async def await_oldest() -> None:
-        multi, reply, znodes = in_flight.popleft()
-        await reply_to(multi, reply)
-        progress(znodes)
+        oldest = in_flight.popleft()
+        await reply_to(oldest.request, oldest.reply)
+        progress(oldest.znodes_after)
 
     for version, creates in enumerate(_batches(total.znodes, data), start=stat.version):
         total.znodes += len(creates)
         total.data_bytes += sum(len(request.data) for request in creates)
         multi = wire.Transaction([wire.SetData(ROOT, msgspec.json.encode(total), version), *creates])
-        in_flight.append((multi, client.send(multi), total.znodes))
+        in_flight.append(_SentMulti(multi, client.send(multi), znodes_after=total.znodes))
         if len(in_flight) >= _MULTIS_IN_FLIGHT:
             await await_oldest()
     while in_flight:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import random
 import re
-import time
 
 from kazoo.protocol import serialization as wire
 
 from zkprov.lab.busy.client import Access, Client, Endpoint, Session
+from zkprov.system.waiting import Deadline
 
 CONFIG = "/zookeeper/config"
 _SERVER = re.compile(r"^server\.(\d+)=(?:([^:;\n]+):[^;\n]*;(?:([^:;\n]+):)?(\d+)$)?", re.MULTILINE)
@@ -31,12 +31,12 @@ class Members:
 
     async def connect_within(self, timeout_s: float, endpoint: Endpoint | None = None) -> Client:
         """Open a new session, with as many attempts as fit into `timeout_s`. Raises the last `OSError`."""
-        deadline = time.monotonic() + timeout_s
+        deadline = Deadline(timeout_s)
         while True:
             try:
                 return await self.connect(Session(), endpoint)
             except OSError:
-                if time.monotonic() > deadline:
+                if deadline.is_over:
                     raise
             await asyncio.sleep(0.1)
 
@@ -52,14 +52,14 @@ def endpoints_in(config: str, access: Access) -> dict[int, Endpoint]:
 
     A static configuration names no client ports, and no configuration names the port for TLS. `access` has those.
     """
-    found = {}
+    endpoints = {}
     for line in _SERVER.finditer(config):
         server_id = int(line[1])
         address = line[2]
         client_address = line[3]
         port = line[4]
         if port and not access.tls:
-            found[server_id] = (address if client_address in _ANY_ADDRESS else client_address, int(port))
+            endpoints[server_id] = (address if client_address in _ANY_ADDRESS else client_address, int(port))
         elif server_id in access.endpoints:
-            found[server_id] = access.endpoints[server_id]
-    return found
+            endpoints[server_id] = access.endpoints[server_id]
+    return endpoints

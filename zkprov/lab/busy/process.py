@@ -23,6 +23,7 @@ from zkprov.lab.busy.sizes import Load
 from zkprov.lab.record import write_private
 from zkprov.limited_read import read_bytes
 from zkprov.model.limits import STATE_FILE
+from zkprov.system.waiting import Deadline
 
 REQUEST_FILE = "request.json"
 RECORD_FILE = "record.json"
@@ -85,7 +86,7 @@ def _leave_former_members(members: Members, applications: list[Application]) -> 
 def _save(folder: Path, shared: Shared, applications: list[Application]) -> None:
     record = shared.record
     record.saved = time.time()
-    record.connected = sum(1 for one in applications if one.client and one.client.connected)
+    record.connected = sum(application.is_connected for application in applications)
     record.longest_pause_s = max(record.longest_pause_s, shared.pause_s)
     write_private(folder / RECORD_FILE, msgspec.json.encode(record).decode())
 
@@ -97,14 +98,14 @@ async def _run(folder: Path, request: Request) -> None:
     shared = Shared(members, Record(request.load, began=time.time()))
     applications = [Application(number, shared) for number in range(request.load.sessions)]
     shared.record.clients = [application.acknowledged for application in applications]
-    deadline = time.monotonic() + request.load.duration_s
+    deadline = Deadline(request.load.duration_s)
 
     # If one task fails, the group ends the process, and the record remains incomplete.
     async with asyncio.TaskGroup() as group:
         writing = [group.create_task(application.run()) for application in applications]
         pacing = group.create_task(_pace(shared))
         following = group.create_task(_follow_members(members, applications))
-        while not stopped.is_set() and time.monotonic() < deadline:
+        while not stopped.is_set() and deadline.left_s > 0:
             _save(folder, shared, applications)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(stopped.wait(), _SAVE_EVERY_S)

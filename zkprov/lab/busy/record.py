@@ -96,17 +96,17 @@ def sequence_of(name: str) -> int:
     return int(name[-_SEQUENCE_DIGITS:])
 
 
-def lost_writes(acknowledged: Acknowledged, found: Found, *, still_writing: bool = False) -> int:
-    """How many acknowledged writes are missing in `found`.
+def lost_writes(acknowledged: Acknowledged, znode: Found, *, still_writing: bool = False) -> int:
+    """How many acknowledged writes are missing in `znode`.
 
     `still_writing`: the client may have written after `acknowledged`. Then only the counters can be compared.
     """
-    lost_sets = max(0, acknowledged.version - found.version)
-    lost_creates = max(0, acknowledged.creates - found.creates)
+    lost_sets = max(0, acknowledged.version - znode.version)
+    lost_creates = max(0, acknowledged.creates - znode.creates)
     if still_writing:
         return lost_sets + lost_creates
-    missing = set(acknowledged.items) - set(found.items) - {acknowledged.deleting}
-    unexpected = set(found.items) - set(acknowledged.items)
+    missing = set(acknowledged.items) - set(znode.items) - {acknowledged.deleting}
+    unexpected = set(znode.items) - set(acknowledged.items)
     # An item with a later number comes from a create that had no answer.
     undeleted = [item for item in unexpected if sequence_of(item) < acknowledged.creates]
     return lost_sets + max(lost_creates, len(missing)) + len(undeleted)

@@ -21,8 +21,8 @@ def outage(scene: Scene) -> None:
 
 def blind_joiners(scene: Scene) -> None:
     new = scene.spares(len(scene.old) + 1)
-    with scene.silent(*scene.old):
-        scene.found(new, (*scene.old, *new))
+    with scene.frozen(*scene.old):
+        scene.start_ensemble(new, (*scene.old, *new))
     scene.note(
         f"started {names(new)} as voters of a dynamic configuration with all servers, without a network to {names(scene.old)}"
     )
@@ -37,8 +37,8 @@ def paused_seed(scene: Scene) -> None:
     leader = scene.leader()
     seed = next(host for host in scene.old if host != leader)
     new = scene.spares(2)
-    with scene.silent(seed):
-        scene.found(new, (seed, *new))
+    with scene.frozen(seed):
+        scene.start_ensemble(new, (seed, *new))
     scene.note(f"paused {seed.name}, and started {names(new)}, which know only {seed.name}")
     scene.note(f"let {seed.name} continue")
     await_settled(scene.old, scene.timeout_s)
@@ -49,7 +49,7 @@ def paused_seed(scene: Scene) -> None:
 
 def pair(scene: Scene) -> None:
     new = scene.spares(2)
-    scene.found(new, new)
+    scene.start_ensemble(new, new)
     scene.note(f"started {names(new)} with a configuration that has only these two")
     scene.side("old", scene.old, "the original ensemble")
     scene.side("new", new, "their configuration has only these two")
@@ -57,7 +57,7 @@ def pair(scene: Scene) -> None:
 
 def lonely(scene: Scene) -> None:
     one, other = scene.spares(2)
-    scene.found([one], [one])
+    scene.start_ensemble([one], [one])
     files = founding.static_files(other, [])
     # ZooKeeper's default, with which a server without a configuration runs alone
     write_files(other, {**files, "zoo.cfg": files["zoo.cfg"].replace("standaloneEnabled=false\n", "")})
@@ -71,7 +71,7 @@ def lonely(scene: Scene) -> None:
 
 def promoted_rogue(scene: Scene) -> None:
     (rogue,) = scene.spares(1)
-    scene.found([rogue], [rogue])
+    scene.start_ensemble([rogue], [rogue])
     scene.note(f"started {rogue.name} with itself as the only server; it became leader")
     with scene.client(scene.old) as client:
         client.reconfig(joining=founding.server_of(rogue).line, leaving=None, new_members=None)

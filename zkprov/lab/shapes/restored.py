@@ -23,21 +23,21 @@ _BACKUP = "before"
 
 def restored_founders(scene: Scene) -> None:
     new = scene.spares(3)
-    back = scene.old[:2]
-    for host in back:
+    restored = scene.old[:2]
+    for host in restored:
         shutil.copytree(_folder(host), _backup(scene, host), ignore=shutil.ignore_patterns("log"))
-    scene.note(f"backed up the configuration and data of {names(back)}")
+    scene.note(f"backed up the configuration and data of {names(restored)}")
     _replace_all(scene, new)
     scene.note(f"added {names(new)}, then removed and stopped {names(scene.old)}, as recommended")
-    for host in back:
+    for host in restored:
         shutil.rmtree(_folder(host))
         shutil.move(_backup(scene, host), _folder(host))
-    scene.start(*back)
-    scene.await_leader(*back)
+    scene.start(*restored)
+    scene.await_leader(*restored)
     scene.await_leader(*new)
-    scene.note(f"restored {names(back)} from the backup, and started them")
+    scene.note(f"restored {names(restored)} from the backup, and started them")
     scene.side("members", new, "the present members")
-    scene.side("restored", back, "former members: a quorum of their old configuration")
+    scene.side("restored", restored, "former members: a quorum of their old configuration")
 
 
 def _replace_all(scene: Scene, new: Sequence[InventoryHost]) -> None:
@@ -46,7 +46,7 @@ def _replace_all(scene: Scene, new: Sequence[InventoryHost]) -> None:
         write_files(host, founding.joiner_files(host, scene.old))
     scene.start(*new)
     # a joiner reports "follower" until it is in the configuration
-    scene.until(lambda: all(mode(h.client_port) == "follower" for h in new), f"{names(new)} follow", new)
+    scene.until(lambda: all(mode(host.client_port) == "follower" for host in new), f"{names(new)} follow", new)
     with scene.client(new) as client:
         joining = ",".join(founding.server_of(host).line for host in new)
         scene.until(lambda: _reconfigure(client, (*scene.old, *new), joining=joining), "the new ones are voters")
@@ -60,26 +60,27 @@ def _replace_all(scene: Scene, new: Sequence[InventoryHost]) -> None:
         LocalHost(host).set_aside("removed")
 
 
-def _reconfigure(client: KazooClient, wished: Sequence[InventoryHost], **change: str | None) -> bool:
-    """Whether the configuration has exactly the wished servers.
+def _reconfigure(
+    client: KazooClient, wanted: Sequence[InventoryHost], *, joining: str | None = None, leaving: str | None = None
+) -> bool:
+    """Whether the configuration has exactly the wanted servers.
 
     If not, the change is sent again: its answer may be lost, or a joiner may not be in sync yet.
     """
     from kazoo.exceptions import KazooException
 
-    def there() -> bool:
+    def is_configured() -> bool:
         text = client.get("/zookeeper/config")[0].decode()
-        return {line.partition("=")[0] for line in text.split() if "=" in line} == {
-            "version",
-            *(f"server.{host.id}" for host in wished),
-        }
+        keys = {line.partition("=")[0] for line in text.split() if "=" in line}
+        server_keys = {f"server.{host.id}" for host in wanted}
+        return keys == {"version", *server_keys}
 
     with contextlib.suppress(KazooException):
-        if there():
+        if is_configured():
             return True
-        client.reconfig(**{"joining": None, "leaving": None, "new_members": None, **change})
+        client.reconfig(joining=joining, leaving=leaving, new_members=None)
     with contextlib.suppress(KazooException):
-        return there()
+        return is_configured()
     return False
 
 

@@ -24,17 +24,18 @@ def merged(scene: Scene) -> None:
     old, new = _half_rolled(scene)
     scene.write("new", new)
     scene.kill(*old)
+    added = [host for host in new if host not in scene.old]
     for host in old:
-        scene.relist(host, (*scene.old, *(h for h in new if h not in scene.old)))
+        scene.edit_configuration(host, (*scene.old, *added))
     scene.start(*old)
-    everyone = (*old, *new)
-    scene.await_leader(*everyone)
+    all_servers = (*old, *new)
+    scene.await_leader(*all_servers)
     scene.note(f"restarted {names(old)} with the configuration of five too: now all follow one leader")
-    scene.side("one", everyone, "one leader and one configuration, but different data", writes=False)
+    scene.side("one", all_servers, "one leader and one configuration, but different data", writes=False)
 
 
 def epoch_loop(scene: Scene) -> None:
-    _bounce(scene, scene.old)
+    _restart_leader(scene, scene.old)
     scene.note("restarted the leader of the old ensemble, so that its epoch is higher")
     new = make_outage(scene.lab, scene.timeout_s)
     scene.await_leader(*new)
@@ -42,7 +43,7 @@ def epoch_loop(scene: Scene) -> None:
     scene.side("new", new, "a quorum of the configuration of seven, at the lower epoch")
     scene.kill(*scene.old)
     for host in scene.old:
-        scene.relist(host, (*scene.old, *new))
+        scene.edit_configuration(host, (*scene.old, *new))
     scene.start(*scene.old)
     scene.note(f"restarted {names(scene.old)} with the configuration of all seven servers")
     # a server that missed a notification asks again after up to a minute, and logs nothing until then
@@ -54,20 +55,20 @@ def captured(scene: Scene) -> None:
     new = make_outage(scene.lab, scene.timeout_s)
     scene.await_leader(*new)
     scene.note(f"started {names(new)} together, with a static configuration of all seven servers")
-    while max(epoch(h) for h in new) <= max(epoch(h) for h in scene.old):
-        _bounce(scene, new)
+    while _highest_epoch(new) <= _highest_epoch(scene.old):
+        _restart_leader(scene, new)
     scene.note("restarted their leader, so that their epoch is higher")
     scene.write("new", new)
     last = scene.leader()
-    taken = [host for host in scene.old if host != last]
-    for host in taken:
+    followers = [host for host in scene.old if host != last]
+    for host in followers:
         scene.kill(host)
-        scene.relist(host, (*scene.old, *new))
+        scene.edit_configuration(host, (*scene.old, *new))
         scene.start(host)
         scene.await_leader(*new, host)
         scene.note(f"restarted {host.name} with the configuration of all seven; it follows the other leader")
     scene.until(lambda: not mode(last.client_port), f"{last.name} serves no more", [last])
-    scene.side("new", (*new, *taken), "the higher epoch, with most of the old members")
+    scene.side("new", (*new, *followers), "the higher epoch, with most of the old members")
     scene.side("old", [last], "the only one with the acknowledged writes, but no quorum")
 
 
@@ -80,12 +81,12 @@ def _half_rolled(scene: Scene) -> tuple[list[InventoryHost], list[InventoryHost]
     leader = scene.leader()
     stay = [host for host in scene.old if host != leader]
     new = scene.spares(2)
-    listed = (*scene.old, *new)
+    all_five = (*scene.old, *new)
     scene.kill(leader)
     scene.await_leader(*stay)
     for host in new:
-        write_files(host, founding.static_files(host, listed))
-    scene.relist(leader, listed)
+        write_files(host, founding.static_files(host, all_five))
+    scene.edit_configuration(leader, all_five)
     scene.start(*new, leader)
     scene.await_leader(leader, *new)
     scene.await_leader(*stay)
@@ -93,28 +94,34 @@ def _half_rolled(scene: Scene) -> tuple[list[InventoryHost], list[InventoryHost]
     return stay, [leader, *new]
 
 
-def _let_lead(scene: Scene, wished: InventoryHost) -> None:
+def _let_lead(scene: Scene, wanted: InventoryHost) -> None:
     """Restart every other leader, until this server leads.
 
     Measured on 3.9.5 in 3 of 3 runs: if zk2 was the old leader, it and the new servers follow zk3.
     """
     for _ in range(_TRIES):
         leader = scene.leader()
-        if leader == wished:
+        if leader == wanted:
             return
         scene.kill(leader)
         scene.await_leader(*(host for host in scene.old if host != leader))
         scene.start(leader)
         scene.await_leader(*scene.old)
-    raise NotHealthyError(f"{wished.name} was not elected", place=scene.lab.name, remedy=scene.anew)
+    raise NotHealthyError(f"{wanted.name} was not elected", place=scene.lab.name, remedy=scene.start_over)
 
 
-def _bounce(scene: Scene, hosts: tuple[InventoryHost, ...]) -> None:
+def _highest_epoch(hosts: tuple[InventoryHost, ...]) -> int:
+    return max(epoch(host) for host in hosts)
+
+
+def _restart_leader(scene: Scene, hosts: tuple[InventoryHost, ...]) -> None:
     """Restart the leader of these servers, so that they reach a higher epoch."""
     leader = scene.await_leader(*hosts)
-    before = max(epoch(host) for host in hosts)
+    before = _highest_epoch(hosts)
     scene.kill(leader)
     scene.start(leader)
     scene.await_leader(*hosts)
-    if max(epoch(host) for host in hosts) <= before:
-        raise NotHealthyError(f"there was no election: still epoch {before}", place=names(hosts), remedy=scene.anew)
+    if _highest_epoch(hosts) <= before:
+        raise NotHealthyError(
+            f"there was no election: still epoch {before}", place=names(hosts), remedy=scene.start_over
+        )

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import json
 import re
-import time
 import urllib.request
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeVar
 
 from zkprov.connect.dial import MAX_ANSWER
 from zkprov.connect.kazoo_client import close, connect
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import founding, outage
-from zkprov.lab.incident import Side
+from zkprov.lab.incident import IncidentSide
 from zkprov.lab.lab import Lab, write_files
 from zkprov.lab.ready import check_runs, mode
 from zkprov.lab.writers import Writer, await_writes, start_writer
@@ -24,12 +23,15 @@ from zkprov.limited_read import read_tail, read_text
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import LOG_TAIL, STATE_FILE
+from zkprov.model.suggestion import Suggestion
+from zkprov.system.waiting import Deadline, attempts
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 _EVERY_S = 0.05
 LEADS = ("leader", "standalone")
+Fact = TypeVar("Fact")
 
 
 class Scene:
@@ -38,13 +40,13 @@ class Scene:
     def __init__(self, lab: Lab, timeout_s: float = 60.0) -> None:
         self.lab = lab
         self.timeout_s = timeout_s
-        self.sides: list[Side] = []
+        self.sides: list[IncidentSide] = []
         self.writers: list[Writer] = []
         self.did: list[str] = []
 
     @property
-    def anew(self) -> str:
-        return f"zkprov lab down --name {self.lab.name}    then try again; the logs of the servers are in {self.lab.folder}"
+    def start_over(self) -> Suggestion:
+        return Suggestion(self.lab.down_command, f"then try again; the logs of the servers are in {self.lab.folder}")
 
     @property
     def old(self) -> tuple[InventoryHost, ...]:
@@ -62,19 +64,19 @@ class Scene:
 
     # -- servers
 
-    def relist(self, host: InventoryHost, listed: Sequence[InventoryHost]) -> None:
+    def edit_configuration(self, host: InventoryHost, members: Sequence[InventoryHost]) -> None:
         """Write another static configuration into the zoo.cfg of a stopped server, like a manual edit."""
-        text = founding.static_files(host, listed)["zoo.cfg"]
+        text = founding.static_files(host, members)["zoo.cfg"]
         (Path(host.config_dir) / "zoo.cfg").write_text(text)
 
     def start(self, *hosts: InventoryHost) -> None:
         for host in hosts:
             LocalHost(host).start()
 
-    def found(self, new: Sequence[InventoryHost], listed: Sequence[InventoryHost]) -> None:
-        """Start new servers with a dynamic configuration of `listed`, and wait until one of them leads."""
+    def start_ensemble(self, new: Sequence[InventoryHost], members: Sequence[InventoryHost]) -> None:
+        """Start new servers with a dynamic configuration of `members`, and wait until one of them leads."""
         for host in new:
-            write_files(host, founding.founders_files(host, listed))
+            write_files(host, founding.founders_files(host, members))
         self.start(*new)
         self.await_leader(*new)
 
@@ -87,7 +89,7 @@ class Scene:
             outage.wipe(self.lab, host.id or 0)
 
     @contextmanager
-    def silent(self, *hosts: InventoryHost) -> Iterator[None]:
+    def frozen(self, *hosts: InventoryHost) -> Iterator[None]:
         """Pause these servers for the time of the block, as if the network to them had failed."""
         try:
             for host in hosts:
@@ -109,37 +111,22 @@ class Scene:
 
     # -- facts
 
-    def until(self, fact: Callable[[], Any], wanted: str, hosts: Iterable[InventoryHost] = ()) -> Any:
+    def until(self, fact: Callable[[], Fact | None], wanted: str, hosts: Iterable[InventoryHost] = ()) -> Fact:
         """The fact, once it is true. Raises `NotHealthyError` if time runs out, or if a server of `hosts` has ended."""
-        deadline = time.monotonic() + self.timeout_s
-        while not (found := fact()):
+        for _ in attempts(Deadline(self.timeout_s), every_s=_EVERY_S):
+            if value := fact():
+                return value
             for host in hosts:
                 check_runs(host)
-            if time.monotonic() > deadline:
-                raise NotHealthyError(
-                    f"did not happen within {self.timeout_s:.0f} s: {wanted}", place=self.lab.name, remedy=self.anew
-                )
-            time.sleep(_EVERY_S)
-        return found
+        problem = f"did not happen within {self.timeout_s:.0f} s: {wanted}"
+        raise NotHealthyError(problem, place=self.lab.name, remedy=self.start_over)
 
     def await_leader(self, *hosts: InventoryHost) -> InventoryHost:
         """The one of `hosts` that leads, once all others follow it."""
-
-        def led() -> InventoryHost | None:
-            modes = [mode(host.client_port) for host in hosts]
-            if not all(modes) or len(leaders := [h for h, m in zip(hosts, modes, strict=True) if m in LEADS]) != 1:
-                return None
-            return leaders[0] if all(follows(h) in (leaders[0].id, None) for h in hosts if h != leaders[0]) else None
-
-        found = self.until(led, f"one leader that {', '.join(h.name for h in hosts)} follow", hosts)
-        assert isinstance(found, InventoryHost)  # noqa: S101
-        return found
+        return self.until(lambda: _common_leader(hosts), f"one leader that {names(hosts)} follow", hosts)
 
     def await_log(self, host: InventoryHost, words: str, times: int = 1) -> None:
-        def there() -> bool:
-            return logged(host, words) >= times
-
-        self.until(there, f"{words!r} in the log of {host.name}", [host])
+        self.until(lambda: logged(host, words) >= times, f"{words!r} in the log of {host.name}", [host])
 
     # -- clients that write, and the record
 
@@ -147,14 +134,27 @@ class Scene:
         self.writers.append(start_writer(self.lab.folder, name, hosts, self.timeout_s))
 
     def await_writes(self, name: str, more: int) -> None:
-        await_writes(Path(next(w.record for w in self.writers if w.name == name)), more, self.timeout_s)
+        writer = next(writer for writer in self.writers if writer.name == name)
+        await_writes(Path(writer.record), more, self.timeout_s)
 
     def side(self, name: str, hosts: Sequence[InventoryHost], what: str, *, writes: bool = True) -> None:
         """Record servers that belong together. If their leader takes writes, a client starts to write to them."""
         leader = next((host.id for host in hosts if mode(host.client_port) in LEADS), None)
-        if leader and writes and name not in {w.name for w in self.writers}:
+        has_writer = any(writer.name == name for writer in self.writers)
+        if leader and writes and not has_writer:
             self.write(name, [host for host in hosts if mode(host.client_port)])
-        self.sides.append(Side(name, tuple(host.id or 0 for host in hosts), leader, what))
+        self.sides.append(IncidentSide(name=name, servers=ids(hosts), leader=leader, what=what))
+
+
+def _common_leader(hosts: Sequence[InventoryHost]) -> InventoryHost | None:
+    """The one of `hosts` that leads; None unless all others serve and follow it."""
+    modes = [mode(host.client_port) for host in hosts]
+    leaders = [host for host, its_mode in zip(hosts, modes, strict=True) if its_mode in LEADS]
+    if not all(modes) or len(leaders) != 1:
+        return None
+    (leader,) = leaders
+    followers = [host for host in hosts if host != leader]
+    return leader if all(follows(host) in (leader.id, None) for host in followers) else None
 
 
 def follows(host: InventoryHost) -> int | None:
@@ -171,7 +171,8 @@ def follows(host: InventoryHost) -> int | None:
 
 def logged(host: InventoryHost, words: str) -> int:
     """How often the regular expression `words` is found in a server's log."""
-    text = "".join(read_tail(p, LOG_TAIL) for p in sorted(Path(host.log_dir).glob("zookeeper.log*")))
+    logs = sorted(Path(host.log_dir).glob("zookeeper.log*"))
+    text = "".join(read_tail(log, LOG_TAIL) for log in logs)
     return len(re.findall(words, text))
 
 
@@ -181,6 +182,10 @@ def epoch(host: InventoryHost) -> int:
         return int(read_text(Path(host.data_dir) / "version-2" / "currentEpoch", STATE_FILE))
     except (OSError, ValueError):
         return 0
+
+
+def ids(hosts: Iterable[InventoryHost]) -> tuple[int, ...]:
+    return tuple(host.id or 0 for host in hosts)
 
 
 def names(hosts: Iterable[InventoryHost]) -> str:

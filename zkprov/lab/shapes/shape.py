@@ -26,7 +26,7 @@ class Needs(msgspec.Struct, frozen=True):
     names: bool = False
 
 
-class Outcome(msgspec.Struct, frozen=True):
+class Aftermath(msgspec.Struct, frozen=True):
     """What is true after the incident, so that tests can ask the servers for it.
 
     `leaders`: how many servers report that they lead or are standalone; None if that changes.
@@ -50,4 +50,4 @@ class Shape(msgspec.Struct, frozen=True):
     why: str
     make: Callable[[Scene], None]
     needs: Needs = Needs()
-    after: Outcome = Outcome()
+    after: Aftermath = Aftermath()

@@ -1,4 +1,4 @@
-"""The shapes as values, what fits them, what is told of them; and what a writer's record is."""
+"""The scenarios of `lab break`, the labs that fit them, and the records of their writers."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def misfits(lab: Lab, shape: str) -> str:
     return "; ".join(breaking.misfits(lab, SHAPES[shape]))
 
 
-def test_every_known_way_is_there_and_is_explained_in_two_lines() -> None:
+def test_every_scenario_is_explained_in_two_lines() -> None:
     assert sorted(SHAPES) == sorted(NAMED.split())
     for name, shape in SHAPES.items():
         assert shape.name == name
@@ -78,7 +78,7 @@ def test_every_known_way_is_there_and_is_explained_in_two_lines() -> None:
     assert all(f"`{name}`" in page for name in SHAPES), "the page of incidents tells each"
 
 
-def test_list_says_all_of_them(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_list_names_all_scenarios(capsys: pytest.CaptureFixture[str]) -> None:
     done = CliRunner().invoke(break_, ["--list"])
     assert done.exit_code == 0
     for name, shape in SHAPES.items():
@@ -88,7 +88,7 @@ def test_list_says_all_of_them(capsys: pytest.CaptureFixture[str]) -> None:
     assert all(name in helped.output for name in (*SHAPES, "freeze", "thaw", "kill"))
 
 
-def test_a_shape_that_is_not_known_names_the_nearest() -> None:
+def test_an_unknown_scenario_suggests_the_nearest_name() -> None:
     with pytest.raises(BadInput) as refused:
         shape_of("wiped-too")
     assert refused.value.remedy == "zkprov lab break wiped-two"
@@ -117,7 +117,9 @@ def test_a_shape_that_is_not_known_names_the_nearest() -> None:
         ("pair", {"posture": TlsMode.TLS}, "it uses TLS or SASL"),
     ],
 )
-def test_what_fits(tmp_path: Path, shape: str, made: dict[str, object], why: str) -> None:
+def test_a_lab_that_does_not_fit_a_scenario_gets_the_reason(
+    tmp_path: Path, shape: str, made: dict[str, object], why: str
+) -> None:
     found = misfits(lab_of(tmp_path / "one", **made), shape)  # type: ignore[arg-type]
     assert why in found if why else not found
 

@@ -1,4 +1,4 @@
-"""A runbook that is edited between two windows: what stops its run, and what does not."""
+"""A runbook that is edited between two windows: which edits stop its run, and which do not."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class TestChanged:
         ],
         ids=["comment", "quotes", "order", "window", "notify"],
     )
-    def test_what_is_no_other_step_does_not_stop_it(self, stand, change):
+    def test_an_edit_that_changes_no_step_lets_the_run_continue(self, stand, change):
         self.rests(stand)
         ended = stand.go(change(self.TEXT), scheduled=True)
         assert ended is not None and ended.state is State.DONE
@@ -54,7 +54,7 @@ class TestChanged:
         stand.records.keep(old)
         assert stand.go(self.TEXT, scheduled=True).state is State.DONE
 
-    def test_other_steps_stop_it_with_what_to_do_already_by_day(self, stand):
+    def test_changed_steps_are_reported_with_a_remedy_before_the_window_opens(self, stand):
         self.rests(stand)
         other = self.TEXT.replace("20m", "21m")
         for at in (opens(1), opens(1) - HOUR):

@@ -42,7 +42,7 @@ def end_change(stand, state):
 
 
 @pytest.mark.parametrize("call", [{}, {"anew": True}, {"scheduled": True}])
-def test_no_new_run_begins(stand, call):
+def test_an_unfinished_change_prevents_a_new_run(stand, call):
     failed(stand)
     stand.clock.at = opens(1)
     with pytest.raises(UnfinishedChange, match=rf"step 1 \(roll\), and its change {ROLL.id} is unfinished") as caught:

@@ -1,4 +1,4 @@
-"""Runbook files: those that come along are valid; what is wrong in one is told with line, key and remedy, all at once."""
+"""Runbook files: the examples are valid, and all errors are reported at once, each with line, key and remedy."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def in_window(*lines: str, step: str = "- check: {}") -> str:
 
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda p: p.stem)
-def test_those_that_come_along_are_valid_and_named_as_their_files(path: Path) -> None:
+def test_the_examples_are_valid_and_named_like_their_files(path: Path) -> None:
     book = made(path.read_text())
     assert book.name == path.stem and book.window is not None
     assert path.read_text().startswith("# yaml-language-server: $schema=../docs/schema/runbook.json\n")
@@ -67,7 +67,7 @@ def test_the_example_in_the_docs_is_valid_and_all_top_level_keys_are_explained(m
     assert all(f"| `{key}` |" in page for key in json.loads(schemas()["runbook"])["properties"])
 
 
-def test_there_are_five_of_them() -> None:
+def test_there_are_five_examples() -> None:
     assert len(EXAMPLES) == 5
 
 
@@ -180,7 +180,7 @@ def test_values_become_words_of_the_command_line_whatever_is_in_them() -> None:
         ),
     ],
 )  # fmt: skip
-def test_what_is_wrong_is_told_with_its_place(text: str, told: str) -> None:
+def test_an_error_is_reported_with_its_place(text: str, told: str) -> None:
     assert told in wrong(text)
 
 
@@ -199,7 +199,7 @@ def test_what_is_wrong_is_told_with_its_place(text: str, told: str) -> None:
         ),
     ],
 )
-def test_dates_that_not_every_zone_can_tell(window: str, told: str) -> None:
+def test_distant_dates_are_refused(window: str, told: str) -> None:
     first, _, rest = window.partition("\n")
     text = f"runbook: r\nwindow: {{time_zone: Europe/Berlin, length: 1h, recurrence: FREQ=DAILY, {first}}}\n{rest}\nsteps: [check: {{}}]"
     with pytest.raises(BadInput) as caught:
@@ -207,19 +207,19 @@ def test_dates_that_not_every_zone_can_tell(window: str, told: str) -> None:
     assert told in str(caught.value)
 
 
-def test_parameters_in_who_is_told() -> None:
+def test_parameters_are_filled_into_the_receiver() -> None:
     text = "runbook: r\nparameters: {to: ops}\nnotify: {command: [mail-it, '{{ to }}']}\nsteps: [check: {}]"
     assert made(text).notify.command == ("mail-it", "ops")  # type: ignore[union-attr]
     assert "there is no parameter 'two'" in wrong(text.replace("{{ to }}", "{{ two }}"))
 
 
-def test_all_that_is_wrong_is_told_at_once() -> None:
+def test_all_errors_are_reported_at_once() -> None:
     with pytest.raises(BadInputs) as caught:
         made("runbook: R!\nformat: x\nsteps:\n  - checks: {}\n  - wait: {}\n")
     assert len(caught.value.each) == 4
 
 
-def test_what_yaml_1_1_takes_for_something_else_is_text() -> None:
+def test_values_that_yaml_1_1_would_convert_remain_text() -> None:
     value = parse("a: no\nb: 1:30\nc: 2026-12-01\nd: 012\ne: '3'\nf: 3\ng: 1.5\nh: true\ni:\n", "x").value
     assert value == {
         "a": "no",
@@ -234,14 +234,14 @@ def test_what_yaml_1_1_takes_for_something_else_is_text() -> None:
     }
 
 
-def test_parameters_that_are_given_and_those_that_are_not_there() -> None:
+def test_set_overrides_a_parameter_and_an_unknown_one_is_refused() -> None:
     text = "runbook: r\nparameters: {settle: 30s}\nsteps: [{restart: {settle: '{{ settle }}'}}]\n"
     assert made(text, settle="2s").steps[0].values == {"settle": "2s"}
     assert "there is no parameter 'other' to set" in wrong(text, other="1")
     assert "not a duration" in wrong(text, settle="soon")
 
 
-def test_the_command_line_tells_every_file(tmp_path: Path) -> None:
+def test_the_command_line_reports_on_every_file(tmp_path: Path) -> None:
     bad = tmp_path / "bad.yml"
     binary = tmp_path / "binary.yml"
     huge = tmp_path / "huge.yml"
@@ -259,7 +259,7 @@ def test_the_command_line_tells_every_file(tmp_path: Path) -> None:
     )
 
 
-def test_what_is_scheduled_is_read_by_systemd_and_cron_as_it_was_meant(tmp_path: Path) -> None:
+def test_the_scheduled_command_is_quoted_for_systemd_and_cron(tmp_path: Path) -> None:
     from zkprov.runbooks.schedule import cron, systemd
 
     units = systemd("r-kafka", ["/opt/z k/zkprov", "runbook", "run", "/etc/100%.yml"], "/srv/$x", "ops")
@@ -275,7 +275,7 @@ def test_what_is_scheduled_is_read_by_systemd_and_cron_as_it_was_meant(tmp_path:
 
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda p: p.stem)
-def test_examples_are_what_the_schema_allows(path: Path) -> None:
+def test_the_examples_are_valid_by_the_schema(path: Path) -> None:
     """By a validator that shares nothing with ours; what editors use is one as well."""
     document = json.loads(schemas()["runbook"])
     value = parse(path.read_text(), path.name).value
@@ -296,7 +296,7 @@ def test_examples_are_what_the_schema_allows(path: Path) -> None:
     [schema.RUNBOOK_NAME, schema.STEP_NAME, schema.ON_FAILURE, schema.OUTCOME, schema.EXIT_CODE],
     ids=["runbook", "name", "on_failure", "outcome", "exit"],
 )
-def test_a_value_fits_where_an_editor_takes_it(of: schema.Schema) -> None:
+def test_fits_agrees_with_a_json_schema_validator(of: schema.Schema) -> None:
     editor = jsonschema.Draft202012Validator(of)
     for value in (
         "weekly-restart",

@@ -1,4 +1,4 @@
-"""A runbook that was killed, or whose window is over: what is taken up, what is not begun again, and what does not wait."""
+"""A runbook that was killed, or whose window has closed: when it resumes, when it waits, and that it repeats nothing."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def opens(day: int) -> float:
 class TestOncePerWindow:
     TEXT = steps("{name: a, wait: {for: 50m}}", "{name: b, wait: {for: 20m}}", top=WINDOW)
 
-    def test_one_that_ended_in_its_second_window_is_not_begun_again_in_it(self, stand: Stand) -> None:
+    def test_a_run_that_ended_in_its_second_window_is_not_begun_again_in_it(self, stand: Stand) -> None:
         first = stand.go(self.TEXT, scheduled=True)
         assert first is not None and first.state is State.RESTING
         stand.clock.at = opens(1)
@@ -98,14 +98,14 @@ class TestOncePerWindow:
         third = stand.go(self.TEXT, scheduled=True)
         assert third is not None and third.id != second.id
 
-    def test_one_that_failed_in_its_second_window_waits_for_the_next(self, stand: Stand) -> None:
+    def test_after_a_failure_in_the_second_window_no_new_run_begins_in_it(self, stand: Stand) -> None:
         text = steps("{name: a, wait: {for: 50m}}", FAIL.replace("fails, ", "fails, takes: 20m, "), top=WINDOW)
         assert stand.go(text, scheduled=True).state is State.RESTING  # type: ignore[union-attr]
         stand.clock.at = opens(1)
         assert stand.go(text, scheduled=True).state is State.FAILED  # type: ignore[union-attr]
         assert stand.go(text, scheduled=True) is None
 
-    def test_one_that_waited_for_its_window_has_had_its_turn(self, stand: Stand) -> None:
+    def test_a_run_that_waited_for_its_window_is_not_repeated_in_it(self, stand: Stand) -> None:
         stand.clock.at = START
         runner = stand.runner(steps(PASS, top=WINDOW), waits=True)
         begun = stand.begin(runner, wait=True)
@@ -114,7 +114,7 @@ class TestOncePerWindow:
 
 
 class TestKilled:
-    def test_in_the_middle_of_a_server_it_does_not_wait_for_a_window(self, stand: Stand) -> None:
+    def test_a_run_killed_in_the_middle_of_a_server_does_not_wait_for_a_window(self, stand: Stand) -> None:
         """A joiner that runs beside the list, and its window is over: brought to its end, and not one server more."""
         stand.killed_in(ADD, 1)
         stand.clock.at = opens(0) + 2 * HOUR
@@ -127,7 +127,7 @@ class TestKilled:
         assert words[-2:] == ["--run", ADD.id], "and no other run that may stand by now"
         assert rested.windows == 1, "that was no window"
 
-    def test_in_the_middle_of_a_server_it_goes_on_however_little_time_is_left(self, stand: Stand) -> None:
+    def test_a_run_killed_in_the_middle_of_a_server_continues_however_little_time_is_left(self, stand: Stand) -> None:
         stand.killed_in(ADD, 1)
         stand.clock.at = opens(0) + HOUR - 1
         stand.plays = [lambda: stand.began(ADD, 4, state=RunState.DONE) or 0]
@@ -136,7 +136,9 @@ class TestKilled:
     @pytest.mark.parametrize(
         ("plan", "head", "in_hand"), [(ADD, 1, False), (ROLL, 1, True), (ROLL, 2, True), (ROLL, 3, True)]
     )
-    def test_between_two_servers_it_waits(self, stand: Stand, plan: Plan, head: int, in_hand: bool) -> None:
+    def test_a_run_killed_between_two_servers_waits_for_a_window(
+        self, stand: Stand, plan: Plan, head: int, in_hand: bool
+    ) -> None:
         """Also in a backup, in a wait, and in a restart for which no server was stopped yet."""
         stand.killed_in(plan, head, in_hand=in_hand)
         stand.clock.at = opens(0) + 2 * HOUR
@@ -150,14 +152,14 @@ class TestKilled:
         stand.plays = [lambda: stand.began(ROLL, 3, in_hand=False, state=RunState.STOPPED) or 7]
         assert stand.go(CHANGE, scheduled=True).state is State.RESTING  # type: ignore[union-attr]
 
-    def test_to_begin_anew_is_still_for_a_window(self, stand: Stand) -> None:
+    def test_the_option_anew_needs_an_open_window(self, stand: Stand) -> None:
         stand.killed_in(ADD, 1)
         stand.clock.at = opens(0) + 2 * HOUR
         with pytest.raises(BusyError, match="no window is open"):
             stand.go(CHANGE, anew=True)
         assert stand.records.all()[0].state is State.RUNNING
 
-    def test_its_command_alone_is_taken_up_at_once(self, stand: Stand) -> None:
+    def test_a_killed_command_is_resumed_at_once(self, stand: Stand) -> None:
         stand.killed_in(ROLL.with_begun(2), 2)
         stand.clock.at = opens(0)
         stand.plays = [lambda: -9, lambda: stand.began(ROLL, 5, state=RunState.DONE) or 0]
@@ -170,12 +172,12 @@ class TestKilled:
         ended = stand.go(CHANGE)
         assert ended is not None and (ended.state, ended.exit_code) == (State.FAILED, 7) and len(stand.called) == 3
 
-    def test_a_command_that_only_looks_and_is_killed_has_failed(self, stand: Stand) -> None:
+    def test_a_killed_read_only_command_fails_the_run(self, stand: Stand) -> None:
         stand.plays = [lambda: -9]
         ended = stand.go(steps("check: {}"))
         assert ended is not None and (ended.state, ended.exit_code) == (State.FAILED, 1)
 
-    def test_before_the_ensemble_knew_of_its_run_it_is_applied_again(self, stand: Stand) -> None:
+    def test_a_change_killed_before_it_began_is_applied_again(self, stand: Stand) -> None:
         """Killed when the run stood in the journal and not in the ledger: `resume` finds nothing, and says aborted of it."""
         stand.killed_in(ADD, 1)
         journal = stand.records.journal
@@ -187,13 +189,13 @@ class TestKilled:
         assert stand.go(CHANGE).state is State.DONE  # type: ignore[union-attr]
         assert [words[0] for words in stand.called] == ["resume", "apply"]
 
-    def test_what_somebody_else_ended_has_failed(self, stand: Stand) -> None:
+    def test_a_change_that_another_operator_aborted_fails_the_run(self, stand: Stand) -> None:
         stand.killed_in(ADD, 2)
         stand.plays = [lambda: stand.records.journal.finish(ADD.id, RunState.ABORTED, START) or 0]
         ended = stand.go(CHANGE)
         assert ended is not None and ended.exit_code == 4 and "by another operator or command: aborted" in ended.why
 
-    def test_a_window_that_closes_while_its_command_starts(self, stand: Stand) -> None:
+    def test_the_run_waits_if_the_window_closes_while_its_command_starts(self, stand: Stand) -> None:
         stand.clock.at = opens(0) + HOUR - 200
         stand.records.journal.begin(ROLL, "hosts", "me", START, head=5)
         stand.records.journal.finish(ROLL.id, RunState.STOPPED, START)
@@ -211,8 +213,8 @@ class TestKilled:
         assert rested is not None and rested.state is State.RESTING
 
 
-class TestStanding:
-    def test_what_stands_unfinished_ends_it_whatever_the_file_says_of_failures(self, stand: Stand) -> None:
+class TestUnfinishedChange:
+    def test_an_unfinished_change_ends_the_run_despite_on_failure_continue(self, stand: Stand) -> None:
         stand.clock.at = opens(0)
         text = steps("{name: roll, restart: {}, on_failure: continue}", PASS, top=WINDOW)
         stand.began(ROLL.with_begun(2), 2)
@@ -240,14 +242,14 @@ class TestRetry:
 
     ASKED = steps("{name: go, approve: {within: 10m}}", PASS)
 
-    def test_a_refusal_is_asked_for_anew(self, stand: Stand) -> None:
+    def test_retry_asks_again_for_a_refused_approval(self, stand: Stand) -> None:
         stand.clock.at_each_wait.append(lambda _: stand.records.approve(said(stand, yes=False)))
         refused = stand.go(self.ASKED)
         assert refused is not None and refused.exit_code == 3
         stand.clock.at_each_wait[:] = [lambda _: stand.records.approve(said(stand, yes=True))]
         assert stand.go(self.ASKED, retry=True).state is State.DONE  # type: ignore[union-attr]
 
-    def test_an_approval_that_comes_too_late_is_none(self, stand: Stand) -> None:
+    def test_a_late_approval_does_not_count(self, stand: Stand) -> None:
         """Nobody looked when its time was over, since the runbook was killed."""
         stand.stop.set()
         begun = stand.begin(stand.runner(self.ASKED))
@@ -259,7 +261,7 @@ class TestRetry:
         ended = stand.go(self.ASKED)
         assert ended is not None and ended.exit_code == 4 and "not approved within 10 min" in ended.why
 
-    def test_of_a_file_that_got_shorter(self, stand: Stand) -> None:
+    def test_retry_is_refused_if_the_file_has_fewer_steps(self, stand: Stand) -> None:
         assert stand.go(steps(PASS, FAIL)).state is State.FAILED  # type: ignore[union-attr]
         with pytest.raises(StaleError, match="has changed since this run began"):
             stand.go(steps(PASS), retry=True)
@@ -270,7 +272,7 @@ def said(stand: Stand, *, yes: bool) -> Approval:
 
 
 class TestWindows:
-    def test_why_it_ran_outside_its_window_stands_in_its_record(self, stand: Stand) -> None:
+    def test_the_reason_for_running_outside_the_window_is_recorded(self, stand: Stand) -> None:
         text = steps(PASS, "{name: fails, probe: {command: ['false']}}", top=WINDOW)
         for why in ("a fire", "another fire"):
             runner = stand.runner(text, heedless=True)
@@ -278,7 +280,7 @@ class TestWindows:
             assert begun is not None and runner.run(begun).outside == why
         assert stand.records.all()[0].outside == "another fire"
 
-    def test_a_window_that_a_freeze_cuts_short_says_nothing_of_the_others(self, stand: Stand) -> None:
+    def test_a_window_that_a_freeze_cuts_short_does_not_fail_the_run(self, stand: Stand) -> None:
         top = (
             "window: {time_zone: UTC, start: 2026-12-01T22:00, length: 4h, recurrence: FREQ=DAILY}\n"
             "freeze: [{from: 2026-12-02, to: 2026-12-02}]\n"
@@ -306,7 +308,7 @@ class TestWindows:
         stand.plays = [lambda: setattr(stand.clock, "at", stand.clock.at + 8 * HOUR) or 0]
         assert stand.go(steps("check: {}")).steps[0].worked_s == 0  # type: ignore[union-attr]
 
-    def test_a_plan_that_is_lost_is_no_matter_of_time(self, stand: Stand) -> None:
+    def test_a_lost_plan_file_fails_the_run_and_does_not_make_it_wait(self, stand: Stand) -> None:
         text = steps("{name: p, plan: {kind: restart}}", "{name: do, apply: {plan: p}}", top=WINDOW)
         book = stand.book(text)
         record = stand.record(book).with_step(0, outcome=Outcome.DONE, plan="gone")

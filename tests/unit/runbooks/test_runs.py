@@ -109,12 +109,12 @@ FAIL = "{name: fails, probe: {command: [sh, -c, 'echo no >&2; exit 3']}}"
 
 
 class TestSteps:
-    def test_a_failure_stops_it_with_4_and_what_was_said(self, scene: Scene) -> None:
+    def test_a_failed_probe_ends_the_run_with_exit_code_4_and_its_message(self, scene: Scene) -> None:
         ended = scene.run(steps(PASS, FAIL, "wait: {for: 1s}"))
         assert (ended.state, ended.exit_code, outcomes(ended)) == (State.FAILED, 4, ["done", "failed", "pending"])
         assert ended.why == "fails: exit code 3: no" and ended.steps[1].exit_code == 3
 
-    def test_it_goes_on_where_that_is_named_and_conditions_ask_of_what_came(self, scene: Scene) -> None:
+    def test_on_failure_continue_runs_later_steps_by_their_conditions(self, scene: Scene) -> None:
         ended = scene.run(
             steps(
                 FAIL.replace("{name", "{on_failure: continue, name"),
@@ -126,7 +126,7 @@ class TestSteps:
         assert (ended.state, ended.exit_code) == (State.DONE, 0)
         assert outcomes(ended) == ["failed", "done", "skipped", "done"]
 
-    def test_a_probe_that_takes_too_long_or_is_not_there(self, scene: Scene) -> None:
+    def test_a_slow_or_missing_probe_fails(self, scene: Scene) -> None:
         ended = scene.run(
             steps(
                 "{on_failure: continue, probe: {command: [sleep, 60], timeout: 0.2s}}",
@@ -135,20 +135,20 @@ class TestSteps:
         )
         assert ended.steps[0].said == "not finished within 0 s" and ended.why.startswith("x: exit code 127")
 
-    def test_a_probe_knows_what_it_is_about_and_no_shell_reads_it(self, scene: Scene) -> None:
+    def test_a_probe_gets_its_variables_and_runs_without_a_shell(self, scene: Scene) -> None:
         command = (
             f"[{sys.executable}, -c, 'import os, sys; print(os.environ[\"ZKPROV_ENSEMBLE\"], sys.argv[1])', '$(id); *']"
         )
         ended = scene.run(steps(f"probe: {{command: {command}}}"))
         assert ended.steps[0].said == "kafka $(id); *"
 
-    def test_a_wait_is_as_long_as_it_says(self, scene: Scene) -> None:
+    def test_a_wait_step_takes_its_duration(self, scene: Scene) -> None:
         scene.run(steps("wait: {for: 90s}"))
         assert scene.clock.at == START + 90
 
 
 class TestWindows:
-    def test_it_waits_for_its_window_and_rests_where_the_next_step_has_no_time(self, scene: Scene) -> None:
+    def test_a_run_waits_for_the_next_window_if_a_step_does_not_fit(self, scene: Scene) -> None:
         text = steps("{name: a, wait: {for: 50m}}", "{name: b, wait: {for: 20m}}", top=WINDOW)
         ended = scene.run(text, waits=True)
         assert (ended.state, outcomes(ended)) == (State.DONE, ["done", "done"])
@@ -159,7 +159,7 @@ class TestWindows:
             for s in scene.said
         )
 
-    def test_without_waiting_it_ends_with_7_and_is_taken_up_where_it_was(self, scene: Scene) -> None:
+    def test_without_wait_a_run_ends_with_exit_code_7_and_resumes_later(self, scene: Scene) -> None:
         text = steps("{name: a, wait: {for: 50m}}", "{name: b, wait: {for: 20m}}", top=WINDOW)
         scene.clock.at = START + 3600
         ended = scene.run(text)
@@ -168,7 +168,7 @@ class TestWindows:
         again = scene.runner(text).run(scene.records.all()[0])
         assert (again.state, outcomes(again)) == (State.DONE, ["done", "done"])
 
-    def test_over_a_change_of_clock_between_two_of_them(self, scene: Scene) -> None:
+    def test_a_run_continues_across_a_change_of_clock_between_two_windows(self, scene: Scene) -> None:
         """01:30 in Berlin is an hour earlier in UTC from 29 March 2026 on; the second window opens 23 hours after the first."""
         top = (
             "window: {time_zone: Europe/Berlin, start: 2027-03-27T02:30, length: 1h, recurrence: FREQ=DAILY;COUNT=4}\n"
@@ -183,33 +183,33 @@ class TestWindows:
             "2027-03-29T00:30:00+00:00",
         ]
 
-    def test_how_long_it_took_before_decides(self, scene: Scene) -> None:
+    def test_the_measured_duration_decides_whether_a_step_fits(self, scene: Scene) -> None:
         text = steps("{name: a, probe: {command: ['true'], timeout: 1s}}", top=WINDOW)
         scene.took(scene.book(text), 1000.0)
         assert scene.runner(text).takes_s(scene.book(text).steps[0]) == 1000
         scene.clock.at = START + 3600 + 3000
         assert "a takes 16 min 40 s, but only 10 min remain" in scene.run(text).why
 
-    def test_no_window_that_is_long_enough(self, scene: Scene) -> None:
+    def test_a_run_fails_if_no_window_is_long_enough(self, scene: Scene) -> None:
         scene.clock.at = START + 3600 + 1
         text = steps("{name: a, probe: {command: ['true'], timeout: 1s}}", top=WINDOW)
         scene.took(scene.book(text), 4000.0)
         ended = scene.run(text, waits=True)
         assert (ended.state, ended.exit_code) == (State.FAILED, 4) and "no window is long enough" in ended.why
 
-    def test_the_last_window_is_over(self, scene: Scene) -> None:
+    def test_a_run_fails_if_there_is_no_further_window(self, scene: Scene) -> None:
         scene.clock.at = START + 49 * 3600 + 3000
         ended = scene.run(steps("{name: a, wait: {for: 20m}}", top=WINDOW))
         assert (ended.state, ended.exit_code) == (State.FAILED, 4) and "there is no further window" in ended.why
 
-    def test_by_somebodys_word_windows_do_not_matter(self, scene: Scene) -> None:
+    def test_outside_window_ignores_the_windows(self, scene: Scene) -> None:
         assert scene.run(steps("{name: a, wait: {for: 20m}}", top=WINDOW), heedless=True).state is State.DONE
 
 
 class TestApprovals:
     TEXT = steps("{name: go, approve: {within: 10m}}", "{name: a, wait: {for: 1s}}")
 
-    def test_one_that_comes(self, scene: Scene) -> None:
+    def test_an_approval_lets_the_run_continue(self, scene: Scene) -> None:
         scene.clock.at_each_wait.append(lambda _: scene.records.approve(Approval("1", "go", "boss", 1.0, True, "fine")))
         ended = scene.run(self.TEXT)
         assert (
@@ -218,21 +218,21 @@ class TestApprovals:
             and ended.steps[0].said == "by boss: fine"
         )
 
-    def test_one_that_is_refused(self, scene: Scene) -> None:
+    def test_a_refusal_fails_the_run(self, scene: Scene) -> None:
         scene.records.approve(Approval("1", "go", "boss", 1.0, False, "not now"))
         ended = scene.run(self.TEXT)
         assert (ended.state, ended.exit_code, ended.why) == (State.FAILED, 3, "go: refused by boss: not now")
 
-    def test_one_that_does_not_come(self, scene: Scene) -> None:
+    def test_a_missing_approval_fails_the_run(self, scene: Scene) -> None:
         ended = scene.run(self.TEXT)
         assert (ended.state, ended.exit_code) == (State.FAILED, 4) and "not approved within 10 min" in ended.why
         assert scene.clock.at == pytest.approx(START + 600, abs=1)
 
-    def test_one_for_another_run_does_not_count(self, scene: Scene) -> None:
+    def test_an_approval_for_another_run_does_not_count(self, scene: Scene) -> None:
         scene.records.approve(Approval("2", "go", "boss", 1.0, True))
         assert scene.run(self.TEXT).state is State.FAILED
 
-    def test_it_is_waited_for_over_several_windows(self, scene: Scene) -> None:
+    def test_an_approval_is_awaited_over_several_windows(self, scene: Scene) -> None:
         text = steps("{name: go, approve: {within: 3d}}", top=WINDOW)
         scene.clock.at = START + 3600
         first = scene.run(text)
@@ -243,14 +243,14 @@ class TestApprovals:
 
 
 class TestEnds:
-    def test_it_tells_once_and_what_it_tells_is_the_record(self, scene: Scene) -> None:
+    def test_the_end_is_notified_once_with_the_record(self, scene: Scene) -> None:
         heard = scene.folder / "heard"
         text = steps(PASS, top=f"notify: {{command: [sh, -c, 'cat >> {heard}']}}\n")
         ended = scene.run(text)
         told = json.loads(heard.read_text())
         assert told["why"] == "ended" and told["runbook"]["state"] == str(ended.state) == "done"
 
-    def test_who_cannot_be_told_fails_nothing(self, scene: Scene) -> None:
+    def test_a_failing_receiver_does_not_fail_the_run(self, scene: Scene) -> None:
         assert scene.run(steps(PASS, top="notify: {command: ['false']}\n")).state is State.DONE
         assert "  exit code 1" in scene.said
         assert scene.run(steps(PASS, top="notify: {webhook: 'http://127.0.0.1:1/x'}\n")).state is State.DONE
@@ -258,7 +258,7 @@ class TestEnds:
     @pytest.mark.parametrize(
         "answer", [b"no protocol at all\r\n\r\n", b"HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n", b""]
     )
-    def test_a_webhook_that_answers_anything_fails_nothing(self, scene: Scene, answer: bytes) -> None:
+    def test_no_answer_of_a_webhook_fails_the_run(self, scene: Scene, answer: bytes) -> None:
         with socket.create_server(("127.0.0.1", 0)) as server:
 
             def serve() -> None:
@@ -281,7 +281,7 @@ class TestEnds:
             ended = scene.run(steps(f"notify: {{webhook: '{webhook}'}}", PASS))
             assert ended.state is State.STOPPED and in_time(time.monotonic() - began, 5)
 
-    def test_a_signal_stops_it_and_its_command_and_it_is_taken_up(self, scene: Scene) -> None:
+    def test_a_signal_stops_the_run_and_its_command_and_the_run_can_be_resumed(self, scene: Scene) -> None:
         there = scene.folder / "there"
         command = f"[sh, -c, 'touch {there}; exec sleep 60']"
         text = steps(PASS, f"{{name: long, probe: {{command: {command}, timeout: 100s}}}}")
@@ -302,7 +302,7 @@ class TestEnds:
 
 
 class TestOneAtATime:
-    def test_a_second_one_is_told_who_runs_the_first(self, tmp_path: Path) -> None:
+    def test_a_second_run_is_refused_with_the_operator_of_the_first(self, tmp_path: Path) -> None:
         with locked(tmp_path, "r", "kafka", "hosts", "me@here"):
             with pytest.raises(BusyError, match="me@here") as caught, locked(tmp_path, "r", "kafka", "hosts", "you"):
                 pass
@@ -335,7 +335,7 @@ class TestOneAtATime:
                 return
         pytest.fail("the lock is held by nobody")
 
-    def test_who_was_killed_is_not_waited_for_by_name(self, tmp_path: Path) -> None:
+    def test_a_killed_holder_of_the_lock_is_reported_as_killed(self, tmp_path: Path) -> None:
         gone = subprocess.Popen(["true"])
         gone.wait()
         with locked(tmp_path, "r", "kafka", "hosts", "me") as lock:
@@ -359,12 +359,12 @@ class TestOneAtATime:
 
 
 class TestChildren:
-    def test_one_that_does_not_read_what_it_is_given_is_not_waited_for(self) -> None:
+    def test_a_program_that_does_not_read_its_input_blocks_nothing(self) -> None:
         began = time.monotonic()
         assert run(["sleep", "60"], stop=threading.Event(), timeout_s=paced(0.3), given="x" * 1_000_000).late
         assert in_time(time.monotonic() - began, 8)
 
-    def test_what_a_probe_has_started_ends_with_it(self, tmp_path: Path) -> None:
+    def test_the_processes_of_a_probe_end_with_it(self, tmp_path: Path) -> None:
         words = ["sh", "-c", 'sleep 60 & echo $! > "$0"; wait', str(tmp_path / "pid")]
         assert run(words, stop=threading.Event(), timeout_s=paced(0.5), whole=True).late
         pid = (tmp_path / "pid").read_text().strip()
@@ -379,12 +379,12 @@ class TestChildren:
             time.sleep(0.05)
         assert not runs()
 
-    def test_what_is_printed_without_an_end_is_neither_kept_nor_waited_for(self) -> None:
+    def test_endless_output_is_neither_kept_nor_waited_for(self) -> None:
         stop = threading.Event()
         ended = run(["sh", "-c", "yes"], stop=stop, timeout_s=paced(0.5), show=False, whole=True)
         assert ended.late and len(ended.output) <= 9 * 1024 * 1024
 
-    def test_one_that_does_not_heed_its_signal_is_killed(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_program_that_ignores_sigterm_is_killed(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr("zkprov.system.subprocesses.STOPPED_WITHIN_S", 0.3)
         ended = run(
             ["sh", "-c", "trap '' TERM; while :; do sleep 0.1; done"], stop=threading.Event(), timeout_s=paced(0.2)

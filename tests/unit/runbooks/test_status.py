@@ -42,7 +42,7 @@ class TestStatus:
         assert ended is not None and "2 of 3" in self.shown(stand)[0]
         assert stand.go(steps(PASS)).shown_position == 1
 
-    def test_hosts_that_a_step_rebooted(self, stand):
+    def test_the_hosts_that_a_step_rebooted_are_shown(self, stand):
         told = Told("aaa").begin().step_begun(1).say("act", what="zk1: reboot", boot="b")
         told.say("rebooted", 42.0, host="zk1", was="b", boot="c", took_s=42.0)
         for event in told.events:

@@ -69,7 +69,7 @@ class Terminal:
 
 
 @pytest.mark.parametrize(("answer", "code"), [(b"y\n", 0), (b"perhaps\nYES\n", 0), (b"n\n", 3)])
-def test_an_answer(tmp_path: Path, answer: bytes, code: int) -> None:
+def test_a_typed_answer_decides_the_approval(tmp_path: Path, answer: bytes, code: int) -> None:
     terminal = Terminal(tmp_path)
     terminal.until(b"--refuse rejects")
     time.sleep(0.3)
@@ -79,7 +79,7 @@ def test_an_answer(tmp_path: Path, answer: bytes, code: int) -> None:
     assert terminal.ends() == code and b"at the terminal" in terminal.said
 
 
-def test_what_was_typed_before_it_asked_is_no_answer_and_a_signal_is_heard(tmp_path: Path) -> None:
+def test_input_before_the_question_is_ignored_and_a_signal_stops_the_wait(tmp_path: Path) -> None:
     terminal = Terminal(tmp_path, typed=b"y\n")
     terminal.until(b"--refuse rejects")
     time.sleep(1.2)
@@ -88,7 +88,7 @@ def test_what_was_typed_before_it_asked_is_no_answer_and_a_signal_is_heard(tmp_p
     assert terminal.ends() == 7 and in_time(time.monotonic() - began, 5), terminal.said
 
 
-def test_an_approval_from_elsewhere_by_another_way_to_the_inventory(tmp_path: Path) -> None:
+def test_an_approval_with_another_path_to_the_inventory_counts(tmp_path: Path) -> None:
     terminal = Terminal(tmp_path)
     terminal.until(b"--refuse rejects")
     words = [w if w != "hosts.yml" else str(tmp_path / "hosts.yml") for w in terminal.words("approve", "r.yml", "go")]

@@ -31,7 +31,7 @@ class TestTimeline:
         assert book.window
         return open_from(book.window, (), datetime.fromtimestamp(START, UTC))
 
-    def test_what_can_rest_is_divided_and_what_cannot_is_put_off(self) -> None:
+    def test_a_divisible_step_spans_windows_and_another_is_postponed(self) -> None:
         now = datetime.fromtimestamp(START, UTC)
         made = schedule_steps(
             [
@@ -52,12 +52,12 @@ class TestTimeline:
         ]
         assert not made.unplaced and len(made.windows) == 3
 
-    def test_what_has_no_window_left(self) -> None:
+    def test_steps_after_the_last_window_are_unplaced(self) -> None:
         now = datetime.fromtimestamp(START, UTC)
         made = schedule_steps([StepDuration("a", 3000, 3000)] * 4 + [StepDuration("b", 60, 60)], self.windows(), now)
         assert made.unplaced == ("a", "b") and len(made.planned) == 3
 
-    def test_without_windows_all_follows_at_once(self) -> None:
+    def test_without_windows_each_step_follows_at_once(self) -> None:
         now = datetime.fromtimestamp(START, UTC)
         made = schedule_steps([StepDuration("a", 60, 60), StepDuration("b", 30, 10)], None, now)
         assert [(p.begins - now).total_seconds() for p in made.planned] == [0, 60] and not made.windows
@@ -123,19 +123,19 @@ class TestPlannedChanges:
             *(f"    {step.number}  {step.title}" for step in plan().steps),
         ]
 
-    def test_only_what_meets_the_present_state_is_planned(self) -> None:
+    def test_a_change_after_another_change_is_not_planned(self) -> None:
         lines = "add: {hosts: [zk4]}", "remove: {servers: [zk1]}"
         ran, found = self.planned(*lines, ended=ProgramResult(10, as_json(ChangeDocument(plan()))))
         assert len(ran) == 1 and [(c.steps, c.after) for c in found] == [(4, ""), (None, "add")]
         ran, found = self.planned(*lines, ended=ProgramResult(0, as_json(ChangeDocument(plan(steps=())))))
         assert len(ran) == 2 and [c.steps for c in found] == [0, 0]
 
-    def test_a_condition_depends_on_a_result(self) -> None:
+    def test_a_step_with_a_condition_is_not_planned(self) -> None:
         lines = "{name: spare, check: {}}", "{restart: {}, when: {step: spare, exit: 3}}"
         ran, found = self.planned(*lines, ended=ProgramResult(0))
         assert not ran and found[0].after == "spare"
 
-    def test_a_command_that_fails_without_a_document(self) -> None:
+    def test_a_command_that_fails_without_a_document_counts_as_a_refusal(self) -> None:
         _, found = self.planned("restart: {}", ended=ProgramResult(4, said="error: no server answers"))
         assert found[0].refusal and (found[0].refusal.exit_code, str(found[0].refusal)) == (
             4,

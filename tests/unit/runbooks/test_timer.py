@@ -1,4 +1,4 @@
-"""What a runbook's timer sets, so that it finds at night what it was checked with."""
+"""The timer of a runbook sets the environment with which the runbook was checked."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from zkprov.runbooks.schedule import cron, systemd, timer_environment
 class TestTimer:
     VALUE = '/a b/100%/$HOME/it\'s "q"\\n x'
 
-    def test_the_environment_that_it_was_checked_with_survives_systemd(self):
+    def test_the_systemd_unit_keeps_the_environment(self):
         given = {
             "ANSIBLE_CONFIG": self.VALUE,
             "XDG_STATE_HOME": "/s",
@@ -30,7 +30,7 @@ class TestTimer:
         read = [re.sub(r"\\(.)", r"\1", line[1:-1]).replace("%%", "%") for line in lines]
         assert dict(one.split("=", 1) for one in read) == {k: v for k, v in given.items() if k != "EDITOR"}
 
-    def test_and_cron(self, tmp_path):
+    def test_the_cron_line_keeps_the_environment(self, tmp_path):
         show = [sys.executable, "-c", "import os; print(os.environ['ANSIBLE_CONFIG'], end='')"]
         line = cron(show, str(tmp_path), "me", "r", timer_environment({"ANSIBLE_CONFIG": self.VALUE}))
         command = line.split(" me ", 1)[1].replace("\\%", "%")  # as crontab(5) has it

@@ -234,7 +234,7 @@ def test_the_request_for_approval_is_sent_again_and_its_command_works_from_any_f
     assert ended.state is State.DONE
 
 
-def test_who_is_to_approve_is_notified(stand, hook):
+def test_a_step_that_waits_for_approval_is_notified(stand, hook):
     hook.status = 200
     text = steps("{name: go, approve: {message: 'sure?', within: 1m}}", top=f"notify: {{webhook: '{hook.url}'}}\n")
     stand.go(text)
@@ -257,7 +257,7 @@ class TestBlocked:
             made.book = msgspec.structs.replace(stand.book(steps(PASS, top=WINDOW)), notify=notify, ensemble="kafka")
         return made
 
-    def test_it_is_notified_once_a_night_and_again_after_it_was_well(self, stand, hook):
+    def test_a_problem_is_notified_once_a_night_and_again_if_it_returns(self, stand, hook):
         hook.status, to = 200, Receiver((), hook.url)
         wrong = StaleError("changed", remedy="one\ntwo")
         assert self.call(stand, to).notify_blocked(stand.records, wrong)
@@ -269,13 +269,13 @@ class TestBlocked:
         assert [t["why"] for t in hook.heard] == ["blocked"] * 3 and hook.heard[0]["next"] == ["one", "two"]
         assert hook.heard[0]["runbook"]["exit_code"] == 6
 
-    def test_a_file_that_cannot_be_read_has_the_receiver_that_it_had(self, stand, hook):
+    def test_an_unreadable_file_is_notified_to_its_stored_receiver(self, stand, hook):
         hook.status = 200
         self.call(stand, Receiver((), hook.url)).note_start(stand.records)
         self.call(stand, None).notify_blocked(stand.records, BadInput("not YAML"))
         assert hook.heard[0]["runbook"]["runbook"] == "r" and "not YAML" in hook.heard[0]["headline"]
 
-    def test_without_a_journal_it_is_notified_in_the_first_minutes_of_an_hour(self, stand, hook):
+    def test_without_a_journal_a_problem_is_notified_in_the_first_minutes_of_an_hour(self, stand, hook):
         hook.status, to = 200, Receiver((), hook.url)
         for minutes in (1, 6, 61):
             stand.clock.__class__ = Hand

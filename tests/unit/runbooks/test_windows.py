@@ -1,4 +1,4 @@
-"""Windows by the real dates of real zones; against brute force, which steps from minute to minute."""
+"""Maintenance windows on real dates in real zones, also compared with a check of each minute."""
 
 from __future__ import annotations
 
@@ -29,18 +29,18 @@ WEEKLY = Window(BERLIN, datetime(2026, 3, 7, 1), 3 * 3600.0, "FREQ=WEEKLY;BYDAY=
 
 
 class TestChangesOfClock:
-    def test_one_that_crosses_the_change_to_summer_is_as_long_as_any(self) -> None:
+    def test_a_window_keeps_its_length_across_the_change_to_summer_time(self) -> None:
         # 29 March 2026: 02:00 is 03:00
         assert first(WEEKLY, "2026-03-29T00:00+01:00", count=2) == [
             ("2026-03-29T01:00:00+01:00", "2026-03-29T05:00:00+02:00"),
             ("2026-04-04T01:00:00+02:00", "2026-04-04T04:00:00+02:00"),
         ]
 
-    def test_one_that_crosses_the_change_to_winter_is_as_long_as_any(self) -> None:
+    def test_a_window_keeps_its_length_across_the_change_to_winter_time(self) -> None:
         # 25 October 2026: 03:00 is 02:00
         assert first(WEEKLY, "2026-10-25T00:00+02:00") == [("2026-10-25T01:00:00+02:00", "2026-10-25T03:00:00+01:00")]
 
-    def test_a_begin_that_the_clock_leaves_out_is_read_with_the_offset_before(self) -> None:
+    def test_a_start_time_that_the_clock_skips_uses_the_earlier_offset(self) -> None:
         window = Window(BERLIN, datetime(2026, 3, 28, 2, 30), 3600.0, "FREQ=DAILY")
         assert [o for o, _ in first(window, "2026-03-28T00:00+01:00", count=3)] == [
             "2026-03-28T02:30:00+01:00",
@@ -48,14 +48,14 @@ class TestChangesOfClock:
             "2026-03-30T02:30:00+02:00",
         ]
 
-    def test_a_begin_that_comes_twice_is_the_first(self) -> None:
+    def test_of_a_start_time_that_comes_twice_the_first_counts(self) -> None:
         window = Window(BERLIN, datetime(2026, 10, 24, 2, 30), 3600.0, "FREQ=DAILY")
         assert [o for o, _ in first(window, "2026-10-24T12:00+02:00", count=2)] == [
             "2026-10-25T02:30:00+02:00",
             "2026-10-26T02:30:00+01:00",
         ]
 
-    def test_it_is_open_in_the_hour_that_comes_twice(self) -> None:
+    def test_a_window_is_open_in_the_hour_that_comes_twice(self) -> None:
         window = Window(BERLIN, datetime(2026, 10, 25, 2, 30), 3600.0)
         for now, is_open in (
             ("02:45+02:00", True),
@@ -68,7 +68,7 @@ class TestChangesOfClock:
 
 
 class TestFreezes:
-    def test_days_of_the_windows_zone_and_their_last_moment(self) -> None:
+    def test_a_freeze_covers_whole_days_in_the_zone_of_the_window(self) -> None:
         freeze = Freeze(date(2026, 3, 14), date(2026, 3, 15), "fair")
         assert first(WEEKLY, "2026-03-09T00:00Z", freeze) == [
             ("2026-03-21T01:00:00+01:00", "2026-03-21T04:00:00+01:00")
@@ -76,7 +76,7 @@ class TestFreezes:
         assert frozen_at((freeze,), BERLIN, at("2026-03-15T23:59:59+01:00")) == freeze
         assert frozen_at((freeze,), BERLIN, at("2026-03-16T00:00+01:00")) is None
 
-    def test_one_that_is_frozen_in_its_midst_has_two_ends(self) -> None:
+    def test_a_freeze_in_the_middle_splits_a_window(self) -> None:
         long = Window("UTC", datetime(2026, 3, 7, 12), 72 * 3600.0)
         assert first(long, "2026-03-01T00:00Z", Freeze(date(2026, 3, 8), date(2026, 3, 8)), count=9) == [
             ("2026-03-07T12:00:00+00:00", "2026-03-08T00:00:00+00:00"),
@@ -84,13 +84,13 @@ class TestFreezes:
         ]
 
 
-def test_the_one_that_is_open_comes_first_and_a_single_one_is_over_for_good() -> None:
+def test_the_open_window_comes_first_and_a_single_window_never_returns() -> None:
     once = Window("UTC", datetime(2026, 3, 7, 12), 3600.0)
     assert first(once, "2026-03-07T12:59:59Z") == [("2026-03-07T12:00:00+00:00", "2026-03-07T13:00:00+00:00")]
     assert first(once, "2026-03-07T13:00Z") == []
 
 
-def test_one_that_never_opens() -> None:
+def test_a_window_that_never_opens_has_no_periods() -> None:
     assert (
         list(
             begins(
@@ -106,11 +106,11 @@ def test_one_that_never_opens() -> None:
     "recurrence",
     ["FREQ=YEARLY;BYMONTH=2;BYMONTHDAY=30", "FREQ=MONTHLY;BYDAY=6MO", "FREQ=SECONDLY;UNTIL=20200101T000000Z"],
 )
-def test_one_that_is_searched_for_in_vain_is_not_searched_for_ever(recurrence: str) -> None:
+def test_the_search_for_a_window_that_never_opens_ends(recurrence: str) -> None:
     assert list(begins(Window("UTC", datetime(2016, 1, 1), 60.0, recurrence), at("2026-01-01T00:00Z"))) == []
 
 
-def test_one_that_began_long_ago_is_not_gone_through_from_there() -> None:
+def test_an_old_recurrence_is_not_computed_from_its_start() -> None:
     now = at("2026-11-29T12:00:00Z")
     for recurrence, opens in (
         ("FREQ=SECONDLY;INTERVAL=7", "2026-11-29T12:00:03+00:00"),
@@ -141,7 +141,7 @@ def test_one_that_began_long_ago_is_not_gone_through_from_there() -> None:
         "INTERVAL=2",
     ],
 )
-def test_what_is_no_recurrence(recurrence: str) -> None:
+def test_an_invalid_recurrence_is_refused(recurrence: str) -> None:
     with pytest.raises(ValueError, match=r"."):
         list(islice(begins(Window("UTC", datetime(2026, 1, 1), 60.0, recurrence), at("2026-01-01T00:00Z")), 2))
 
@@ -155,7 +155,7 @@ def test_what_is_no_recurrence(recurrence: str) -> None:
         ("", 1e6, False),
     ],
 )
-def test_overlap(recurrence: str, length_s: float, overlaps: bool) -> None:
+def test_overlapping_windows_are_found(recurrence: str, length_s: float, overlaps: bool) -> None:
     assert (overlap(Window(BERLIN, datetime(2026, 3, 7, 1), length_s, recurrence)) is not None) is overlaps
 
 
@@ -167,7 +167,7 @@ def test_overlap(recurrence: str, length_s: float, overlaps: bool) -> None:
     ahead=st.integers(-60 * 24, 60 * 24 * 20),
     frozen=st.none() | st.integers(0, 15),
 )
-def test_open_is_what_minute_by_minute_is_open(
+def test_open_periods_agree_with_a_check_of_each_minute(
     zone: str, start: datetime, days: int, minutes: int, ahead: int, frozen: int | None
 ) -> None:
     """By the definition: some begin, its local time the start's plus so many days, was less than the length ago, and no freeze holds."""

@@ -45,7 +45,7 @@ def handed_on(told: Path) -> None:
     assert "OTHER=is handed on" in text and SUPER_PASSWORD not in text and CANARY not in text and NOTIFY not in text
 
 
-def test_ssh_and_a_proxy_command(told: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ssh_and_a_proxy_command_get_no_password(told: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     proxy = program(tmp_path / "proxy", told.with_name("proxy.told"), "exit 1")
     said = f"hostname zk1\nport 22\nuser op\nuserknownhostsfile /dev/null\nproxycommand {proxy}\n"
     program(tmp_path / "bin" / "ssh", told, f"printf '{said}'")
@@ -56,13 +56,13 @@ def test_ssh_and_a_proxy_command(told: Path, tmp_path: Path, monkeypatch: pytest
     handed_on(told.with_name("proxy.told"))
 
 
-def test_a_command_of_the_operator_s(told: Path, tmp_path: Path) -> None:
+def test_a_command_of_the_operator_gets_no_password(told: Path, tmp_path: Path) -> None:
     command = program(tmp_path / "status", told, "exit 0")
     assert LocalHost(InventoryHost("zk1", "zk1", connection="local", is_active_command=command)).is_active()
     handed_on(told)
 
 
-def test_a_notification(told: Path, tmp_path: Path) -> None:
+def test_a_notification_command_gets_no_password(told: Path, tmp_path: Path) -> None:
     command = program(tmp_path / "tell", told, "cat >/dev/null")
     assert not deliver(receiver_of(command, "--notify"), MESSAGE, threading.Event())
     handed_on(told)
@@ -86,7 +86,7 @@ def test_a_hook_keeps_the_variables_of_ansible_and_its_vault(
     assert "ANSIBLE_VAULT_PASSWORD_FILE=/run/vault" in text and "ZKPROV_HOST=zk1" in text and "ZKPROV_RUN=run1" in text
 
 
-def test_another_zkprov_gets_all(told: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_another_zkprov_gets_all_variables(told: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GITHUB_ACTIONS", "true")
     monkeypatch.setattr(
         "zkprov.engine.child_process.this_zkprov", lambda _: [program(tmp_path / "zkprov", told, "exit 0")]

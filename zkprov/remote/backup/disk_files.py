@@ -14,46 +14,49 @@ VERSION = "version-2"
 REMEDY = "name the folder on the host that has version-2; if the logs are elsewhere, HOST:DATADIR:LOGDIR"
 
 
-def version_of(folder: str) -> str:
+def version_folder_of(folder: str) -> str:
     """The path of `version-2` in a data folder or a backup. Raises `Problem` if there is none."""
-    for found in (os.path.join(folder, VERSION), os.path.join(folder, "data", VERSION)):
-        if is_there(found) and stat.S_ISDIR(status_of(found, follow=False).st_mode):
-            return found
+    for path in (os.path.join(folder, VERSION), os.path.join(folder, "data", VERSION)):
+        if is_there(path) and stat.S_ISDIR(status_of(path, follow=False).st_mode):
+            return path
     raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {folder}", REMEDY)
 
 
-def files(p: Dict[str, Any]) -> List[Dict[str, Any]]:
+def list_files(request: Dict[str, Any]) -> List[Dict[str, Any]]:
     """`path` and `size` of each snapshot and log, and of `myid`. The size of a log is that of its copy (`saved_size`)."""
-    data = version_of(p["data"])
-    logs = version_of(p["log"]) if p["log"] else data
-    found = []
+    data = version_folder_of(request["data"])
+    logs = version_folder_of(request["log"]) if request["log"] else data
+    files = []
     for folder in dict.fromkeys((data, logs)):
         for name in sorted(entries(folder)):
             if SNAPSHOT.fullmatch(name) or LOG.fullmatch(name):
                 path = os.path.join(folder, name)
-                found.append({"path": path, "size": saved_size(path) if LOG.fullmatch(name) else size_in_bytes(path)})
-    if not found:
+                size = saved_size(path) if LOG.fullmatch(name) else size_in_bytes(path)
+                files.append({"path": path, "size": size})
+    if not files:
         raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
     myid = os.path.join(os.path.dirname(data), "myid")
-    return found + ([{"path": myid, "size": size_in_bytes(myid)}] if is_there(myid) else [])
+    if is_there(myid):
+        files.append({"path": myid, "size": size_in_bytes(myid)})
+    return files
 
 
-def read(p: Dict[str, Any]) -> str:
+def read_piece(request: Dict[str, Any]) -> str:
     """Up to `most` bytes of such a file from `offset`, in base64."""
-    folder, name = os.path.split(p["path"])
-    of_data = os.path.basename(folder) == VERSION and (SNAPSHOT.fullmatch(name) or LOG.fullmatch(name))
-    if not of_data and name != "myid":
-        raise Problem("unhealthy", "not a data file of a server: {}".format(p["path"]))
-    with opened(p["path"]) as file:
-        file.seek(p["offset"])
-        return base64.b64encode(file.read(p["most"])).decode()
+    folder, name = os.path.split(request["path"])
+    is_data_file = os.path.basename(folder) == VERSION and (SNAPSHOT.fullmatch(name) or LOG.fullmatch(name))
+    if not is_data_file and name != "myid":
+        raise Problem("unhealthy", "not a data file of a server: {}".format(request["path"]))
+    with opened(request["path"]) as file:
+        file.seek(request["offset"])
+        return base64.b64encode(file.read(request["most"])).decode()
 
 
-ACTS = {"disk_files": files, "disk_read": read}
+ACTS = {"disk_files": list_files, "disk_read": read_piece}
 
 
-def answer(p: Dict[str, Any]) -> Dict[str, Any]:
-    return result_of(lambda: ACTS[p["act"]](p), lambda error: access_problem(error, p["data"]))
+def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+    return result_of(lambda: ACTS[request["act"]](request), lambda error: access_problem(error, request["data"]))
 
 
 if "ARGUMENTS" in globals():

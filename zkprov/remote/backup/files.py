@@ -1,6 +1,6 @@
 """The files of a server that a backup needs, and what its snapshots and transaction logs contain.
 
-`p`: the arguments of `backup.py`.
+`request`: the arguments of `actions.py`.
 """
 
 import errno
@@ -10,7 +10,7 @@ import re
 import stat
 import struct
 import zlib
-from typing import Any, BinaryIO, Dict, Iterator, List, Optional, Tuple
+from typing import Any, BinaryIO, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 from ..files.file_changes import create_file
 from ..files.safe_files import Refused, entries, is_same_place, is_there, may_read, open_file, status_of
@@ -38,6 +38,13 @@ ZEROS = 16
 CHUNK = 1 << 20
 
 
+class DataFiles(NamedTuple):
+    """Paths of snapshots and transaction logs."""
+
+    snapshots: List[str]
+    logs: List[str]
+
+
 def opened(path: str) -> BinaryIO:
     """Like `open_file`, but raises `Problem` instead of `Refused`."""
     try:
@@ -46,42 +53,45 @@ def opened(path: str) -> BinaryIO:
         raise refusal(error) from None
 
 
-def config_files(p: Dict[str, Any]) -> List[Tuple[str, str]]:
-    """(source, path in the backup). zoo.cfg comes before the member lists, because those that it names stay while others change."""
-    zoo_cfg = zoo_cfg_in_use(p)
+def config_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
+    """(source, path in the backup). zoo.cfg comes before the dynamic files, because those that it names stay while others change."""
+    zoo_cfg = zoo_cfg_in_use(request)
     saved = {}  # type: Dict[str, str]
     # the files that the server reads come first, so that they keep their names
     for source in files_in_use(zoo_cfg):
         name = "zoo.cfg" if source == zoo_cfg else os.path.basename(source)
         saved[free_name(name, saved)] = source
-    for source in neighbours(p["config_dir"], zoo_cfg):
+    for source in other_config_files(request["config_dir"], zoo_cfg):
         name = os.path.basename(source)
         is_saved = is_same_place(source, saved.get(portable_name(name), ""))
-        if not is_saved and is_small(source):
+        if not is_saved and is_small_file(source):
             saved[free_name(name, saved)] = source
-    named = [(source, "config/" + name) for name, source in saved.items()]
-    myid = os.path.join(p["data_dir"], "myid")
-    return named + ([(myid, "data/myid")] if is_there(myid) else [])
+
+    files = [(source, "config/" + name) for name, source in saved.items()]
+    myid = os.path.join(request["data_dir"], "myid")
+    if is_there(myid):
+        files.append((myid, "data/myid"))
+    return files
 
 
 def files_in_use(zoo_cfg: str) -> List[str]:
     """zoo.cfg and the dynamic file that it names, if they exist. Raises `Problem` if one of them cannot be saved."""
-    found = [zoo_cfg] if is_plain(zoo_cfg) else []
-    pointed = dynamic_file(zoo_cfg) if found else ""
-    if pointed and is_there(pointed):
-        if not may_read(pointed, status_of(zoo_cfg)):
-            text = f"{zoo_cfg} names {pointed}, which the owner of zoo.cfg cannot read"
+    paths = [zoo_cfg] if is_plain_file(zoo_cfg) else []
+    dynamic = dynamic_file(zoo_cfg) if paths else ""
+    if dynamic and is_there(dynamic):
+        if not may_read(dynamic, status_of(zoo_cfg)):
+            text = f"{zoo_cfg} names {dynamic}, which the owner of zoo.cfg cannot read"
             raise Problem("unhealthy", text, "correct dynamicConfigFile there")
-        if is_plain(pointed):
-            found.append(pointed)
-    for path in found:
-        if not is_small(path):
+        if is_plain_file(dynamic):
+            paths.append(dynamic)
+    for path in paths:
+        if not is_small_file(path):
             text = f"{path} has more than {MOST_CONFIG} bytes, too many for a configuration"
             raise Problem("unhealthy", text, "check the file on the host")
-    return found
+    return paths
 
 
-def neighbours(folder: str, zoo_cfg: str) -> List[str]:
+def other_config_files(folder: str, zoo_cfg: str) -> List[str]:
     """The paths of the other files that belong to the configuration. They need not exist."""
     names = [name for name in sorted(entries(folder)) if CONFIG.fullmatch(name)]
     if is_same_place(zoo_cfg, os.path.join(folder, "zoo.cfg")):
@@ -99,15 +109,15 @@ def portable_name(name: str) -> str:
 def free_name(name: str, taken: Dict[str, str]) -> str:
     """The name of a file in the backup. It ends with a number if another file has the same name."""
     wanted = portable_name(name)
-    found = wanted
+    candidate = wanted
     number = 1
-    while found in taken:
+    while candidate in taken:
         number += 1
-        found = f"{wanted}.{number}"
-    return found
+        candidate = f"{wanted}.{number}"
+    return candidate
 
 
-def is_plain(path: str) -> bool:
+def is_plain_file(path: str) -> bool:
     """Whether the path leads to a plain file."""
     try:
         return stat.S_ISREG(status_of(path).st_mode)
@@ -117,9 +127,9 @@ def is_plain(path: str) -> bool:
         raise
 
 
-def is_small(path: str) -> bool:
+def is_small_file(path: str) -> bool:
     try:
-        return is_plain(path) and size_in_bytes(path) <= MOST_CONFIG
+        return is_plain_file(path) and size_in_bytes(path) <= MOST_CONFIG
     except FileNotFoundError:
         # ZooKeeper has just renamed it
         return False
@@ -132,46 +142,45 @@ def dynamic_file(zoo_cfg: str) -> str:
     return os.path.join(os.path.dirname(zoo_cfg), path) if path and "\0" not in path else ""
 
 
-def epochs(p: Dict[str, Any]) -> List[Tuple[str, str]]:
+def epoch_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
     """(source, path in the backup), the accepted epoch last. A server does not start if its epoch is older than its data."""
-    folder = os.path.join(p["data_dir"], "version-2")
-    there = [n for n in ("currentEpoch", "acceptedEpoch") if is_there(os.path.join(folder, n))]
-    return [(os.path.join(folder, n), "data/version-2/" + n) for n in there]
+    folder = os.path.join(request["data_dir"], "version-2")
+    names = [name for name in ("currentEpoch", "acceptedEpoch") if is_there(os.path.join(folder, name))]
+    return [(os.path.join(folder, name), "data/version-2/" + name) for name in names]
 
 
-def data_files(p: Dict[str, Any]) -> Tuple[List[str], List[str]]:
+def data_files(request: Dict[str, Any]) -> DataFiles:
     """The newest complete snapshot, and every log with transactions since then, oldest first.
 
     Whether a compressed snapshot is complete is unknown. So the one before it is saved too, for ZooKeeper to fall back to.
     """
-    folder = os.path.join(p["data_dir"], "version-2")
+    folder = os.path.join(request["data_dir"], "version-2")
     snapshots = []  # type: List[Tuple[int, str]]
     for zxid, path in reversed(with_zxids(SNAPSHOT, folder)):
         compressed = path.endswith(COMPRESSED)
-        if compressed or finished(path):
+        if compressed or is_complete_snapshot(path):
             snapshots.append((zxid, path))
             if not compressed or len(snapshots) == 2:
                 break
     if not snapshots:
-        text = f"no complete snapshot in {folder}"
-        raise Problem(
-            "unhealthy",
-            text,
-            "check the server, or back up the data of another one: zkprov backup create --data-of SERVER",
-        )
-    logs = with_zxids(LOG, os.path.join(p["data_log_dir"], "version-2"))
-    first = max((z for z, _ in logs if z <= snapshots[-1][0]), default=0)
-    return [path for _, path in snapshots], [path for z, path in logs if z >= first]
+        remedy = "check the server, or back up the data of another one: zkprov backup create --data-of SERVER"
+        raise Problem("unhealthy", f"no complete snapshot in {folder}", remedy)
+
+    snapshot_zxid, _ = snapshots[-1]
+    logs = with_zxids(LOG, os.path.join(request["data_log_dir"], "version-2"))
+    first_log_zxid = max((zxid for zxid, _ in logs if zxid <= snapshot_zxid), default=0)
+    return DataFiles(
+        snapshots=[path for _, path in snapshots], logs=[path for zxid, path in logs if zxid >= first_log_zxid]
+    )
 
 
 def with_zxids(pattern: "re.Pattern[str]", folder: str) -> List[Tuple[int, str]]:
     """(zxid in the name, path) of the files that match, oldest first."""
-    return sorted(
-        (zxid_of(pattern, name), os.path.join(folder, name)) for name in entries(folder) if pattern.fullmatch(name)
-    )
+    names = [name for name in entries(folder) if pattern.fullmatch(name)]
+    return sorted((zxid_of(pattern, name), os.path.join(folder, name)) for name in names)
 
 
-def finished(snapshot: str) -> bool:
+def is_complete_snapshot(snapshot: str) -> bool:
     with opened(snapshot) as file:
         size = file.seek(0, os.SEEK_END)
         file.seek(max(0, size - len(SEAL)))
@@ -212,22 +221,32 @@ def size_in_bytes(path: str) -> int:
     return status_of(path).st_size
 
 
-def older_files(p: Dict[str, Any], snapshots: List[str], logs: List[str]) -> Tuple[List[str], List[str]]:
+def older_files(request: Dict[str, Any], snapshots: List[str], logs: List[str]) -> DataFiles:
     """Older snapshots and logs, if a leader sent the newest snapshot. Otherwise none.
 
     The server may have taken over another history. Then only these files have the writes that it acknowledged before.
     """
-    at = zxid_of(SNAPSHOT, snapshots[-1]) if snapshots else 0
+    snapshot_zxid = zxid_of(SNAPSHOT, snapshots[-1]) if snapshots else 0
+    if not logs or last_logged_up_to(logs[0], snapshot_zxid) == snapshot_zxid:
+        return DataFiles([], [])
+    first_log_zxid = zxid_of(LOG, logs[0])
+    if first_log_zxid > snapshot_zxid:
+        return DataFiles([], [])
+
+    all_snapshots = with_zxids(SNAPSHOT, os.path.join(request["data_dir"], "version-2"))
+    all_logs = with_zxids(LOG, os.path.join(request["data_log_dir"], "version-2"))
+    return DataFiles(
+        snapshots=[path for zxid, path in all_snapshots if zxid < snapshot_zxid],
+        logs=[path for zxid, path in all_logs if zxid < first_log_zxid],
+    )
+
+
+def last_logged_up_to(log: str, limit: int) -> int:
+    """The highest zxid in a log that is not above `limit`; 0 if there is none, or the log is damaged."""
     try:
-        own = max((z for log in logs[:1] for z, _ in records(log) if z <= at), default=0)
+        return max((zxid for zxid, _ in records(log) if zxid <= limit), default=0)
     except ValueError:
-        own = 0
-    if own == at or not logs or zxid_of(LOG, logs[0]) > at:
-        return [], []
-    known = with_zxids(SNAPSHOT, os.path.join(p["data_dir"], "version-2"))
-    known_logs = with_zxids(LOG, os.path.join(p["data_log_dir"], "version-2"))
-    first = zxid_of(LOG, logs[0])
-    return [path for z, path in known if z < at], [path for z, path in known_logs if z < first]
+        return 0
 
 
 def zxid_of(pattern: "re.Pattern[str]", path: str) -> int:
@@ -240,34 +259,44 @@ def last_zxid(log: str) -> int:
     return max((zxid for zxid, _ in records(log)), default=0)
 
 
-def reached(p: Dict[str, Any]) -> Dict[str, Any]:
+def read_progress(request: Dict[str, Any]) -> Dict[str, Any]:
     """How recent the data on a server's disk is, whether it runs or not.
 
     `accepted`, `current`: epochs, None if unknown. `zxid`: of the last complete transaction, otherwise of the newest complete `snapshot`.
     `last_ms`: time of that transaction by the leader's clock, 0 for a snapshot. `damaged`: what could not be read.
     """
-    found = {"accepted": None, "current": None, "zxid": 0, "snapshot": 0, "last_ms": 0, "damaged": ""}  # type: Dict[str, Any]
-    for path, saved in epochs(p):
+    progress = {"accepted": None, "current": None, "zxid": 0, "snapshot": 0, "last_ms": 0, "damaged": ""}  # type: Dict[str, Any]
+    for path, saved in epoch_files(request):
         with opened(path) as file:
             text = file.read(64).decode("ascii", "replace").strip()
-        found["current" if saved.endswith("currentEpoch") else "accepted"] = int(text) if text.isdigit() else None
+        key = "current" if saved.endswith("currentEpoch") else "accepted"
+        progress[key] = int(text) if text.isdigit() else None
+
     try:
-        snapshots, logs = data_files(p)
+        snapshots, logs = data_files(request)
     except Problem as problem:
-        return {**found, "damaged": problem.text}
-    found["zxid"] = found["snapshot"] = zxid_of(SNAPSHOT, snapshots[0])
+        return {**progress, "damaged": problem.text}
+    progress["zxid"] = progress["snapshot"] = zxid_of(SNAPSHOT, snapshots[0])
     for log in reversed(logs):
         last = b""
         try:
             for zxid, record in records(log):
-                if zxid > found["zxid"]:
-                    found["zxid"], last = zxid, record
+                if zxid > progress["zxid"]:
+                    progress["zxid"] = zxid
+                    last = record
         except ValueError as error:
-            found["damaged"] = f"{log}: {error}"
+            progress["damaged"] = f"{log}: {error}"
         if last:
-            found["last_ms"] = TIME.unpack_from(last, RECORD.size + TXN.size)[0] if len(last) > TIME_END else 0
+            progress["last_ms"] = time_of_record(last)
             break
-    return found
+    return progress
+
+
+def time_of_record(record: bytes) -> int:
+    """The time of a transaction from `records`, in ms since 1970; 0 if it has none."""
+    if len(record) <= TIME_END:
+        return 0
+    return int(TIME.unpack_from(record, RECORD.size + TXN.size)[0])
 
 
 def copy_without_repeated(
@@ -303,8 +332,7 @@ def records(log: str) -> Iterator[Tuple[int, bytes]]:
             if len(head) < RECORD.size:
                 return
             crc, length = RECORD.unpack(head)
-            if length <= 0 and not (crc or length):
-                return
+            # the zeros that ZooKeeper writes ahead, or a transaction that is incomplete
             if length < TXN.size or at + RECORD.size + length + 1 > size:
                 return
             if length > LARGEST_RECORD:
@@ -312,7 +340,8 @@ def records(log: str) -> Iterator[Tuple[int, bytes]]:
             body = file.read(length)
             if file.read(1) != b"B" or zlib.adler32(body) & 0xFFFFFFFF != crc:
                 raise ValueError(f"damaged at byte {at}")
-            yield TXN.unpack(body[: TXN.size])[2], head + body + b"B"
+            _session, _cxid, zxid = TXN.unpack(body[: TXN.size])
+            yield zxid, head + body + b"B"
 
 
 # --- to which ensemble the data belongs
@@ -333,22 +362,29 @@ class JuteReader:
     def take(self, size: int) -> bytes:
         if size > LARGEST_RECORD:
             raise ValueError(f"a record of {size} bytes")
-        found = self.file.read(size) if size > 0 else b""
-        if size > 0 and len(found) < size:
+        content = self.file.read(size) if size > 0 else b""
+        if size > 0 and len(content) < size:
             raise ValueError("it ends in the middle of a record")
-        return found
+        return content
 
-    def number(self, form: str) -> int:
-        return int(struct.unpack(">" + form, self.take(struct.calcsize(form)))[0])
+    def int32(self) -> int:
+        return int.from_bytes(self.take(4), "big", signed=True)
+
+    def int64(self) -> int:
+        return int.from_bytes(self.take(8), "big", signed=True)
+
+    def buffer(self) -> bytes:
+        """Bytes that follow their length."""
+        return self.take(self.int32())
 
     def text(self) -> str:
-        return self.take(self.number("i")).decode("utf-8", "replace")
+        return self.buffer().decode("utf-8", "replace")
 
-    def acls(self) -> None:
-        for _ in range(self.number("i")):
-            self.number("i")
-            self.text()
-            self.text()
+    def skip_acls(self) -> None:
+        for _ in range(self.int32()):
+            self.int32()  # permissions
+            self.text()  # scheme
+            self.text()  # id
 
 
 def identifies_history(path: str) -> bool:
@@ -356,12 +392,12 @@ def identifies_history(path: str) -> bool:
     return path in LASTING or (path.count("/") == 1 and path not in ("/", "/zookeeper"))
 
 
-def read_history(p: Dict[str, Any]) -> Dict[str, Any]:
+def read_history(request: Dict[str, Any]) -> Dict[str, Any]:
     """The znode that identifies the history on a disk, with its czxid and ctime as a session would read them, and the last zxid.
 
     Reads the newest complete snapshot and the logs after it. Raises ValueError if that is impossible.
     """
-    snapshots, logs = data_files(p)
+    snapshots, logs = data_files(request)
     known = {}  # type: Dict[str, Tuple[int, int]]
     if snapshots[0].endswith(COMPRESSED):
         raise ValueError("its snapshots are compressed")
@@ -372,54 +408,65 @@ def read_history(p: Dict[str, Any]) -> Dict[str, Any]:
         for zxid, record in records(log):
             last = max(last, zxid)
             read_transaction(io.BytesIO(record[RECORD.size :]), known)
-    path = next((path for path in (*LASTING, *sorted(known)) if path in known), "")
+
+    candidates = [path for path in (*LASTING, *sorted(known)) if path in known]
+    path = candidates[0] if candidates else ""
     czxid, ctime_ms = known.get(path, (0, 0))
     return {"path": path, "czxid": czxid, "ctime_ms": ctime_ms, "zxid": last}
 
 
-def read_snapshot(read: JuteReader, known: Dict[str, Tuple[int, int]]) -> None:
+def read_snapshot(reader: JuteReader, known: Dict[str, Tuple[int, int]]) -> None:
     """Adds the znodes that can identify a history to `known`: path → (czxid, ctime in ms)."""
-    if read.take(4) != b"ZKSN":
+    if reader.take(4) != b"ZKSN":
         raise ValueError("not a ZooKeeper snapshot")
-    read.take(12)
-    read.take(12 * read.number("i"))
-    for _ in range(read.number("i")):
-        read.number("q")
-        read.acls()
+    reader.take(12)  # version, dbid
+    reader.take(12 * reader.int32())  # id and timeout of each session
+    for _ in range(reader.int32()):
+        reader.int64()  # the key of these ACLs
+        reader.skip_acls()
+
     while True:
-        path = read.text()
+        path = reader.text()
         if path == "/":
             return
-        read.take(read.number("i"))
-        read.number("q")
-        czxid, _, ctime, _ = (read.number("q") for _ in range(4))
-        read.take(12)
-        owner = read.number("q")
-        read.number("q")
-        if owner == 0 and identifies_history(path):
+        reader.buffer()  # data
+        reader.int64()  # the key of its ACLs
+        czxid = reader.int64()
+        reader.int64()  # mzxid
+        ctime = reader.int64()
+        reader.int64()  # mtime
+        reader.take(12)  # version, cversion, aversion
+        ephemeral_owner = reader.int64()
+        reader.int64()  # pzxid
+        if ephemeral_owner == 0 and identifies_history(path):
             known[path] = (czxid, ctime)
 
 
 def read_transaction(file: BinaryIO, known: Dict[str, Tuple[int, int]]) -> None:
     """Updates `known` (see `read_snapshot`) with what one transaction creates or deletes."""
-    read = JuteReader(file)
-    read.take(12)
-    zxid = read.number("q")
-    when = read.number("q")
-    kind = read.number("i")
-    changes = [(kind, read)]
-    if kind == MULTI:
-        changes = []
-        for _ in range(read.number("i")):
-            kind = read.number("i")
-            changes.append((kind, JuteReader(io.BytesIO(read.take(read.number("i"))))))
-    for kind, change in changes:
+    reader = JuteReader(file)
+    reader.take(12)  # session, cxid
+    zxid = reader.int64()
+    time_ms = reader.int64()
+    for kind, change in changes_of_transaction(reader):
         if kind == DELETE:
             known.pop(change.text(), None)
         elif kind in (CREATE, CREATE2):
             path = change.text()
-            change.take(change.number("i"))
-            change.acls()
+            change.buffer()  # data
+            change.skip_acls()
             ephemeral = change.take(1) != b"\0"
             if identifies_history(path) and not ephemeral:
-                known.setdefault(path, (zxid, when))
+                known.setdefault(path, (zxid, time_ms))
+
+
+def changes_of_transaction(reader: JuteReader) -> List[Tuple[int, JuteReader]]:
+    """The kind of each change, and a reader for its record. Only a `MULTI` has several."""
+    kind = reader.int32()
+    if kind != MULTI:
+        return [(kind, reader)]
+    changes = []
+    for _ in range(reader.int32()):
+        kind = reader.int32()
+        changes.append((kind, JuteReader(io.BytesIO(reader.buffer()))))
+    return changes

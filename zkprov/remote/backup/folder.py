@@ -1,11 +1,10 @@
 """The folder with a host's backups: its lock, its permissions, the state of each backup, and the removal of old ones.
 
-`p`: the arguments of `backup.py`.
+`request`: the arguments of `actions.py`.
 """
 
 import base64
 import contextlib
-import fcntl
 import json
 import os
 import re
@@ -15,8 +14,10 @@ import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from ..files.file_changes import append_file, discard, make_folder, make_folders, remove_file, remove_tree, write_file
+from ..files.locks import try_lock
 from ..files.safe_files import Refused, entries, is_same_place, is_there, open_file, status_of
 from ..problem import Problem
+from ..waiting import wait_until
 
 LARGEST_MANIFEST = 50_000_000
 MANIFEST = "manifest.json"
@@ -40,15 +41,8 @@ def locked(folder: str) -> Iterator[None]:
     check_private(folder)
     descriptor = os.open(os.path.join(folder, ".lock"), os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW, 0o600)
     try:
-        deadline = time.monotonic() + WAIT_S
-        while True:
-            try:
-                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                break
-            except BlockingIOError:
-                if time.monotonic() > deadline:
-                    raise Problem("busy", "another backup is in progress here", "try again when it has ended") from None
-                time.sleep(0.05)
+        if not wait_until(lambda: try_lock(descriptor), WAIT_S, interval_s=0.05):
+            raise Problem("busy", "another backup is in progress here", "try again when it has ended")
         yield
     finally:
         os.close(descriptor)
@@ -56,62 +50,62 @@ def locked(folder: str) -> Iterator[None]:
 
 def check_private(folder: str) -> None:
     """Raises `Problem` if other users can write in the folder, because zkprov would restore what they wrote."""
-    found = status_of(folder, follow=False)
-    if not stat.S_ISDIR(found.st_mode) or found.st_uid not in (0, os.geteuid()) or found.st_mode & 0o022:
-        text = f"other users can write to {folder}"
-        raise Problem(
-            "unhealthy", text, f"chmod go-w {shlex.quote(folder)}, or set zkprov_backup_dir to another folder"
-        )
+    status = status_of(folder, follow=False)
+    if not stat.S_ISDIR(status.st_mode) or status.st_uid not in (0, os.geteuid()) or status.st_mode & 0o022:
+        remedy = f"chmod go-w {shlex.quote(folder)}, or set zkprov_backup_dir to another folder"
+        raise Problem("unhealthy", f"other users can write to {folder}", remedy)
 
 
-def folder_of_backup(p: Dict[str, Any]) -> str:
+def folder_of_backup(request: Dict[str, Any]) -> str:
     """The folder of the backup `name`, or `folder`: that of a copy which was fetched or received."""
-    if p.get("folder"):
-        return str(p["folder"])
-    if not NAME.fullmatch(p["name"]):
-        raise Problem("unhealthy", f"invalid name for a backup: {p['name']!r}", "zkprov backup list")
-    return "{dir}/{name}".format(**p)
+    if request.get("folder"):
+        return str(request["folder"])
+    if not NAME.fullmatch(request["name"]):
+        raise Problem("unhealthy", f"invalid name for a backup: {request['name']!r}", "zkprov backup list")
+    return "{dir}/{name}".format(**request)
 
 
-def names(folder: str) -> List[str]:
+def backup_names(folder: str) -> List[str]:
     """The names of all backups, newest first. Raises `Problem` if other users could have written them."""
-    found = [name for name in entries(folder) if NAME.fullmatch(name)]
-    if found:
+    backups = [name for name in entries(folder) if NAME.fullmatch(name)]
+    if backups:
         check_private(folder)
-    return sorted(found, reverse=True)
+    return sorted(backups, reverse=True)
 
 
 def manifest(folder: str, name: str = MANIFEST) -> Optional[Dict[str, Any]]:
     """The manifest of the backup in `folder`; None if it is missing or damaged."""
     try:
         with open_file(os.path.join(folder, name)) as file:
-            found = json.loads(file.read(LARGEST_MANIFEST).decode())
-        ours = isinstance(found, dict) and all(checked(f["path"]) and f["sha256"] for f in found["files"])
-        return found if ours else None
+            content = json.loads(file.read(LARGEST_MANIFEST).decode())
+        if not isinstance(content, dict):
+            return None
+        is_valid = all(checked_path(entry["path"]) and entry["sha256"] for entry in content["files"])
+        return content if is_valid else None
     except (FileNotFoundError, NotADirectoryError, Refused, ValueError, KeyError, TypeError, AttributeError):
         return None
 
 
-def sealed(p: Dict[str, Any], target: str) -> Optional[Dict[str, Any]]:
+def sealed_manifest(request: Dict[str, Any], target: str) -> Optional[Dict[str, Any]]:
     """The manifest in `target`; None if the backup is incomplete.
 
     Raises `Problem` if it belongs to another server. The parts of one backup have the same name, and hosts may share a folder.
     """
-    known = manifest(target)
-    found = known or manifest(target, UNSEALED) or {}
-    if is_of_another(p, found):
-        text = f"{target} is a backup of another server, {found.get('host', '')} ({found.get('config_dir', '')})"
+    complete = manifest(target)
+    content = complete or manifest(target, UNSEALED) or {}
+    if is_of_another_server(request, content):
+        text = f"{target} is a backup of another server, {content.get('host', '')} ({content.get('config_dir', '')})"
         raise Problem("unhealthy", text, "give each host a zkprov_backup_dir of its own")
-    return known
+    return complete
 
 
-def is_of_another(p: Dict[str, Any], found: Dict[str, Any]) -> bool:
-    """Whether the manifest `found` belongs to another server, whose backups are in the same folder."""
-    here = p.get("host")
-    there = found.get("host")
+def is_of_another_server(request: Dict[str, Any], content: Dict[str, Any]) -> bool:
+    """Whether the manifest `content` belongs to another server, whose backups are in the same folder."""
+    here = request.get("host")
+    there = content.get("host")
     if here and there and here != there:
         return True
-    return not is_same_place(found.get("config_dir", p["config_dir"]), p["config_dir"])
+    return not is_same_place(content.get("config_dir", request["config_dir"]), request["config_dir"])
 
 
 def make_target(target: str) -> None:
@@ -122,67 +116,74 @@ def make_target(target: str) -> None:
         raise Problem("busy", text, "use another name; zkprov backup list  shows the state") from None
 
 
-def give_up(p: Dict[str, Any]) -> None:
+def give_up(request: Dict[str, Any]) -> None:
     """Forbids further copies for this backup. The program of an ended play may still run here, or be about to start."""
-    write_file(os.path.join(p["dir"], GIVEN_UP), p["name"].encode())
+    write_file(os.path.join(request["dir"], GIVEN_UP), request["name"].encode())
 
 
-def check_not_given_up(p: Dict[str, Any]) -> None:
-    with contextlib.suppress(FileNotFoundError), open_file(os.path.join(p["dir"], GIVEN_UP)) as file:
-        if file.read(1000) == p["name"].encode():
-            raise Problem("busy", f"the backup {p['name']} was aborted", "use another name")
+def check_not_given_up(request: Dict[str, Any]) -> None:
+    with contextlib.suppress(FileNotFoundError), open_file(os.path.join(request["dir"], GIVEN_UP)) as file:
+        if file.read(1000) == request["name"].encode():
+            raise Problem("busy", f"the backup {request['name']} was aborted", "use another name")
 
 
-def in_order(p: Dict[str, Any]) -> List[Tuple[int, str]]:
-    """(number, name) of this server's complete backups, newest first. The times in their names are no order: clocks can be set back."""
-    known = ((name, manifest(os.path.join(p["dir"], name))) for name in names(p["dir"]))
-    ours = ((found, name) for name, found in known if found is not None and not is_of_another(p, found))
-    return sorted(((int(found.get("number", 0)), name) for found, name in ours), reverse=True)
+def numbered_backups(request: Dict[str, Any]) -> List[Tuple[int, str]]:
+    """(number, name) of this server's complete backups, newest first.
+
+    The times in their names do not give the order, because clocks can be set back.
+    """
+    backups = []
+    for name in backup_names(request["dir"]):
+        content = manifest(os.path.join(request["dir"], name))
+        if content is not None and not is_of_another_server(request, content):
+            backups.append((int(content.get("number", 0)), name))
+    return sorted(backups, reverse=True)
 
 
-def prune(p: Dict[str, Any], keep: int) -> None:
+def prune(request: Dict[str, Any], keep: int) -> None:
     """Removes this server's oldest backups. `name` and the newest others remain, `keep` in total."""
-    others = [name for _, name in in_order(p) if name != p["name"]]
+    others = [name for _, name in numbered_backups(request) if name != request["name"]]
     for name in others[keep - 1 :]:
         # the manifest first, so that a partly removed backup does not count as one
-        remove_file(os.path.join(p["dir"], name, MANIFEST))
-        remove_tree(os.path.join(p["dir"], name))
+        remove_file(os.path.join(request["dir"], name, MANIFEST))
+        remove_tree(os.path.join(request["dir"], name))
 
 
-def remove_unfinished(p: Dict[str, Any]) -> None:
+def remove_unfinished(request: Dict[str, Any]) -> None:
     """Removes what interrupted backups left. The caller has the lock, so none is being written now.
 
     Complete copies may still get their manifest within `SEALED_WITHIN_S`, except those of the same run, which starts again.
     """
-    run = p["name"].partition("-")[2]
-    for name in names(p["dir"]):
-        folder = os.path.join(p["dir"], name)
+    run = request["name"].partition("-")[2]
+    for name in backup_names(request["dir"]):
+        folder = os.path.join(request["dir"], name)
         if is_there(os.path.join(folder, MANIFEST)):
             continue
         with contextlib.suppress(FileNotFoundError):
-            age = time.time() - status_of(os.path.join(folder, UNSEALED)).st_mtime
-            another = is_of_another(p, manifest(folder, UNSEALED) or {})
-            if age < SEALED_WITHIN_S and (another or run == BY_HAND or name.partition("-")[2] != run):
+            age_s = time.time() - status_of(os.path.join(folder, UNSEALED)).st_mtime
+            another = is_of_another_server(request, manifest(folder, UNSEALED) or {})
+            is_of_this_run = not another and run != BY_HAND and name.partition("-")[2] == run
+            if age_s < SEALED_WITHIN_S and not is_of_this_run:
                 continue
         discard(folder)
 
 
-def receive(p: Dict[str, Any]) -> None:
+def receive(request: Dict[str, Any]) -> None:
     """Appends `piece`, in base64, to the file `path` of the copy in `RECEIVED`."""
-    path = MANIFEST if p["path"] == MANIFEST else checked(p["path"])
-    with locked(p["dir"]):
+    path = MANIFEST if request["path"] == MANIFEST else checked_path(request["path"])
+    with locked(request["dir"]):
         for folder in ("", *FOLDERS):
-            make_folders(os.path.join(p["dir"], RECEIVED, folder).rstrip("/"))
-        append_file(os.path.join(p["dir"], RECEIVED, path), base64.b64decode(p["piece"]))
+            make_folders(os.path.join(request["dir"], RECEIVED, folder).rstrip("/"))
+        append_file(os.path.join(request["dir"], RECEIVED, path), base64.b64decode(request["piece"]))
 
 
-def drop_received(p: Dict[str, Any]) -> None:
-    if is_there(os.path.join(p["dir"], RECEIVED)):
-        with locked(p["dir"]):
-            remove_tree(os.path.join(p["dir"], RECEIVED))
+def drop_received(request: Dict[str, Any]) -> None:
+    if is_there(os.path.join(request["dir"], RECEIVED)):
+        with locked(request["dir"]):
+            remove_tree(os.path.join(request["dir"], RECEIVED))
 
 
-def checked(path: str) -> str:
+def checked_path(path: str) -> str:
     """The path of a file in a backup. Raises ValueError for one that zkprov does not write."""
     folder, _, name = path.rpartition("/")
     if folder not in FOLDERS or name in ("", ".", "..") or not name.isprintable():

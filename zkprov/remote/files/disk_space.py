@@ -18,7 +18,7 @@ OVER_S = 60.0
 """A failure is over if the log continues for this long after it."""
 
 
-def room_at(path: "str") -> "tuple[int, int] | None":
+def room_at(path: str) -> "tuple[int, int] | None":
     """(bytes free for unprivileged users, size in bytes) of the disk where the path is, or would be. None if unknown."""
     at = os.path.abspath(path)
     while True:
@@ -32,7 +32,7 @@ def room_at(path: "str") -> "tuple[int, int] | None":
         return disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
 
 
-def unwritten(folder: "str", now: "float") -> "tuple[str, str, float] | None":
+def unwritten(folder: str, now: float) -> "tuple[str, str, float] | None":
     """The last failed write of the server that started last: the line in its log, the log, and its age in seconds (-1: unknown)."""
     try:
         logs = [folder + "/" + name for name in list_folder(folder) if name.endswith((".log", ".out"))]
@@ -53,7 +53,7 @@ def unwritten(folder: "str", now: "float") -> "tuple[str, str, float] | None":
     return None
 
 
-def failure(text: "bytes", now: "float") -> "tuple[str, float] | None":
+def failure(text: bytes, now: float) -> "tuple[str, float] | None":
     """The line about the last failed write in the end of a log, and its age in seconds. None if writes succeed again."""
     text = text[max(0, text.rfind(BEGINS)) :]
     log_age_s = age_of_last_line(text, now)
@@ -73,14 +73,14 @@ def failure(text: "bytes", now: "float") -> "tuple[str, float] | None":
     return None
 
 
-def line_around(text: "bytes", at: "int") -> "str":
+def line_around(text: bytes, at: int) -> str:
     """The beginning of the line that has the position `at`."""
     begin = text.rfind(b"\n", 0, at) + 1
     line = text[begin:].partition(b"\n")[0]
     return line[:200].decode("utf-8", "replace").strip()
 
 
-def age_of_last_line(before: "bytes", now: "float") -> "float":
+def age_of_last_line(before: bytes, now: float) -> float:
     """Age in seconds of the last line that begins with a time, as log4j and logback write it by the host's clock; -1 if there is none."""
     for line in reversed(before[-4000:].split(b"\n")):
         try:

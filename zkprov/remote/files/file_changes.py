@@ -162,7 +162,7 @@ def make_folders(path: "Path", mode: int = 0o700, owner: "Owner" = None) -> None
             raise
 
 
-class PrivateFolder(object):
+class PrivateFolder:
     """A context manager: a new folder in `parent` that only we can enter. It is removed at the end.
 
     `path` still leads to it if another user renames it. `descriptor`: the open folder.

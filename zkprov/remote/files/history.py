@@ -31,7 +31,7 @@ class DatedFile:
         self.written = written
 
 
-def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
+def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     """The content of two folders `version-2`.
 
     `accepted`, `current`: epochs. `damaged`: the files of epochs that have no number. `snapshots`, `logs`: the zxids in their names,
@@ -60,7 +60,7 @@ def history_at(data: "str", logs: "str", read_log: "bool") -> "dict[str, Any]":
     return history
 
 
-def read_epochs(folder: "str") -> "dict[str, Any]":
+def read_epochs(folder: str) -> "dict[str, Any]":
     """`accepted`, `current`, `started_empty` and `damaged` of `history_at`."""
     epochs = {}  # type: dict[str, Any]
     for key, file in (("accepted", "acceptedEpoch"), ("current", "currentEpoch")):
@@ -92,7 +92,7 @@ def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
     return None
 
 
-def epoch_in(path: "str") -> "bytes | None":
+def epoch_in(path: str) -> "bytes | None":
     """The text of the file; None if it is missing or cannot be read."""
     try:
         with open_file(path) as file:
@@ -101,7 +101,7 @@ def epoch_in(path: "str") -> "bytes | None":
         return None
 
 
-def list_data_files(folder: "str", prefix: "bytes") -> "list[DatedFile]":
+def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
     """The files whose names are `prefix` and a zxid, the lowest zxid first."""
     files = []
     try:
@@ -118,11 +118,11 @@ def list_data_files(folder: "str", prefix: "bytes") -> "list[DatedFile]":
 
 
 # TRANSITION: use list_data_files
-def named(folder: "str", kind: "bytes") -> "list[tuple[bytes, int, float]]":
+def named(folder: str, kind: bytes) -> "list[tuple[bytes, int, float]]":
     return [(file.path, file.zxid, file.written) for file in list_data_files(folder, kind)]
 
 
-def last_zxid(path: "bytes") -> "int | None":
+def last_zxid(path: bytes) -> "int | None":
     """The zxid of a log's last complete transaction; None if it has none, or is larger than `MOST_BYTES`."""
     last = None
     try:

@@ -43,7 +43,7 @@ class Refused(OSError):
         return "; ".join(part for part in (self.strerror, self.remedy) if part)
 
 
-class Place(object):
+class Place:
     """A context manager. Gives `(folder, name)` of a path: an open descriptor of its folder, and its name there.
 
     `follow`: follow a link at the end of the path, if root made it. Otherwise, `name` is the link itself.
@@ -126,7 +126,7 @@ class Place(object):
         self.folder = inner
 
 
-class ForeignLink(object):
+class ForeignLink:
     """A link that another user made. `status`: that of the link itself. `refused`: the error if it leads to a folder."""
 
     def __init__(self, status: os.stat_result, target: bytes, refused: Refused) -> None:

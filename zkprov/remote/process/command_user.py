@@ -28,7 +28,7 @@ KEPT_VARIABLES = ("PATH", "LANG", "LC_", "TZ", "JAVA", "JVM", "SERVER_JVM", "JMX
 """How the names of variables begin that the server's user gets from root."""
 
 
-class ServerFiles(object):
+class ServerFiles:
     """What the inventory says about a server. zoo.cfg is not asked for the folders, because the server can change it."""
 
     def __init__(self, zoo_cfg: str, user: str, data_folders: "Sequence[str]") -> None:

@@ -126,7 +126,7 @@ def runs_on_moved_file(pid: int, argument: bytes, zoo_cfg: str) -> bool:
         return False
 
 
-def full_path(pid: "int", argument: "bytes") -> "bytes":
+def full_path(pid: int, argument: bytes) -> bytes:
     """The full path of a file that a process was started with; the argument itself if it cannot be determined."""
     try:
         return os.path.normpath(os.path.join(os.readlink(b"/proc/%d/cwd" % pid), argument))
@@ -134,7 +134,7 @@ def full_path(pid: "int", argument: "bytes") -> "bytes":
         return argument
 
 
-def unit_of(pid: "int") -> "str":
+def unit_of(pid: int) -> str:
     """The systemd service of a process, by its control group; empty if it has none."""
     try:
         with open("/proc/%d/cgroup" % pid, "rb") as file:

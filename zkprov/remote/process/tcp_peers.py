@@ -16,13 +16,13 @@ UID = 7
 INODE = 9
 
 
-def split_endpoint(field: "str") -> "tuple[str, int]":
+def split_endpoint(field: str) -> "tuple[str, int]":
     """The address, still in hexadecimal, and the port in the column `LOCAL` or `REMOTE`."""
     address, _, port = field.partition(":")
     return address, int(port, 16)
 
 
-def readable(address: "str") -> "str":
+def readable(address: str) -> str:
     """An address from /proc/net/tcp or tcp6 in its usual notation."""
     words = [bytes.fromhex(address[i : i + 8]) for i in range(0, len(address), 8)]
     raw = b"".join(word[::-1] if sys.byteorder == "little" else word for word in words)
@@ -36,7 +36,7 @@ def readable(address: "str") -> "str":
 
 
 def sockets(
-    state: "str", ports: "frozenset[int]", folder: "str", users: "set[int] | None" = None
+    state: str, ports: "frozenset[int]", folder: str, users: "set[int] | None" = None
 ) -> "set[tuple[str, int, str, int]]":
     """(address, port, remote address, remote port) of each socket in that state that has one of `ports`; without `ports`, of all.
 
@@ -63,7 +63,7 @@ def sockets(
 
 
 def established(
-    own: "list[int]", folder: "str" = "/proc/net", users: "set[int] | None" = None
+    own: "list[int]", folder: str = "/proc/net", users: "set[int] | None" = None
 ) -> "set[tuple[str, int, str, int]]":
     """The connections to or from these ports, or the default ones."""
     return sockets(ESTABLISHED, frozenset(own) | frozenset(DEFAULT_PORTS), folder, users)

@@ -13,14 +13,14 @@ from ..process.java import heap_of, memory_kb
 from ..process.java_command import OURS, command_of_server, expanded
 from ..process.systemd import unit_state
 
-OF_HEAP = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
+HEAP_FLAG = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 CLOCK_BOOTTIME = 7
-START_IS_EXACT_S = 1.0
+START_UNCERTAIN_S = 1.0
 
 
 def heap_flags(words: List[str]) -> List[str]:
     """The flags that decide the heap, also those in files that the words name. No other flag leaves the host."""
-    return [flag for word in words for flag in expanded(word) if OF_HEAP.fullmatch(flag)]
+    return [flag for word in words for flag in expanded(word) if HEAP_FLAG.fullmatch(flag)]
 
 
 def edited_since(words: List[str], started_ticks: int) -> bool:
@@ -28,7 +28,7 @@ def edited_since(words: List[str], started_ticks: int) -> bool:
     age_s = time.clock_gettime(CLOCK_BOOTTIME) - started_ticks / os.sysconf("SC_CLK_TCK")
     started = time.time() - age_s
     files = [word[1:] for word in words if word.startswith("@/") and os.path.isfile(word[1:])]
-    return any(os.path.getmtime(path) > started + START_IS_EXACT_S for path in files)
+    return any(os.path.getmtime(path) > started + START_UNCERTAIN_S for path in files)
 
 
 def flags_in_unit(text: str) -> Optional[List[str]]:
@@ -37,12 +37,12 @@ def flags_in_unit(text: str) -> Optional[List[str]]:
     return heap_flags(start.group(1).split()) if start and OURS in text else None
 
 
-def capacity(a: Dict[str, Any]) -> Dict[str, Any]:
-    server = command_of_server(zoo_cfg_in_use(a), a["user"], a["folders"])
-    flags_file = a["config_dir"] + "/jvm_flags"
-    unit_file = unit_state(a["unit"]).get("FragmentPath", "") if a["unit"] else ""
+def capacity(request: Dict[str, Any]) -> Dict[str, Any]:
+    server = command_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
+    flags_file = request["config_dir"] + "/jvm_flags"
+    unit_file = unit_state(request["unit"]).get("FragmentPath", "") if request["unit"] else ""
     unit = text_in(unit_file) if unit_file else ""
-    room = room_at(a["folders"][0])
+    room = room_at(request["folders"][0])
     return {
         "running": heap_flags(server.arguments) if server else None,
         "edited": server is not None and edited_since(server.arguments, server.started),

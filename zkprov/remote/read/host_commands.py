@@ -11,16 +11,28 @@ if TYPE_CHECKING:
     from typing import Any
 
 COMMAND_S = 8.0
+MOST_OUTPUT_BYTES = 4000
 
 
-def split(command: "str") -> "list[str]":
+class Child:
+    """A running program. `output`: the descriptor from which its output is read. `deadline`: by `time.monotonic`."""
+
+    __slots__ = ("deadline", "output", "pid")
+
+    def __init__(self, pid: int, output: int, deadline: float) -> None:
+        self.pid = pid
+        self.output = output
+        self.deadline = deadline
+
+
+def split_command(command: str) -> "list[str]":
     import shlex
 
     return shlex.split(command)
 
 
-def start(arguments: "list[str]") -> "Any":
-    """Starts a program. Returns pid, descriptor of its output, and deadline; or the error if it could not be started."""
+def start_program(arguments: "list[str]") -> "Child | OSError":
+    """Starts a program. Returns the error if that fails."""
     output, write_output = os.pipe()
     failed, write_failed = os.pipe()
     pid = os.fork()
@@ -38,71 +50,84 @@ def start(arguments: "list[str]") -> "Any":
     os.close(write_output)
     os.close(write_failed)
     with os.fdopen(failed, "rb") as file:
-        number = file.read(100)
-    if number:
+        error_number = file.read(100)
+    if error_number:
         os.close(output)
         os.waitpid(pid, 0)
-        return OSError(int(number), os.strerror(int(number)))
-    return pid, output, time.monotonic() + COMMAND_S
+        return OSError(int(error_number), os.strerror(int(error_number)))
+    return Child(pid, output, deadline=time.monotonic() + COMMAND_S)
 
 
-def wait_for(process: "Any") -> "dict[str, Any] | None":
+def wait_for(process: "Child | OSError | None") -> "dict[str, Any] | None":
     """{`status`, `said`} of a process from `start`; {`problem`} if it could not start or takes too long; None without a process."""
     if process is None:
         return None
     if isinstance(process, OSError):
         return {"problem": process.strerror}
-    pid, descriptor, until = process
-    said = b""
-    status = None
-    waiter = select.poll()
-    waiter.register(descriptor, select.POLLIN)
-    # this waits for the process itself, because its children may keep its output open for ever
-    while True:
-        done, code = os.waitpid(pid, os.WNOHANG)
-        if done:
-            status = os.WEXITSTATUS(code) if os.WIFEXITED(code) else -os.WTERMSIG(code)
-        if done or time.monotonic() > until:
-            break
-        if waiter.poll(5):
-            piece = os.read(descriptor, 65536)
-            said = (said + piece)[:4000]
-            if not piece:
-                waiter.unregister(descriptor)
-    while waiter.poll(0):
-        piece = os.read(descriptor, 65536)
-        said = (said + piece)[:4000]
-        if not piece:
-            break
-    os.close(descriptor)
+
+    status, output = read_until_end(process)
+    os.close(process.output)
     if status is None:
         import signal  # only now, because it would take a tenth of the time of each survey
 
-        os.kill(pid, signal.SIGKILL)
-        os.waitpid(pid, 0)
+        os.kill(process.pid, signal.SIGKILL)
+        os.waitpid(process.pid, 0)
         return {"problem": "no end within %d s" % COMMAND_S}
-    return {"status": status, "said": said.decode("utf-8", "replace")}
+    return {"status": status, "said": output.decode("utf-8", "replace")}
 
 
-def start_unit_query(unit: "str") -> "Any":
+def read_until_end(process: Child) -> "tuple[int | None, bytes]":
+    """The exit status, None if the deadline came first, and the beginning of the output."""
+    output = b""
+    poller = select.poll()
+    poller.register(process.output, select.POLLIN)
+
+    # this waits for the process itself, because its children may keep its output open for ever
+    status = exit_status(process.pid)
+    while status is None and time.monotonic() <= process.deadline:
+        if poller.poll(5):
+            piece = os.read(process.output, 65536)
+            output = (output + piece)[:MOST_OUTPUT_BYTES]
+            if not piece:
+                poller.unregister(process.output)
+        status = exit_status(process.pid)
+
+    while poller.poll(0):
+        piece = os.read(process.output, 65536)
+        if not piece:
+            break
+        output = (output + piece)[:MOST_OUTPUT_BYTES]
+    return status, output
+
+
+def exit_status(pid: int) -> "int | None":
+    """None while the process runs; negative if a signal has ended it."""
+    has_ended, code = os.waitpid(pid, os.WNOHANG)
+    if not has_ended:
+        return None
+    return os.WEXITSTATUS(code) if os.WIFEXITED(code) else -os.WTERMSIG(code)
+
+
+def start_unit_query(unit: str) -> "Child | OSError | None":
     """Starts `systemctl show` for `read_unit`. None if the host has no systemd."""
     if not unit or not os.path.isdir("/run/systemd/system"):
         return None
     name = unit if unit.rpartition(".")[2] in ("service", "target", "socket") else unit + ".service"
-    wanted = ["LoadState", "ActiveState", "SubState", "UnitFileState"]
-    return start(["systemctl", "show", "--no-pager"] + ["--property=" + name for name in wanted] + ["--", name])
+    options = ["--property=" + key for key in ("LoadState", "ActiveState", "SubState", "UnitFileState")]
+    return start_program(["systemctl", "show", "--no-pager", *options, "--", name])
 
 
-def read_unit(process: "Any") -> "dict[str, Any] | None":
+def read_unit(process: "Child | OSError | None") -> "dict[str, Any] | None":
     result = wait_for(process)
     if result is None or "problem" in result:
         return result
     if result["status"] != 0:
-        return {"problem": (result["said"].strip().splitlines() or ["systemctl failed"])[-1]}
-    shown = dict(line.split("=", 1) for line in result["said"].splitlines() if "=" in line)
+        lines = result["said"].strip().splitlines()
+        return {"problem": lines[-1] if lines else "systemctl failed"}
+    properties = dict(line.split("=", 1) for line in result["said"].splitlines() if "=" in line)
     return {
-        "load": shown.get("LoadState", ""),
-        "active": shown.get("ActiveState", ""),
-        "sub": shown.get("SubState", ""),
-        "file": shown.get("UnitFileState", ""),
+        "load": properties.get("LoadState", ""),
+        "active": properties.get("ActiveState", ""),
+        "sub": properties.get("SubState", ""),
+        "file": properties.get("UnitFileState", ""),
     }

@@ -19,16 +19,17 @@ from ..files.zoo_cfg import properties
 from ..process.command_user import ServerFiles, as_right_user
 from ..process.server_owner import belongs_to, may_write, server_users
 from ..process.server_processes import (
+    ServerCommand,
     bytes_read,
     flags,
     full_path,
-    is_zoo_cfg,
+    list_server_commands,
     runs_on_moved_file,
-    server_commands,
     unit_of,
 )
 from ..process.tcp_peers import connected, established
-from .host_commands import read_unit, split, start, start_unit_query, wait_for
+from .answer_budget import AnswerBudget
+from .host_commands import Child, read_unit, split_command, start_program, start_unit_query, wait_for
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -44,140 +45,178 @@ START_UNCERTAIN_S = 0.05
 
 
 def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
-    # programs that take time are started first
-    unit = start_unit_query(wanted["unit"])
-    command = start_is_active(wanted) if wanted["is_active_command"] else None
-    found = {"paths": {}, "stores": {}}  # type: dict[str, Any]
-    data = look_at(wanted, found["paths"], found["stores"])
     zoo_cfg = joined(wanted["config"], wanted["config_files"][0])
+
+    # programs that take time are started first
+    unit_query = start_unit_query(wanted["unit"])
+    is_active_query = start_is_active(wanted, zoo_cfg) if wanted["is_active_command"] else None
+
+    files = FileSurvey(wanted, zoo_cfg)
+    files.read()
+    data_dir, data_log_dir = files.data_folders()
     users = server_users(zoo_cfg, wanted["user"], wanted["data"])
-    found["servers"], found["hidden"] = running_servers(zoo_cfg, wanted["others"], users)
+    servers, hidden = running_servers(zoo_cfg, wanted["others"], users)
     # the newest log is read completely only if no server writes to it
-    runs = found["hidden"] or any(server["here"] for server in found["servers"])
-    found["history"] = history_at(data[0] + "/version-2", data[1] + "/version-2", not runs)
-    found["room"] = {path: room_at(path) for path in data}
-    found["unwritten"] = unwritten(wanted["log"], time.time())
-    found["connected"] = connected(wanted["ports"], established(wanted["ports"], users=users))
-    found["fence"] = record(wanted["fence"], "", MOST_FENCE_BYTES, [MOST_FENCE_BYTES])
-    found["unit"] = read_unit(unit)
-    found["command"] = wait_for(command)
-    return found
+    may_run = hidden or any(server["here"] for server in servers)
+    return {
+        "paths": files.paths,
+        "stores": files.stores,
+        "servers": servers,
+        "hidden": hidden,
+        "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
+        "room": {path: room_at(path) for path in (data_dir, data_log_dir)},
+        "unwritten": unwritten(wanted["log"], time.time()),
+        "connected": connected(wanted["ports"], established(wanted["ports"], users=users)),
+        "fence": record(wanted["fence"], AnswerBudget(MOST_FENCE_BYTES, left=MOST_FENCE_BYTES)),
+        "unit": read_unit(unit_query),
+        "command": wait_for(is_active_query),
+    }
 
 
-def start_is_active(wanted: "dict[str, Any]") -> "Any":
+def start_is_active(wanted: "dict[str, Any]", zoo_cfg: str) -> "Child | OSError":
     """Starts the operator's command for `wait_for`."""
-    server = ServerFiles(joined(wanted["config"], wanted["config_files"][0]), wanted["user"], wanted["data"])
+    server = ServerFiles(zoo_cfg, wanted["user"], wanted["data"])
     try:
-        return start(as_right_user(split(wanted["is_active_command"]), server))
+        return start_program(as_right_user(split_command(wanted["is_active_command"]), server))
     except OSError as error:
         return error
 
 
-def real_path(zoo_cfg: "str") -> "str":
+def real_path(zoo_cfg: str) -> str:
     """Where the file is if zoo.cfg is a link that zkprov may follow; otherwise `zoo_cfg`."""
     try:
         if os.path.islink(encoded(zoo_cfg)) and status_of(zoo_cfg):
-            found = os.path.realpath(encoded(zoo_cfg)).decode("utf-8", "surrogateescape")
-            return found if found.endswith("/zoo.cfg") else zoo_cfg
+            target = os.path.realpath(encoded(zoo_cfg)).decode("utf-8", "surrogateescape")
+            return target if target.endswith("/zoo.cfg") else zoo_cfg
     except OSError:
         pass
     return zoo_cfg
 
 
-def encoded(path: "str") -> "bytes":
+def encoded(path: str) -> bytes:
     """The path as zkprov's machine writes it, whatever locale sshd has set here."""
     return path.encode("utf-8", "surrogateescape")
 
 
-def joined(folder: "str", path: "str") -> "str":
+def joined(folder: str, path: str) -> str:
     """`path` relative to `folder`, without empty and `.` parts, as pathlib writes it."""
     whole = path if path.startswith("/") else folder + "/" + path
     return "/" + "/".join(part for part in whole.split("/") if part not in ("", "."))
 
 
-def look_at(
-    wanted: "dict[str, Any]", paths: "dict[str, dict[str, Any]]", stores: "dict[str, Any]"
-) -> "tuple[str, str]":
-    """Reads the requested files and those that zoo.cfg names into `paths`, key and trust stores into `stores`.
+class FileSurvey:
+    """Reads the requested files, and those that zoo.cfg names.
 
-    Returns dataDir and dataLogDir of zoo.cfg.
+    `paths`: path → its `record`. `stores`: path of a key or trust store → its content. `settings`: those of zoo.cfg.
     """
-    config = wanted["config"]
-    left = [BUDGET]
-    settings = {}  # type: dict[str, str]
 
-    def add(path: "str") -> "dict[str, Any]":
-        if path not in paths:
-            paths[path] = record(path, wanted["hidden"], wanted["max_bytes"], left)
-        return paths[path]
+    __slots__ = ("budget", "paths", "settings", "stores", "wanted", "zoo_cfg")
 
-    def add_named(path: "str") -> None:
-        """A file that zoo.cfg names, if the owner of zoo.cfg may read it."""
-        if path not in paths:
-            problem = not_for_owner(path, joined(config, wanted["config_files"][0]))
-            paths[path] = problem or record(path, wanted["hidden"], wanted["max_bytes"], left)
+    def __init__(self, wanted: "dict[str, Any]", zoo_cfg: str) -> None:
+        self.wanted = wanted
+        self.zoo_cfg = zoo_cfg
+        self.budget = AnswerBudget(wanted["max_bytes"], left=BUDGET)
+        self.settings = {}  # type: dict[str, str]
+        self.paths = {}  # type: dict[str, dict[str, Any]]
+        self.stores = {}  # type: dict[str, Any]
 
-    add(config)
-    # zkprov may have moved zoo.cfg to a folder where the server can write, and left a link
-    written = joined(config, wanted["config_files"][0])
-    real = real_path(written)
-    for name in wanted["config_files"]:
-        # each name begins with that of zoo.cfg
-        path = joined(config, name)
-        paths[path] = record(real + path[len(written) :], wanted["hidden"], wanted["max_bytes"], left)
-    data = list(wanted["data"])
-    cfg = add(joined(config, wanted["config_files"][0]))
-    if "data" in cfg:
-        settings = properties(binascii.a2b_base64(cfg["data"]).decode("latin-1"))
-        data += [joined(config, settings[key]) for key in ("dataDir", "dataLogDir") if settings.get(key)]
-        if settings.get("dynamicConfigFile"):
-            add_named(joined(config, settings["dynamicConfigFile"]))
-    for folder in data:
-        add(joined(folder, ""))
-        for name in wanted["data_files"]:
-            add(joined(folder, name))
-    for path in wanted["more"]:
-        add_named(path)
-    named = []  # type: list[tuple[str, bool]]
-    for keys, some in (True, wanted["key_stores"]), (False, wanted["trust_stores"]):
-        named += [(path, keys) for path in some["paths"]]
-        named += [(joined(config, settings[key]), keys) for key in some["settings"] if settings.get(key)]
-    if named:
-        # Imported late, because most servers do not need it, and compiling it takes time.
-        from .key_stores import store_at
+    def read(self) -> None:
+        self.read_configuration()
+        self.read_data_folders()
+        for path in self.wanted["more"]:
+            self.add_named(path)
+        self.read_stores(self.wanted["key_stores"], has_keys=True)
+        self.read_stores(self.wanted["trust_stores"], has_keys=False)
 
-        for path, keys in named:
-            if path not in stores:
-                stores[path] = store_at(path, keys, wanted["max_bytes"], left)
-    if not settings.get("dataDir"):
-        return wanted["data"][0], wanted["data"][-1]
-    folder = joined(config, settings["dataDir"])
-    return folder, joined(config, settings["dataLogDir"]) if settings.get("dataLogDir") else folder
+    def data_folders(self) -> "tuple[str, str]":
+        """dataDir and dataLogDir of zoo.cfg; those of the inventory if it has none."""
+        if not self.settings.get("dataDir"):
+            return self.wanted["data"][0], self.wanted["data"][-1]
+        data_dir = self.settings["dataDir"]
+        data_log_dir = self.settings.get("dataLogDir") or data_dir
+        return self.full_path(data_dir), self.full_path(data_log_dir)
+
+    def read_configuration(self) -> None:
+        self.add(self.wanted["config"])
+        # zkprov may have moved zoo.cfg to a folder where the server can write, and left a link
+        real_zoo_cfg = real_path(self.zoo_cfg)
+        for name in self.wanted["config_files"]:
+            path = self.full_path(name)
+            # each name begins with that of zoo.cfg
+            suffix = path[len(self.zoo_cfg) :]
+            self.paths[path] = record(real_zoo_cfg + suffix, self.budget, self.wanted["hidden"])
+
+        zoo_cfg_record = self.paths[self.zoo_cfg]
+        if "data" in zoo_cfg_record:
+            self.settings = properties(binascii.a2b_base64(zoo_cfg_record["data"]).decode("latin-1"))
+        dynamic_file = self.settings.get("dynamicConfigFile")
+        if dynamic_file:
+            self.add_named(self.full_path(dynamic_file))
+
+    def read_data_folders(self) -> None:
+        named = [self.full_path(self.settings[key]) for key in ("dataDir", "dataLogDir") if self.settings.get(key)]
+        for folder in [*self.wanted["data"], *named]:
+            self.add(joined(folder, ""))
+            for name in self.wanted["data_files"]:
+                self.add(joined(folder, name))
+
+    def read_stores(self, some: "dict[str, list[str]]", has_keys: bool) -> None:
+        """`some`: the `paths` of stores, and the `settings` of zoo.cfg that name more of them."""
+        settings = self.settings
+        named = [self.full_path(settings[key]) for key in some["settings"] if settings.get(key)]
+        for path in [*some["paths"], *named]:
+            # Imported late, because most servers do not need it, and compiling it takes time.
+            from .key_stores import read_store
+
+            if path not in self.stores:
+                self.stores[path] = read_store(path, has_keys, self.budget)
+
+    def add(self, path: str) -> None:
+        if path not in self.paths:
+            self.paths[path] = record(path, self.budget, self.wanted["hidden"])
+
+    def add_named(self, path: str) -> None:
+        """Adds a file that zoo.cfg names, if the owner of zoo.cfg may read it."""
+        if path not in self.paths:
+            refusal = refusal_for_owner(path, self.zoo_cfg)
+            self.paths[path] = refusal or record(path, self.budget, self.wanted["hidden"])
+
+    def full_path(self, path: str) -> str:
+        """A relative path begins in the folder of the configuration."""
+        return joined(self.wanted["config"], path)
 
 
-def record(path: "str", hidden: "str", max_bytes: "int", left: "list[int]") -> "dict[str, Any]":
-    """What is at `path`. `errno`: it cannot be seen; `closed` (errno): it exists, but cannot be opened; `refused`: the reason."""
+def record(path: str, budget: AnswerBudget, hidden: str = "") -> "dict[str, Any]":
+    """What is at `path`. A folder that has only the name `hidden` counts as empty.
+
+    `errno`: it cannot be seen; `closed` (errno): it exists, but cannot be opened; `refused`: the reason.
+    """
     try:
-        mode = status_of(path).st_mode
+        return record_by_kind(path, status_of(path).st_mode, budget, hidden)
     except Refused as error:
         return {"errno": error.errno, "refused": error.advice}
     except OSError as error:
         return {"errno": error.errno}
     except ValueError:
         return {"errno": errno.ENOENT}
+
+
+def record_by_kind(path: str, mode: int, budget: AnswerBudget, hidden: str) -> "dict[str, Any]":
+    """The `record` of a path that exists. Raises `Refused`."""
     try:
         if stat.S_ISDIR(mode):
             return {"kind": "folder", "filled": any(name != hidden for name in list_folder(path))}
         if not stat.S_ISREG(mode):
             return {"kind": "other"}
-        return content(path, max_bytes, left)
-    except Refused as error:
-        return {"errno": error.errno, "refused": error.advice}
+        return record_of_file(path, budget)
+    except Refused:
+        raise
     except OSError as error:
         return {"kind": "folder" if stat.S_ISDIR(mode) else "file", "closed": error.errno}
 
 
-def not_for_owner(path: "str", zoo_cfg: "str") -> "dict[str, Any] | None":
+def refusal_for_owner(path: str, zoo_cfg: str) -> "dict[str, Any] | None":
+    """The `record` of a file that the owner of zoo.cfg may not read; otherwise None."""
     try:
         if may_read(path, status_of(zoo_cfg)):
             return None
@@ -187,22 +226,20 @@ def not_for_owner(path: "str", zoo_cfg: "str") -> "dict[str, Any] | None":
         return None
 
 
-def content(path: "str", max_bytes: "int", left: "list[int]") -> "dict[str, Any]":
+def record_of_file(path: str, budget: AnswerBudget) -> "dict[str, Any]":
+    """It has `data` only if the file fits into the budget."""
     with open_file(path) as file:
-        found = os.fstat(file.fileno())
-        if found.st_size > max_bytes:
-            return {"kind": "file", "size": found.st_size}
-        data = file.read(max_bytes)
-    if len(data) > left[0]:
+        status = os.fstat(file.fileno())
+        if status.st_size > budget.max_bytes:
+            return {"kind": "file", "size": status.st_size}
+        data = file.read(budget.max_bytes)
+    if not budget.take(len(data)):
         return {"kind": "file", "size": len(data)}
-    left[0] -= len(data)
     text = binascii.b2a_base64(data, newline=False).decode("ascii")
-    return {"kind": "file", "size": len(data), "mtime": found.st_mtime, "data": text}
+    return {"kind": "file", "size": len(data), "mtime": status.st_mtime, "data": text}
 
 
-def running_servers(
-    zoo_cfg: "str", others: "list[str]", users: "set[int] | None"
-) -> "tuple[list[dict[str, Any]], bool]":
+def running_servers(zoo_cfg: str, others: "list[str]", users: "set[int] | None") -> "tuple[list[dict[str, Any]], bool]":
     """The running ZooKeeper servers, and whether the host hides processes of other users from us.
 
     `others`: zoo.cfg of the known servers of other hosts. `users`: owners of processes that can be the server on `zoo_cfg`. Processes of
@@ -211,44 +248,63 @@ def running_servers(
     try:
         with open("/proc/uptime") as file:
             booted = time.time() - float(file.read().split()[0])
-        commands = server_commands()
+        commands = list_server_commands()
     except OSError:
         return [], True
-    found = []
-    for pid, started, words, argument in commands:
-        here = is_zoo_cfg(pid, argument, zoo_cfg)
+
+    servers = []
+    for command in commands:
+        here = command.runs_on(zoo_cfg)
         try:
-            if here and not belongs_to(pid, users):
+            if here and not belongs_to(command.pid, users):
                 continue
         except OSError:
             continue
+        since = booted + command.started / os.sysconf("SC_CLK_TCK")
         server = {
-            "pid": pid,
-            "started": started,
-            "since": booted + started / os.sysconf("SC_CLK_TCK"),
-            "zoo_cfg": argument.decode("utf-8", "replace"),
-            "path": full_path(pid, argument).decode("utf-8", "replace"),
+            "pid": command.pid,
+            "started": command.started,
+            "since": since,
+            "zoo_cfg": command.argument.decode("utf-8", "replace"),
+            "path": full_path(command.pid, command.argument).decode("utf-8", "replace"),
             "here": here,
-            "known": any(is_zoo_cfg(pid, argument, other) for other in others),
-            "unit": unit_of(pid),
-            "flags": flags(words[1:]),
+            "known": any(command.runs_on(other) for other in others),
+            "unit": unit_of(command.pid),
+            "flags": flags(command.words[1:]),
         }
         if here:
-            server["flags"] = flags([one for word in words[1:] for one in as_started(word, pid, server["since"])])
-            server["bytes_read"] = bytes_read(pid)
-            given = full_path(pid, argument)
-            real = encoded(real_path(zoo_cfg))
-            # ZooKeeper writes next to the path that it was given, which may be a link
-            places = {os.path.dirname(path) for path in (given, real) if path.startswith(b"/")}
-            answers = {may_write(pid, folder) for folder in places}
-            server["writes"] = False not in answers and (None if None in answers else True)
-            server["displaced"] = runs_on_moved_file(pid, argument, zoo_cfg) and given != real
-        found.append(server)
-    # everybody may read every command line, unless /proc hides them (hidepid)
-    return found, not os.access("/proc/1/cmdline", os.R_OK)
+            server.update(facts_of_own_server(command, zoo_cfg, since))
+        servers.append(server)
+
+    # every user may read every command line, unless /proc hides them (hidepid)
+    return servers, not os.access("/proc/1/cmdline", os.R_OK)
 
 
-def as_started(word: "bytes", pid: "int", since: "Any") -> "list[bytes]":
+def facts_of_own_server(command: ServerCommand, zoo_cfg: str, since: float) -> "dict[str, Any]":
+    """The facts that are read only for the server on `zoo_cfg`. `since`: its start, in seconds since 1970."""
+    pid = command.pid
+    words = [flag for word in command.words[1:] for flag in as_started(word, pid, since)]
+    started_with = full_path(pid, command.argument)
+    real = encoded(real_path(zoo_cfg))
+    # ZooKeeper writes next to the path that it was given, which may be a link
+    folders = {os.path.dirname(path) for path in (started_with, real) if path.startswith(b"/")}
+    return {
+        "flags": flags(words),
+        "bytes_read": bytes_read(pid),
+        "writes": may_write_all(pid, folders),
+        "displaced": runs_on_moved_file(pid, command.argument, zoo_cfg) and started_with != real,
+    }
+
+
+def may_write_all(pid: int, folders: "set[bytes]") -> "bool | None":
+    """None if unknown."""
+    answers = {may_write(pid, folder) for folder in folders}
+    if False in answers:
+        return False
+    return None if None in answers else True
+
+
+def as_started(word: bytes, pid: int, since: float) -> "list[bytes]":
     """The flags in the file that `@FILE` names, if it is plain and as old as the server. Otherwise the word itself."""
     if not word.startswith(b"@/"):
         return [word]
@@ -256,15 +312,17 @@ def as_started(word: "bytes", pid: "int", since: "Any") -> "list[bytes]":
         if not may_read(word[1:], os.stat("/proc/%d" % pid)):
             return [word]
         with open_file(word[1:]) as file:
-            text, written = file.read(MOST_FLAG_BYTES), os.fstat(file.fileno()).st_mtime
+            text = file.read(MOST_FLAG_BYTES)
+            written = os.fstat(file.fileno()).st_mtime
     except (OSError, ValueError):
         return [word]
-    found = [flag for line in text.splitlines() for flag in line.partition(b"#")[0].split()]
-    is_plain = len(text) < MOST_FLAG_BYTES and not any(sign in flag for flag in found for sign in (b'"', b"'", b"\\"))
-    return found if is_plain and written < since + START_UNCERTAIN_S else [word]
+    flags_in_file = [flag for line in text.splitlines() for flag in line.partition(b"#")[0].split()]
+    has_quotes = any(sign in flag for flag in flags_in_file for sign in (b'"', b"'", b"\\"))
+    is_plain = len(text) < MOST_FLAG_BYTES and not has_quotes
+    return flags_in_file if is_plain and written < since + START_UNCERTAIN_S else [word]
 
 
-def as_json(value: "Any") -> "str":
+def as_json(value: "Any") -> str:
     if value is None or value is True or value is False:
         return {None: "null", True: "true", False: "false"}[value]
     if isinstance(value, (int, float)):
@@ -272,11 +330,11 @@ def as_json(value: "Any") -> "str":
     if isinstance(value, str):
         return quoted(value)
     if isinstance(value, dict):
-        return "{" + ", ".join(quoted(key) + ": " + as_json(one) for key, one in value.items()) + "}"
-    return "[" + ", ".join(as_json(one) for one in value) + "]"
+        return "{" + ", ".join(quoted(key) + ": " + as_json(item) for key, item in value.items()) + "}"
+    return "[" + ", ".join(as_json(item) for item in value) + "]"
 
 
-def quoted(text: "str") -> "str":
+def quoted(text: str) -> str:
     try:
         from _json import encode_basestring_ascii
     except ImportError:

@@ -7,12 +7,11 @@ import base64
 import errno
 import json
 import os
-import shutil
 import subprocess
 
 from ..files.safe_files import Refused, open_file
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..process.java import memory_kb
+from ..process.java import find_java, memory_kb
 from ..process.systemd_version import systemd_version
 from ..software.releases import current, releases
 
@@ -21,17 +20,17 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-SHOWN = ("LoadState", "FragmentPath", "DropInPaths", "NeedDaemonReload")
+UNIT_PROPERTIES = ("LoadState", "FragmentPath", "DropInPaths", "NeedDaemonReload")
 
 
-def content(path: "str", most: "int") -> "dict[str, Any]":
+def content(path: str, max_bytes: int) -> "dict[str, Any]":
     """`data` in base64; `absent`; or the `problem` why it was not read."""
     try:
         with open_file(path) as file:
             size = os.fstat(file.fileno()).st_size
-            if size > most:
+            if size > max_bytes:
                 return {"problem": "too large (%d bytes); not read" % size}
-            return {"data": base64.b64encode(file.read(most)).decode("ascii")}
+            return {"data": base64.b64encode(file.read(max_bytes)).decode("ascii")}
     except Refused as error:
         return {"problem": error.advice}
     except OSError as error:
@@ -40,30 +39,33 @@ def content(path: "str", most: "int") -> "dict[str, Any]":
         return {"problem": error.strerror}
 
 
-def unit(name: "str", most: "int") -> "dict[str, Any] | None":
+def read_unit(name: str, max_bytes: int) -> "dict[str, Any] | None":
     if not name or not os.path.isdir("/run/systemd/system"):
         return None
-    words = ["systemctl", "show", "--no-pager"] + ["--property=" + one for one in SHOWN] + ["--", name + ".service"]
+    options = ["--property=" + key for key in UNIT_PROPERTIES]
+    words = ["systemctl", "show", "--no-pager", *options, "--", name + ".service"]
     try:
         done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=8, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         return {"problem": str(getattr(error, "strerror", None) or "systemctl does not end")}
     output = done.stdout.decode("utf-8", "replace")
     if done.returncode:
-        return {"problem": (output.strip().splitlines() or ["systemctl failed"])[-1]}
-    shown = dict(line.split("=", 1) for line in output.splitlines() if "=" in line)
-    path = shown.get("FragmentPath", "")
-    found = content(path, most) if path else {"absent": True}
+        lines = output.strip().splitlines()
+        return {"problem": lines[-1] if lines else "systemctl failed"}
+
+    properties = dict(line.split("=", 1) for line in output.splitlines() if "=" in line)
+    path = properties.get("FragmentPath", "")
+    file = content(path, max_bytes) if path else {"absent": True}
     # without a path, the file was removed after systemd had read it
     return {
-        "path": "" if found.get("absent") else path,
-        "file": found,
-        "drop_ins": shown.get("DropInPaths", "").split(),
-        "stale": shown.get("NeedDaemonReload") == "yes",
+        "path": "" if file.get("absent") else path,
+        "file": file,
+        "drop_ins": properties.get("DropInPaths", "").split(),
+        "stale": properties.get("NeedDaemonReload") == "yes",
     }
 
 
-def releases_in(install_dir: "str") -> "list[str]":
+def releases_in(install_dir: str) -> "list[str]":
     """The installed releases; none if they are behind a link of another user, which a change would refuse."""
     try:
         return list(releases(install_dir))
@@ -72,14 +74,14 @@ def releases_in(install_dir: "str") -> "list[str]":
 
 
 def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
-    most = wanted["max_bytes"]
+    max_bytes = wanted["max_bytes"]
     files = {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
     return {
-        "files": {name: content(path, most) for name, path in files.items()},
-        "unit": unit(wanted["unit"], most),
+        "files": {name: content(path, max_bytes) for name, path in files.items()},
+        "unit": read_unit(wanted["unit"], max_bytes),
         "current": current(wanted["install_dir"]),
         "releases": releases_in(wanted["install_dir"]),
-        "java": shutil.which(wanted["java"], path=os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin") or "",
+        "java": find_java(wanted["java"]) or "",
         "memory_kb": memory_kb(),
         "systemd_version": systemd_version(),
     }

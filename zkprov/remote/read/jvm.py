@@ -28,13 +28,15 @@ UNSUITABLE = re.compile(
 def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
     """The suitable flags; None if no server is seen on this zoo.cfg."""
     server = command_of_server(zoo_cfg, user, folders)
-    return suitable([flag for word in server.arguments for flag in expanded(word)]) if server else None
+    if server is None:
+        return None
+    return suitable([flag for word in server.arguments for flag in expanded(word)])
 
 
 def suitable(flags: List[str]) -> List[str]:
     default = "-Xmx" + heap_of(memory_kb())
-    fitting = [f for f in flags if SUITABLE.fullmatch(f) and not UNSUITABLE.search(f) and f != default]
-    return [flag for flag in fitting if not names_password(flag)]
+    fitting = [flag for flag in flags if SUITABLE.fullmatch(flag) and not UNSUITABLE.search(flag)]
+    return [flag for flag in fitting if flag != default and not names_password(flag)]
 
 
 def has_own_unit(unit: str) -> bool:
@@ -49,9 +51,9 @@ def has_own_unit(unit: str) -> bool:
     return not any(OURS in text_in(file) for file in (path, *drop_ins))
 
 
-def answer(a: Dict[str, Any]) -> Dict[str, Any]:
-    flags = flags_of_server(zoo_cfg_in_use(a), a["user"], a["folders"])
-    return {"flags": flags, "memory_kb": memory_kb(), "own_unit": has_own_unit(a["unit"])}
+def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+    flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
+    return {"flags": flags, "memory_kb": memory_kb(), "own_unit": has_own_unit(request["unit"])}
 
 
 if "ARGUMENTS" in globals():

@@ -10,6 +10,7 @@ import os
 import stat
 
 from ..files.safe_files import open_file, status_of
+from .answer_budget import AnswerBudget
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,80 +24,126 @@ FORMS = {
     "EC PRIVATE KEY": "sec1",
 }
 BASE64 = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=")
+JKS_START = b"\xfe\xed\xfe\xed"
+PKCS12_STARTS = (b"\x30\x82", b"\x30\x80", b"\x30\x83")
+# Tags of DER.
+SEQUENCE = 0x30
+BIT_STRING = 0x03
 NO_PAIR = ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED")
 # Errors for pairs that match, but are too weak for OpenSSL.
 TOO_WEAK = ("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL", "CA_MD_TOO_WEAK")
 
 
-def store_at(path: "str", keys: "bool", max_bytes: "int", left: "list[int]") -> "dict[str, Any]":
+def read_store(path: str, has_keys: bool, budget: AnswerBudget) -> "dict[str, Any]":
     """The content of a store: `key` (format), `pem`, `damage`, `matches`, `why`. See `zkprov.observe.host.files.StoreFile`.
 
-    Otherwise `errno` and `refused`: it cannot be opened; `kind`: it is no file; `size`: it is too large. `keys`: expect a private key.
-    `left`: how many characters may still be returned in total; this reduces them.
+    Otherwise `errno` and `refused`: it cannot be opened; `kind`: it is no file; `size`: it is too large. `has_keys`: expect a private key.
     """
     try:
         if not stat.S_ISREG(status_of(path).st_mode):
             return {"kind": "other"}
         with open_file(path) as file:
             size = os.fstat(file.fileno()).st_size
-            if size > max_bytes:
+            if size > budget.max_bytes:
                 return {"size": size}
-            return content_of_store(file, file.read(max_bytes), keys, left)
+            return content_of_store(file, file.read(budget.max_bytes), has_keys, budget)
     except OSError as error:
         return {"errno": error.errno, "refused": getattr(error, "advice", "")}
     except ValueError:
         return {"errno": errno.ENOENT}
 
 
-def content_of_store(file: "Any", data: "bytes", keys: "bool", left: "list[int]") -> "dict[str, Any]":
-    if data[:4] == b"\xfe\xed\xfe\xed" or data[:2] in (b"\x30\x82", b"\x30\x80", b"\x30\x83"):
+# TRANSITION: use read_store
+def store_at(path: str, keys: bool, max_bytes: int, left: "list[int]") -> "dict[str, Any]":
+    budget = AnswerBudget(max_bytes, left[0])
+    store = read_store(path, keys, budget)
+    left[0] = budget.left
+    return store
+
+
+def content_of_store(file: "Any", data: bytes, has_keys: bool, budget: AnswerBudget) -> "dict[str, Any]":
+    if data.startswith((JKS_START, *PKCS12_STARTS)):
         return {"key": "not PEM"}
     form, certificates, damage = blocks(data.decode("latin-1"))
     text = "".join(certificates)
-    if len(text) > left[0]:
+    if not budget.take(len(text)):
         return {"size": len(data)}
-    left[0] -= len(text)
-    found = {"key": form, "pem": text, "damage": damage}  # type: dict[str, Any]
-    if keys and certificates and form not in ("none", "encrypted pkcs8"):
+
+    store = {"key": form, "pem": text, "damage": damage}  # type: dict[str, Any]
+    if has_keys and certificates and form not in ("none", "encrypted pkcs8"):
         # the file that was read, even if another one has its name now
-        matches, why = matching("/proc/self/fd/%d" % file.fileno())
-        found["matches"], found["why"] = matches, why
+        matches, why = check_key_pair("/proc/self/fd/%d" % file.fileno())
+        store["matches"] = matches
+        store["why"] = why
         if why and matches is None and why not in TOO_WEAK and not damage:
-            found["damage"] = "OpenSSL does not take its key (%s)" % why
-    return found
+            store["damage"] = "OpenSSL does not take its key (%s)" % why
+    return store
 
 
-def blocks(text: "str") -> "tuple[str, list[str], str]":
+def blocks(text: str) -> "tuple[str, list[str], str]":
     """(format of the first private key, certificates as PEM, the first error in the text)."""
-    form, certificates, damage = "none", [], []  # type: str, list[str], list[str]
-    label, body, begun = None, [], 0  # type: str | None, list[str], int
+    reader = PemReader()
     for number, line in enumerate(map(str.strip, text.split("\n")), 1):
         if line.startswith("-----BEGIN ") and line.endswith("-----"):
-            if label is not None:
-                damage.append("line %d: a block that does not end" % begun)
-            label = line[11:-5]
-            body = []
-            begun = number
+            reader.begin_block(line, number)
         elif line.startswith("-----END "):
-            if label is None or line != "-----END %s-----" % label:
-                damage.append("line %d: the end of a block that did not begin" % number)
-            elif label == "CERTIFICATE":
-                written = certificate("".join(body))
-                if written:
-                    certificates.append(written)
-                else:
-                    damage.append("line %d: a block that says CERTIFICATE and holds none" % begun)
-            elif label.endswith("PRIVATE KEY") and form == "none":
-                form = FORMS.get(label, "other")
-            label = None
-        elif label is not None:
-            body.append(line)
-    if label is not None:
-        damage.append("line %d: a block that does not end" % begun)
-    return form, certificates, damage[0] if damage else ""
+            reader.end_block(line, number)
+        elif reader.label is not None:
+            reader.body.append(line)
+    reader.check_block_has_ended()
+    first_error = reader.errors[0] if reader.errors else ""
+    return reader.key_form, reader.certificates, first_error
 
 
-def certificate(text: "str") -> "str":
+class PemReader:
+    """The state of `blocks`. `label`, `body` and `first_line` describe the open block; `label` is None between blocks."""
+
+    __slots__ = ("body", "certificates", "errors", "first_line", "key_form", "label")
+
+    def __init__(self) -> None:
+        self.key_form = "none"
+        self.certificates = []  # type: list[str]
+        self.errors = []  # type: list[str]
+        self.label = None  # type: str | None
+        self.body = []  # type: list[str]
+        self.first_line = 0
+
+    def begin_block(self, line: str, number: int) -> None:
+        self.check_block_has_ended()
+        self.label = line[len("-----BEGIN ") : -len("-----")]
+        self.body = []
+        self.first_line = number
+
+    def end_block(self, line: str, number: int) -> None:
+        if self.label is None or line != "-----END %s-----" % self.label:
+            self.errors.append("line %d: the end of a block that did not begin" % number)
+        elif self.label == "CERTIFICATE":
+            pem = encode_certificate("".join(self.body))
+            if pem:
+                self.certificates.append(pem)
+            else:
+                self.errors.append("line %d: a block that says CERTIFICATE and holds none" % self.first_line)
+        elif self.label.endswith("PRIVATE KEY") and self.key_form == "none":
+            self.key_form = FORMS.get(self.label, "other")
+        self.label = None
+
+    def check_block_has_ended(self) -> None:
+        if self.label is not None:
+            self.errors.append("line %d: a block that does not end" % self.first_line)
+
+
+class DerValue:
+    """A value in DER: its tag, and the positions of its content."""
+
+    __slots__ = ("begin", "end", "tag")
+
+    def __init__(self, tag: int, begin: int, end: int) -> None:
+        self.tag = tag
+        self.begin = begin
+        self.end = end
+
+
+def encode_certificate(text: str) -> str:
     """The certificate, encoded again as PEM; empty if `text` is none in base64."""
     if not BASE64.issuperset(text):
         return ""
@@ -111,23 +158,24 @@ def certificate(text: "str") -> "str":
     return "-----BEGIN CERTIFICATE-----\n" + "\n".join(lines) + "\n-----END CERTIFICATE-----\n"
 
 
-def is_certificate(der: "bytes") -> "bool":
+def is_certificate(der: bytes) -> bool:
     """Whether it is a SEQUENCE of SEQUENCE, SEQUENCE and BIT STRING, and nothing else. No private key has this structure."""
-    outer = element(der, 0)
-    if outer is None or outer[0] != 0x30 or outer[2] != len(der):
+    outer = read_der_value(der, 0)
+    if outer is None or outer.tag != SEQUENCE or outer.end != len(der):
         return False
-    at, tags = outer[1], []  # type: int, list[int]
+    at = outer.begin
+    tags = []  # type: list[int]
     while at < len(der) and len(tags) < 4:
-        part = element(der, at)
+        part = read_der_value(der, at)
         if part is None:
             return False
-        tags.append(part[0])
-        at = part[2]
-    return tags == [0x30, 0x30, 0x03]
+        tags.append(part.tag)
+        at = part.end
+    return tags == [SEQUENCE, SEQUENCE, BIT_STRING]
 
 
-def element(der: "bytes", at: "int") -> "tuple[int, int, int] | None":
-    """(tag, begin, end) of the DER value at `at`; None if it is incomplete."""
+def read_der_value(der: bytes, at: int) -> "DerValue | None":
+    """The value at `at`; None if it is incomplete."""
     if at + 2 > len(der):
         return None
     tag = der[at]
@@ -139,10 +187,11 @@ def element(der: "bytes", at: "int") -> "tuple[int, int, int] | None":
             return None
         length = int.from_bytes(der[begin : begin + count], "big")
         begin += count
-    return (tag, begin, begin + length) if begin + length <= len(der) else None
+    end = begin + length
+    return DerValue(tag, begin, end) if end <= len(der) else None
 
 
-def matching(path: "str") -> "tuple[bool | None, str]":
+def check_key_pair(path: str) -> "tuple[bool | None, str]":
     """Whether key and certificate match, according to OpenSSL; None and its reason if it does not say."""
     try:
         # imported only here, because it takes longer than everything else

@@ -15,37 +15,39 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def resolved(name: str) -> "dict[str, Any]":
+def resolve_name(name: str) -> "dict[str, Any]":
     try:
-        found = socket.getaddrinfo(name, None, 0, socket.SOCK_STREAM)
+        candidates = socket.getaddrinfo(name, None, 0, socket.SOCK_STREAM)
     except (OSError, UnicodeError) as error:
         return {"error": str(getattr(error, "strerror", None) or error)[:200]}
-    return {"addresses": sorted({str(a[4][0]) for a in found})[:16]}
+    addresses = {str(address[0]) for _, _, _, _, address in candidates}
+    return {"addresses": sorted(addresses)[:16]}
 
 
-def connected(pairs: "list[tuple[str, int]]", timeout_s: float) -> "dict[str, str]":
+def try_connections(pairs: "list[tuple[str, int]]", timeout_s: float) -> "dict[str, str]":
     """`host port` → result. All connections are tried at the same time."""
 
     def attempt(pair: "tuple[str, int]") -> "tuple[str, str]":
-        key = "%s %d" % pair
+        host, port = pair
+        key = "%s %d" % (host, port)
         try:
-            family, kind, proto, _, address = socket.getaddrinfo(pair[0], pair[1], 0, socket.SOCK_STREAM)[0]
-            with socket.socket(family, kind, proto) as tried:
-                tried.settimeout(timeout_s)
-                code = tried.connect_ex(address)
+            family, kind, proto, _, address = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)[0]
+            with socket.socket(family, kind, proto) as probe:
+                probe.settimeout(timeout_s)
+                code = probe.connect_ex(address)
         except (OSError, UnicodeError) as error:
             return key, str(getattr(error, "strerror", None) or error)[:200]
-        said = {0: "open", errno.ECONNREFUSED: "refused", errno.EAGAIN: "no answer"}
-        return key, said.get(code) or os.strerror(code).lower()
+        results = {0: "open", errno.ECONNREFUSED: "refused", errno.EAGAIN: "no answer"}
+        return key, results.get(code) or os.strerror(code).lower()
 
     with ThreadPoolExecutor(len(pairs) or 1) as pool:
         return dict(pool.map(attempt, map(tuple, pairs)))
 
 
-def main(a: "dict[str, Any]") -> "dict[str, Any]":
+def main(request: "dict[str, Any]") -> "dict[str, Any]":
     return {
-        "names": {name: resolved(name) for name in a["names"]},
-        "ports": connected(a["connect"], a["timeout_s"]),
+        "names": {name: resolve_name(name) for name in request["names"]},
+        "ports": try_connections(request["connect"], request["timeout_s"]),
         "now": time.time(),
     }
 

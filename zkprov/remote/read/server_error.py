@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import time
+from enum import IntEnum
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from ..files.disk_space import age_of_last_line
@@ -12,7 +13,7 @@ from ..files.safe_files import list_folder, open_file, status_of
 from ..secrets.disclosure import public_text
 from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
 
-FILES = 4
+MOST_FILES = 4
 TAIL = 256 * 1024
 JOURNAL_S = 5.0
 MOST = 240
@@ -36,7 +37,8 @@ GENERAL = re.compile(
     r"Unexpected exception|Exception when|Unexpected error|Severe unrecoverable error|Unable to load database"
 )
 """Messages that say no more than the exception after them."""
-USUAL = re.compile(
+# Healthy servers log these too, or they only follow from another error.
+HARMLESS = re.compile(
     r"Exiting JVM|Error: (?:Could not create the Java|A fatal exception)|.*changes proposed in reconfig"
     r"|(?:Connection broken|Interrupted while|Send worker|Interrupting SendWorker)"
     r"|Missing AuthenticationProvider for super|Problem starting AdminServer"
@@ -52,15 +54,27 @@ LOADS = re.compile(r"\.loadDataBase\(")
 MOST_ENTRY_LINES = 200
 
 
+class Rank(IntEnum):
+    """How much an entry of a log explains."""
+
+    NOTHING = 0
+    WARNING_WITH_EXCEPTION = 2
+    ERROR = 3
+    ERROR_WITH_EXCEPTION = 4
+    KNOWN_CAUSE = 5
+    ENDS_SERVER = 6
+    EXHAUSTED_RESOURCE = 9
+
+
 class LoggedError:
     """An entry of a log that may say why the server fails.
 
-    `rank`: how much it explains; `kind`: see `failure_kinds`; `is_dated`: whether the entry has its time
+    `kind`: see `failure_kinds`; `is_dated`: whether the entry has its time
     """
 
-    def __init__(self, rank: int, said: str, entry: str, is_dated: bool) -> None:
+    def __init__(self, rank: Rank, message: str, entry: str, is_dated: bool) -> None:
         self.rank = rank
-        self.said = said
+        self.message = message
         self.is_dated = is_dated
         self.kind = failure_kind(entry)
         self.while_loading = bool(LOADS.search(entry))
@@ -73,19 +87,24 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "")
 
     `unit`: may be empty. `within_s`: how long ago it may have been logged. `transactions`: the folder of transaction logs
     """
-    texts = [(journal(unit, within_s), True), *log_tails(folder, within_s)]
-    found = [(cause_in(text, within_s), is_new) for text, is_new in texts]
-    causes = [(cause, is_new) for cause, is_new in found if cause is not None]
-    if not causes:
+    texts = [(read_journal(unit, within_s), True), *log_tails(folder, within_s)]
+    cause = None  # type: Optional[LoggedError]
+    is_new = False
+    for text, is_new_text in texts:
+        candidate = cause_in(text, within_s)
+        if candidate is not None and (cause is None or candidate.rank > cause.rank):
+            cause = candidate
+            is_new = is_new_text
+    if cause is None:
         return {}
-    cause, is_new = max(causes, key=lambda one: one[0].rank)
+
     if cause.kind == "log-header":
         cause.files, are_blank = logs_without_header(transactions)
         cause.kind = "empty-log" if are_blank else "log"
     return {
-        "said": public_line(cause.said),
+        "said": public_line(cause.message),
         "kind": cause.kind,
-        "files": [path for path in cause.files if path.isprintable()][:FILES],
+        "files": [path for path in cause.files if path.isprintable()][:MOST_FILES],
         "times": cause.times,
         "is_recent": is_new or cause.is_dated,
         "while_loading": cause.while_loading,
@@ -94,18 +113,23 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "")
 
 def public_line(text: str) -> str:
     """The text without secrets and control characters, and not too long."""
-    public = public_text("".join(c if c.isprintable() else " " for c in text))
+    public = public_text("".join(char if char.isprintable() else " " for char in text))
     return public if len(public) <= MOST else public[: MOST - 1] + "…"
 
 
-def journal(unit: str, within_s: float) -> str:
+def read_journal(unit: str, within_s: float) -> str:
     if not unit:
         return ""
-    words = ["journalctl", "--unit=" + unit + ".service", "--since=-%ds" % (within_s + 1), "--output=cat", "--no-pager"]
+    words = [
+        "journalctl",
+        "--unit=" + unit + ".service",
+        "--since=-%ds" % (within_s + 1),
+        "--output=cat",
+        "--no-pager",
+        "--lines=2000",
+    ]
     try:
-        done = subprocess.run(
-            [*words, "--lines=2000"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=JOURNAL_S, check=False
-        )
+        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=JOURNAL_S, check=False)
     except (OSError, subprocess.TimeoutExpired):
         return ""
     return done.stdout[-TAIL:].decode("utf-8", "replace")
@@ -113,15 +137,15 @@ def journal(unit: str, within_s: float) -> str:
 
 def log_tails(folder: str, within_s: float) -> Iterator[Tuple[str, bool]]:
     """The end of each log file that was written last, and whether zkprov makes that file again for each start."""
-    found = []  # type: List[Tuple[float, str]]
+    logs = []  # type: List[Tuple[float, str]]
     try:
         for name in list_folder(folder):
             if name.endswith((".log", ".out")):
                 path = os.path.join(folder, name)
-                found.append((status_of(path, follow=False).st_mtime, path))
+                logs.append((status_of(path, follow=False).st_mtime, path))
     except OSError:
         return
-    for written, path in sorted(found, reverse=True)[:FILES]:
+    for written, path in sorted(logs, reverse=True)[:MOST_FILES]:
         if written < time.time() - within_s:
             continue
         try:
@@ -142,40 +166,48 @@ def cause_in(text: str, within_s: float) -> Optional[LoggedError]:
         if age_s > within_s:
             best = bad_snapshot = None  # lines without a time before this one are old too
             continue
-        error = error_of(lines, age_s >= 0)
+        error = error_of(lines, is_dated=age_s >= 0)
         if error is None:
             continue
         snapshot = BAD_SNAPSHOT.search(lines[0])
         if snapshot and error.kind not in EXHAUSTED:
             bad_snapshot = bad_snapshot or (snapshot[1], error)
         elif best is not None and error.kind and error.kind == best.kind:
-            best.times, best.rank = best.times + 1, max(best.rank, error.rank)
+            best.times += 1
+            best.rank = max(best.rank, error.rank)
         elif best is None or error.rank > best.rank or (error.rank == best.rank and not best.kind):
             best = error
     if best is not None and best.kind == "snapshot" and bad_snapshot is not None:
         path, first = bad_snapshot
-        best.said, best.kind, best.files = first.said, first.kind or best.kind, [path]
+        best.message = first.message
+        best.kind = first.kind or best.kind
+        best.files = [path]
     return best
 
 
 def error_of(lines: List[str], is_dated: bool) -> Optional[LoggedError]:
     """The error in the lines of an entry; None if it has none, or one that healthy servers log too."""
-    first = ENTRY.match(lines[0])
-    entry = "\n".join(lines)
-    thrown = [line for line in lines[1:] if EXCEPTION.fullmatch(line)]
-    rank, said = judged(first[1], first[2], thrown) if first else judged("", "", [lines[0], *thrown])
-    error = LoggedError(rank, said, entry, is_dated)
-    if error.kind in EXHAUSTED and (not first or first[1] in ("WARN", "ERROR", "FATAL")):
+    header = ENTRY.match(lines[0])
+    exceptions = [line for line in lines[1:] if EXCEPTION.fullmatch(line)]
+    if header:
+        level, logged_message = header.groups()
+        rank, message = rank_entry(level, logged_message, exceptions)
+        is_problem = level in ("WARN", "ERROR", "FATAL")
+    else:
+        rank, message = rank_plain_output([lines[0], *exceptions])
+        is_problem = True
+
+    error = LoggedError(rank=rank, message=message, entry="\n".join(lines), is_dated=is_dated)
+    if error.kind in EXHAUSTED and is_problem:
         # the message around it only says what the server was doing then
         line = next(line for line in lines if failure_kind(line) == error.kind)
-        cause = EXCEPTION.fullmatch(line)
-        error.rank = 9
-        error.said = ": ".join(filter(None, cause.groups())) if cause else said or line
+        error.rank = Rank.EXHAUSTED_RESOURCE
+        error.message = short_exception(line) or message or line
     elif error.kind == "too-large" and CLIENT_THREAD.search(lines[0]):
         return None
-    elif error.kind and rank:
-        error.rank = max(rank, 5)
-    return error if error.rank else None
+    elif error.kind and rank != Rank.NOTHING:
+        error.rank = max(rank, Rank.KNOWN_CAUSE)
+    return None if error.rank == Rank.NOTHING else error
 
 
 def entries_in(text: str) -> Iterator[List[str]]:
@@ -192,24 +224,43 @@ def entries_in(text: str) -> Iterator[List[str]]:
         yield entry
 
 
-def judged(level: str, message: str, more: List[str]) -> Tuple[int, str]:
-    """`more`: the exceptions of an entry, the cause last."""
-    thrown = EXCEPTION.fullmatch(more[-1]) if more else None
-    why = ": ".join(filter(None, thrown.groups())) if thrown else ""
-    if USUAL.match(message or (more[0] if more else "")) or USUAL.match(why):
-        return 0, ""
-    if not level:
-        return 6, why or more[0]
-    what = why if why and GENERAL.match(message) else ": ".join(filter(None, (message, why)))
-    if level in ("ERROR", "FATAL"):
-        return 6 if ENDS.match(message) else 4 if why else 3, what
-    if level == "WARN" and why:
-        return 5 if FOLLOWS.match(message) else 2, what
-    return 0, ""
+def short_exception(line: str) -> str:
+    """The class of an exception without its package, and its message; empty if the line is no exception."""
+    exception = EXCEPTION.fullmatch(line)
+    return ": ".join(filter(None, exception.groups())) if exception else ""
 
 
-def answer(a: Dict[str, Any]) -> Dict[str, Any]:
-    return first_cause(a["folder"], a["unit"], a["within_s"], a["transactions"])
+def rank_plain_output(lines: List[str]) -> Tuple[Rank, str]:
+    """The rank and the message of what Java or systemd has printed. `lines`: its first line, then its exceptions."""
+    cause = short_exception(lines[-1])
+    if HARMLESS.match(lines[0]) or HARMLESS.match(cause):
+        return Rank.NOTHING, ""
+    return Rank.ENDS_SERVER, cause or lines[0]
+
+
+def rank_entry(level: str, message: str, exceptions: List[str]) -> Tuple[Rank, str]:
+    """The rank of an entry, and its message with the cause. The cause is the last of its `exceptions`."""
+    first_exception = exceptions[0] if exceptions else ""
+    cause = short_exception(exceptions[-1]) if exceptions else ""
+    if HARMLESS.match(message or first_exception) or HARMLESS.match(cause):
+        return Rank.NOTHING, ""
+
+    if level in ("ERROR", "FATAL") and ENDS.match(message):
+        rank = Rank.ENDS_SERVER
+    elif level in ("ERROR", "FATAL"):
+        rank = Rank.ERROR_WITH_EXCEPTION if cause else Rank.ERROR
+    elif level == "WARN" and cause:
+        rank = Rank.KNOWN_CAUSE if FOLLOWS.match(message) else Rank.WARNING_WITH_EXCEPTION
+    else:
+        return Rank.NOTHING, ""
+
+    if cause and GENERAL.match(message):
+        return rank, cause
+    return rank, ": ".join(filter(None, (message, cause)))
+
+
+def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+    return first_cause(request["folder"], request["unit"], request["within_s"], request["transactions"])
 
 
 if "ARGUMENTS" in globals():

@@ -10,12 +10,12 @@ import json
 import os
 import pwd
 import re
-import shutil
 import socket
 
 from ..files.safe_files import may_read, open_file
 from ..files.zoo_cfg import properties
-from ..process.server_processes import flags, full_path, is_zoo_cfg, server_commands
+from ..process.java import find_java
+from ..process.server_processes import flags, full_path, list_server_commands
 from ..process.started_by import (
     SOURCED_FILES,
     callers_variables,
@@ -26,7 +26,7 @@ from ..process.started_by import (
     unit_of_server,
 )
 from ..process.supervisor import supervised_by
-from ..process.tcp_peers import LISTENS, readable
+from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, readable, split_endpoint
 from ..secrets.disclosure import hidden_in_comment, masked_from
 from ..secrets.disclosure_files import is_public_variable
 from ..software.server_software import (
@@ -49,7 +49,6 @@ if TYPE_CHECKING:
 
 MOST = 1000000
 """Bytes of one file."""
-PLACES = os.environ.get("PATH", "") + ":/usr/local/bin:/usr/bin:/bin"
 LOGS = re.compile(r".*\.(log|out)(\.\d+)?")
 WRITTEN_BY = re.compile(
     r"(?im)^[ \t]*[#!][# \t]*(?![# \t])"
@@ -64,27 +63,31 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     `zoo_cfgs`: paths of a server's file, perhaps by another name. `ports`: on which a server listens. `alone`: whether the only server of
     this host was meant, if none of these files exists. `names`: host names to resolve.
     """
-    running = [(pid, words, argument, ports(pid)) for pid, _, words, argument in server_commands()]
+    running = [(command, listening_ports(command.pid)) for command in list_server_commands()]
     absent = not any(os.path.exists(path) for path in wanted["zoo_cfgs"])
     alone = wanted["alone"] and absent and len(running) == 1
-    found = []
+    servers = []
     others = []
-    for pid, words, argument, listening in running:
-        same = [path for path in wanted["zoo_cfgs"] if is_zoo_cfg(pid, argument, path)]
+    for command, listening in running:
+        same = [path for path in wanted["zoo_cfgs"] if command.runs_on(path)]
+        port_numbers = sorted({port for _, port in listening or ()})
+        has_wanted_port = any(port in wanted["ports"] for port in port_numbers)
         try:
-            # if its ports cannot be seen, we are not root, and read only what anybody may
-            if same or alone or listening is None or any(port in wanted["ports"] for _, port in listening):
-                found.append(dict(server(pid, words, argument), same=same, ports=listening))
+            # if its ports cannot be seen, we are not root, and read only what every user may
+            if same or alone or listening is None or has_wanted_port:
+                setup = describe_server(command.pid, command.words, command.argument)
+                servers.append(dict(setup, same=same, ports=listening))
             else:
-                others.append({"zoo_cfg": place_of(pid, argument)[0], "ports": sorted({port for _, port in listening})})
+                zoo_cfg, _ = locate_zoo_cfg(command.pid, command.argument)
+                others.append({"zoo_cfg": zoo_cfg, "ports": port_numbers})
         except OSError:
             # it has ended
             continue
-    # everybody may read every command line, unless /proc hides them (hidepid)
+    # every user may read every command line, unless /proc hides them (hidepid)
     hidden = not os.access("/proc/1/cmdline", os.R_OK)
     return {
         "hostname": socket.gethostname(),
-        "servers": found,
+        "servers": servers,
         "others": others,
         "hidden": hidden,
         "install_dir_taken": is_foreign_release(DEFAULT_INSTALL_DIR),
@@ -92,49 +95,49 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     }
 
 
-def own_addresses(name: "str") -> "list[str]":
+def own_addresses(name: str) -> "list[str]":
     """The addresses of this host that a name means here."""
     try:
-        meant = socket.getaddrinfo(name, 0, type=socket.SOCK_DGRAM)
+        candidates = socket.getaddrinfo(name, 0, type=socket.SOCK_DGRAM)
     except (OSError, UnicodeError):
         return []
-    found = []
-    for family, kind, _, _, address in meant:
+    addresses = []
+    for family, kind, _, _, address in candidates:
         # only an address of this host can be bound
         with contextlib.suppress(OSError), socket.socket(family, kind) as probe:
             probe.bind(address)
-            found.append(str(address[0]).partition("%")[0])
-    return found
+            addresses.append(str(address[0]).partition("%")[0])
+    return addresses
 
 
-def server(pid: "int", words: "list[bytes]", argument: "bytes") -> "dict[str, Any]":
+def describe_server(pid: int, words: "list[bytes]", argument: bytes) -> "dict[str, Any]":
     owner = os.stat("/proc/%d" % pid)
-    zoo_cfg, contained = place_of(pid, argument)
+    zoo_cfg, contained = locate_zoo_cfg(pid, argument)
     text, problem = (None, "") if contained else content(zoo_cfg, owner)
     settings = properties(text or "")
     members, unread = dynamic_file(pid, settings.get("dynamicConfigFile", ""), owner)
-    data = within(pid, settings.get("dataDir", ""))
+    data = path_of_process(pid, settings.get("dataDir", ""))
     variables = variables_of_process(pid)
     unit = unit_of_server(pid)
-    classpath = classpath_entries(written_classpath(words, variables), within(pid, "."))
+    classpath = classpath_entries(written_classpath(words, variables), path_of_process(pid, "."))
     own_unit = unit["name"][: -len(".service")] if unit["own"] else ""
     install_dir = install_dir_of_unit(own_unit) if own_unit else ""
     if own_unit and zoo_cfg == data + ".config/zoo.cfg":
         zoo_cfg = former_place(zoo_cfg, classpath, text_of_unit(own_unit))
     answer = {
         "pid": pid,
-        "user": name_of(owner.st_uid),
+        "user": user_name_of(owner.st_uid),
         "zoo_cfg": zoo_cfg,
         "contained": contained,
         "text": encoded_text(text),
         "members": encoded_text(members),
         "problem": problem or unread,
         "data_dir": data,
-        "data_log_dir": within(pid, settings.get("dataLogDir", "")),
-        "myid": (content(data + "/myid", owner)[0] or "").strip()[:20] if data else "",
+        "data_log_dir": path_of_process(pid, settings.get("dataLogDir", "")),
+        "myid": text_or_empty(data + "/myid", owner).strip()[:20] if data else "",
         "flags": flags(words[1:]),
         "super_digest": any(b"superDigest" in word for word in words),
-        "heap": next((w[4:].decode("utf-8", "replace") for w in reversed(words) if w.startswith(b"-Xmx")), ""),
+        "heap": last_option_value(words, b"-Xmx").decode("utf-8", "replace"),
         "classpath": ":".join(classpath),
         # the command line of an adopted server names the former jars
         "release": release_started_by(own_unit, install_dir) or release_of_jars(classpath),
@@ -150,37 +153,39 @@ def server(pid: "int", words: "list[bytes]", argument: "bytes") -> "dict[str, An
     return answer
 
 
-def manager_comment(zoo_cfg: "str") -> "str":
+def manager_comment(zoo_cfg: str) -> str:
     """The comment which says that another program manages the file; empty if there is none."""
     comment = next((found.strip() for found in WRITTEN_BY.findall(zoo_cfg)), "")
     return masked_from(comment, hidden_in_comment(comment))[:100]
 
 
-def name_of(uid: "int") -> "str":
+def user_name_of(uid: int) -> str:
     try:
         return pwd.getpwuid(uid).pw_name
     except KeyError:
         return str(uid)
 
 
-def place_of(pid: "int", argument: "bytes") -> "tuple[str, bool]":
+def locate_zoo_cfg(pid: int, argument: bytes) -> "tuple[str, bool]":
     """The full path of a server's configuration file, and whether the server has another root folder, as in a container."""
     path = os.path.normpath(full_path(pid, argument)).decode("utf-8", "surrogateescape")
     if "/current/" in path:
         # this link leads elsewhere after an upgrade
-        path = followed(pid, argument) or path
+        path = real_path_of_argument(pid, argument) or path
     try:
         there = os.stat("/proc/%d/root%s" % (pid, path))
     except OSError:
         # another user's process, or `..` after a link
-        return path if os.path.exists(path) else followed(pid, argument) or path, False
+        if not os.path.exists(path):
+            path = real_path_of_argument(pid, argument) or path
+        return path, False
     try:
         return path, not os.path.samestat(there, os.stat(path))
     except OSError:
         return path, True
 
 
-def followed(pid: "int", argument: "bytes") -> "str":
+def real_path_of_argument(pid: int, argument: bytes) -> str:
     """The same path with its links followed; empty if there is no such file."""
     try:
         path = os.path.realpath(os.path.join(os.readlink(b"/proc/%d/cwd" % pid), argument))
@@ -189,14 +194,14 @@ def followed(pid: "int", argument: "bytes") -> "str":
     return path.decode("utf-8", "surrogateescape") if os.path.exists(path) else ""
 
 
-def within(pid: "int", path: "str") -> "str":
+def path_of_process(pid: int, path: str) -> str:
     """A path in a configuration file as a full path; empty if there is none."""
     if not path:
         return ""
     return os.path.normpath(full_path(pid, path.encode("utf-8", "surrogateescape"))).decode("utf-8", "surrogateescape")
 
 
-def content(path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":
+def content(path: str, owner: "os.stat_result") -> "tuple[str | None, str]":
     """The text of a file as Java reads it (Latin-1), or None and the reason."""
     try:
         if not may_read(path, owner):
@@ -210,28 +215,42 @@ def content(path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":
     return data.decode("latin-1"), ""
 
 
-def dynamic_file(pid: "int", path: "str", owner: "os.stat_result") -> "tuple[str | None, str]":
-    return content(within(pid, path), owner) if path else (None, "")
+def text_or_empty(path: str, owner: "os.stat_result") -> str:
+    text, _ = content(path, owner)
+    return text or ""
+
+
+def last_option_value(words: "list[bytes]", prefix: bytes) -> bytes:
+    """What follows `prefix` in the last word that begins with it; empty if there is none."""
+    for word in reversed(words):
+        if word.startswith(prefix):
+            return word[len(prefix) :]
+    return b""
+
+
+def dynamic_file(pid: int, path: str, owner: "os.stat_result") -> "tuple[str | None, str]":
+    return content(path_of_process(pid, path), owner) if path else (None, "")
 
 
 def encoded_text(text: "str | None") -> "str | None":
     return None if text is None else base64.b64encode(text.encode("latin-1")).decode("ascii")
 
 
-def java_of_process(pid: "int", words: "list[bytes]") -> "dict[str, Any]":
+def java_of_process(pid: int, words: "list[bytes]") -> "dict[str, Any]":
     """`path`: the Java that runs the server; `usual`: whether `java` starts the same one here."""
     typed = words[0].decode("utf-8", "surrogateescape") if words else ""
     try:
         real = os.readlink("/proc/%d/exe" % pid).replace(" (deleted)", "")
     except OSError:
         real = os.path.realpath(typed) if typed.startswith("/") else ""
-    usual = shutil.which("java", path=PLACES)
+    usual = find_java("java")
     # the path on the command line often is a link that outlives an update of Java
     path = typed if typed.startswith("/") and os.path.realpath(typed) == real else real
-    return {"path": path, "usual": bool(usual) and (not real or os.path.realpath(usual or "") == real)}
+    is_usual = usual is not None and (not real or os.path.realpath(usual) == real)
+    return {"path": path, "usual": is_usual}
 
 
-def ports(pid: "int") -> "list[tuple[str, int]] | None":
+def listening_ports(pid: int) -> "list[tuple[str, int]] | None":
     """(address, port) of each TCP socket on which the process listens. None if another user's sockets cannot be seen.
 
     The ports of a container's own network are not this host's.
@@ -245,8 +264,8 @@ def ports(pid: "int") -> "list[tuple[str, int]] | None":
     except OSError:
         # it has ended
         return []
-    own = {link[8:-1] for link in links if link.startswith("socket:[")}
-    found = set()
+    inodes = {link[len("socket:[") : -1] for link in links if link.startswith("socket:[")}
+    endpoints = set()
     for name in ("tcp", "tcp6"):
         try:
             with open("/proc/%d/net/%s" % (pid, name)) as file:
@@ -254,16 +273,16 @@ def ports(pid: "int") -> "list[tuple[str, int]] | None":
         except OSError:
             continue
         for fields in (line.split() for line in lines):
-            if fields[3] == LISTENS and fields[9] in own:
-                address, _, port = fields[1].partition(":")
-                found.add((readable(address), int(port, 16)))
-    return sorted(found)
+            if fields[STATE] == LISTENS and fields[INODE] in inodes:
+                address, port = split_endpoint(fields[LOCAL])
+                endpoints.add((readable(address), port))
+    return sorted(endpoints)
 
 
-def open_files(pid: "int") -> "list[str] | None":
+def open_files(pid: int) -> "list[str] | None":
     """What the descriptors of a process lead to. None for a process of another user, unless we are root."""
     folder = "/proc/%d/fd/" % pid
-    found = []
+    targets = []
     try:
         names = os.listdir(folder)
     except PermissionError:
@@ -272,14 +291,14 @@ def open_files(pid: "int") -> "list[str] | None":
         return []
     for name in names:
         try:
-            found.append(os.readlink(folder + name))
+            targets.append(os.readlink(folder + name))
         except OSError:
             # it was closed meanwhile
             continue
-    return found
+    return targets
 
 
-def log_dir(pid: "int", words: "list[bytes]") -> "str":
+def log_dir(pid: int, words: "list[bytes]") -> str:
     """The folder to which the server writes its log: by its open files, otherwise by its flags. Empty if unknown."""
     logs = sorted(link for link in open_files(pid) or () if link.startswith("/") and LOGS.fullmatch(link))
     if logs:
@@ -287,17 +306,17 @@ def log_dir(pid: "int", words: "list[bytes]") -> "str":
     return log_dir_by_flags(pid, words)
 
 
-def log_dir_by_flags(pid: "int", words: "list[bytes]") -> "str":
+def log_dir_by_flags(pid: int, words: "list[bytes]") -> str:
     for word in words:
         name, _, value = word.partition(b"=")
         if name in (b"-Dzookeeper.log.dir", b"-Dzkprov.log.dir") and value:
-            folder = within(pid, value.decode("utf-8", "surrogateescape"))
+            folder = path_of_process(pid, value.decode("utf-8", "surrogateescape"))
             return folder if os.path.isdir(folder) else ""
     return ""
 
 
 def start_script(
-    pid: "int", words: "list[bytes]", classpath: "list[str]", data: "str", owner: "os.stat_result"
+    pid: int, words: "list[bytes]", classpath: "list[str]", data: str, owner: "os.stat_result"
 ) -> "dict[str, Any]":
     """How `zkServer.sh` starts the server again. No secret leaves the host. See `zkprov.model.host.server_setup.ServerSetup`."""
     script = script_beside(classpath)
@@ -305,7 +324,7 @@ def start_script(
         return {"script": "", "pid_file": "", "variables": {}, "secret_variables": []}
     home = os.path.dirname(os.path.dirname(script))
     config_dir = script_config_dir(classpath) or home + "/conf"
-    sourced = "\n".join(content(config_dir + "/" + name, owner)[0] or "" for name in SOURCED_FILES)
+    sourced = "\n".join(text_or_empty(config_dir + "/" + name, owner) for name in SOURCED_FILES)
     environment = variables_of_process(pid)
     variables = callers_variables(environment, sourced)
     if config_dir != home + "/conf":
@@ -313,8 +332,8 @@ def start_script(
     logs = log_dir_by_flags(pid, words)
     if logs not in ("", home + "/logs") and not sets_variable(sourced, "ZOO_LOG_DIR"):
         variables["ZOO_LOG_DIR"] = logs
-    pid_file = within(pid, environment.get("ZOOPIDFILE", "")) or data + "/zookeeper_server.pid"
-    has_pid = (content(pid_file, owner)[0] or "").strip() == str(pid)
+    pid_file = path_of_process(pid, environment.get("ZOOPIDFILE", "")) or data + "/zookeeper_server.pid"
+    has_pid = text_or_empty(pid_file, owner).strip() == str(pid)
     secret = sorted(name for name, value in variables.items() if not is_public_variable(name, value))
     return {
         "script": script,
@@ -324,14 +343,15 @@ def start_script(
     }
 
 
-def sasl_users(pid: "int", words: "list[bytes]", owner: "os.stat_result") -> "dict[str, Any]":
+def sasl_users(pid: int, words: "list[bytes]", owner: "os.stat_result") -> "dict[str, Any]":
     """`quorum_user`: the name that the server has for the others. `kerberos`: whether it uses Kerberos. No password leaves the host."""
-    option = b"-Djava.security.auth.login.config="
-    named = next((word[len(option) :].lstrip(b"=") for word in reversed(words) if word.startswith(option)), b"")
-    text = content(within(pid, named.decode("utf-8", "surrogateescape")), owner)[0] if named else ""
-    learner = re.search(r"QuorumLearner\s*\{([^}]*)", text or "")
-    user = re.search(r'\busername\s*=\s*"?([^"\s;]+)', learner.group(1) if learner else "")
-    return {"quorum_user": user.group(1) if user else "", "kerberos": "Krb5LoginModule" in (text or "")}
+    jaas_file = last_option_value(words, b"-Djava.security.auth.login.config=").lstrip(b"=")
+    jaas = ""
+    if jaas_file:
+        jaas = text_or_empty(path_of_process(pid, jaas_file.decode("utf-8", "surrogateescape")), owner)
+    learner = re.search(r"QuorumLearner\s*\{([^}]*)", jaas)
+    user = re.search(r'\busername\s*=\s*"?([^"\s;]+)', learner.group(1)) if learner else None
+    return {"quorum_user": user.group(1) if user else "", "kerberos": "Krb5LoginModule" in jaas}
 
 
 if "ARGUMENTS" in globals():

@@ -20,7 +20,7 @@ from .harmless_names import (
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Callable, Optional
+    from typing import Callable, Iterable, Optional
 
 
 HIDDEN = "(hidden)"
@@ -70,7 +70,7 @@ def names_password(name: str) -> bool:
 
 def passes_password(command_line: str) -> bool:
     """Whether a command line, or one word of it, surely has a secret. A folder called `secrets` is none."""
-    names = (found.group(1) for found in _NAME_IN_TEXT.finditer(command_line))
+    names = (match.group(1) for match in _NAME_IN_TEXT.finditer(command_line))
     return any(re.search(r"(?i)superDigest|passw|secret", name) for name in names)
 
 
@@ -108,36 +108,43 @@ def hidden_in_value(name: str, value: str) -> "Optional[int]":
     if any(part in name for part in _WITH_EQUALS):
         return hidden_in_known_value(value)
     places = (hidden_in_known_value(value, may_have_equals=value.startswith("/")), _hidden_after_blank(value))
+    return _earliest(places)
+
+
+def _earliest(places: "Iterable[Optional[int]]") -> "Optional[int]":
     return min((at for at in places if at is not None), default=None)
 
 
 def _hidden_after_blank(value: str) -> "Optional[int]":
     """Where a secret may begin in text that follows the real value: a comment, or a line that a backslash has joined."""
-    for found in _WORD_AFTER_BLANK.finditer(value):
-        word = found.group(1)
+    for match in _WORD_AFTER_BLANK.finditer(value):
+        word = match.group(1)
         is_unknown_setting = "." in word.strip(".") and not is_harmless(word)
         if hints_at_secret(word) or is_unknown_setting:
-            return found.end()
+            return match.end()
     return None
 
 
 def hidden_in_known_value(value: str, may_have_equals: bool = True) -> "Optional[int]":
-    """The same for the value of a harmless name. After a backslash at the end of a line, it includes the next setting."""
+    """Like `hidden_in_value`, for the value of a harmless name. After a backslash at the end of a line, it includes the next setting."""
     places = [password_in_value(value)]
-    for found in _NAME_IN_VALUE.finditer(value):
-        if found.group(2) == "=" and (not may_have_equals or hints_at_secret(found.group(1))):
-            places.append(found.end())
+    for match in _NAME_IN_VALUE.finditer(value):
+        if match.group(2) == "=" and (not may_have_equals or hints_at_secret(match.group(1))):
+            places.append(match.end())
             break
     for url in _URL_IN_TEXT.finditer(value):
         if public_url(url.group()) != url.group():
             places.append(url.start())
             break
-    return min((at for at in places if at is not None), default=None)
+    return _earliest(places)
 
 
 def password_in_value(value: str) -> "Optional[int]":
     """Where a password begins that has its own name within a value; None if there is none."""
-    return next((found.end() for found in _NAME_IN_VALUE.finditer(value) if names_password(found.group(1))), None)
+    for match in _NAME_IN_VALUE.finditer(value):
+        if names_password(match.group(1)):
+            return match.end()
+    return None
 
 
 def hidden_in_flag(flag: str) -> "Optional[int]":
@@ -153,7 +160,8 @@ def hidden_in_flag(flag: str) -> "Optional[int]":
         at = 0
     else:
         # the value of a short option may follow it at once
-        return None if _JAVA_AGENT.match(flag) or flag.startswith("--") or len(flag) <= 2 else 2
+        has_no_value = _JAVA_AGENT.match(flag) or flag.startswith("--") or len(flag) <= 2
+        return None if has_no_value else 2
     return None if at is None else len(name) + 1 + at
 
 
@@ -176,17 +184,17 @@ def public_url(url: str) -> str:
 
 def public_text(text: str) -> str:
     """A line of a log, a command or the message of another program, as it may be quoted."""
-    text = _URL_IN_TEXT.sub(lambda found: _url_in_sentence(found.group()), text)
+    text = _URL_IN_TEXT.sub(lambda match: _url_in_sentence(match.group()), text)
     parts = []
     done = 0
-    for found in _NAME_IN_TEXT.finditer(text):
-        name, separator = found.groups()
+    for match in _NAME_IN_TEXT.finditer(text):
+        name, separator = match.groups()
         # as in `/run/secrets: Permission denied`
-        ends_path = text.endswith("/", 0, found.start()) and separator == ": "
-        if found.start() < done or ends_path or not _hides_next_word(text, name, separator, found.end()):
+        ends_path = text.endswith("/", 0, match.start()) and separator == ": "
+        if match.start() < done or ends_path or not _hides_next_word(text, name, separator, match.end()):
             continue
-        value = _VALUE_IN_TEXT.match(text, found.end())
-        parts += [text[done : found.end()], HIDDEN]
+        value = _VALUE_IN_TEXT.match(text, match.end())
+        parts += [text[done : match.end()], HIDDEN]
         done = value.end() if value else len(text)
     return "".join(parts) + text[done:]
 
@@ -227,11 +235,20 @@ def hidden_in_comment(comment: str) -> "Optional[int]":
     public = public_text(comment)
     places = []
     if public != comment:
-        places.append(next((at for at, (one, other) in enumerate(zip(comment, public)) if one != other), len(comment)))
+        places.append(_first_difference(comment, public))
     for number, word in enumerate(re.finditer(r"([^\s#!=:]+)([\s=:]*)", comment)):
         name = word.group(1)
         is_setting = number == 0 and ("=" in word.group(2) or "." in name.strip(".")) and not name.startswith("-")
-        if word.end() < len(comment) and (hints_at_secret(name) or (is_setting and not _is_known_in_text(name))):
+        may_name_secret = hints_at_secret(name) or (is_setting and not _is_known_in_text(name))
+        if word.end() < len(comment) and may_name_secret:
             places.append(word.end())
             break
     return min(places, default=None)
+
+
+def _first_difference(text: str, other: str) -> int:
+    """The first position at which both have different characters; the length of `text` if there is none."""
+    for at, (char, other_char) in enumerate(zip(text, other)):
+        if char != other_char:
+            return at
+    return len(text)

@@ -74,11 +74,11 @@ def is_public_variable(name: str, value: str) -> bool:
 def hidden_in_words(words: str) -> "Optional[int]":
     """Where the hidden part of a command line, or of a list of variables, begins; None if all of it may be shown."""
     before = ""
-    for found in re.finditer(r"\S+", words):
-        word = found.group().strip("\"'")
-        start = found.end() - len(found.group().lstrip("\"'"))
+    for match in re.finditer(r"\S+", words):
+        word = match.group().strip("\"'")
+        start = match.end() - len(match.group().lstrip("\"'"))
         if _is_unknown_option(before):
-            return found.start()
+            return match.start()
         at = None if before in _WITH_PLAIN_ARGUMENT else _hidden_in_word(word)
         if at is not None:
             return start + at
@@ -114,13 +114,13 @@ def masked_markup(text: str, mask: "Callable[[str], str]" = hide) -> str:
     """logback.xml. The texts of unknown elements and the values of unknown attributes are hidden."""
     parts = []
     element = ""
-    for found in _MARKUP_PART.finditer(text):
-        part = found.group()
-        if found.group("comment"):
+    for match in _MARKUP_PART.finditer(text):
+        part = match.group()
+        if match.group("comment"):
             # it may have elements that were commented out
             at = part.find("<", 1) if "<" in part[1:] else hidden_in_comment(part[: -len("-->")])
             parts.append(part if at is None else masked_from(part, at, mask) + " -->")
-        elif found.group("tag"):
+        elif match.group("tag"):
             element = re.split(r"[\s>]", part[1:], maxsplit=1)[0].lower()
             parts.append(_masked_tag(part, element, mask))
         elif part.strip():
@@ -136,11 +136,11 @@ def _masked_tag(tag: str, element: str, mask: "Callable[[str], str]") -> str:
     values = {name: value.strip("\"'") for name, _, value in _MARKUP_ATTRIBUTE.findall(tag)}
     has_known_value = element == "level" or is_harmless(values.get("name", ""))
 
-    def masked(found: "Match[str]") -> str:
-        name, equals, written = found.groups()
+    def masked(match: "Match[str]") -> str:
+        name, equals, written = match.groups()
         value = written.strip("\"'")
         is_known = name.lower() in MARKUP_NAMES or (name == "value" and has_known_value)
         at = hidden_in_known_value(value) if is_known else 0
-        return found.group() if at is None else name + equals + '"' + masked_from(value, at, mask) + '"'
+        return match.group() if at is None else name + equals + '"' + masked_from(value, at, mask) + '"'
 
     return _MARKUP_ATTRIBUTE.sub(masked, tag)

@@ -1,4 +1,4 @@
-"""Parses the text of a shell script into a tree, for `shell_trace.py`. Words keep their quotes.
+"""Parses the text of a shell script into a tree, for `trace.py`. Words keep their quotes.
 
 A node is a tuple that begins with its kind:
 
@@ -95,11 +95,18 @@ def shell_tokens(text: str) -> "List[str]":
             document_ends.append(token.strip("'\"\\"))
         tokens.append(token)
         while document_ends and text[at - 1] == "\n":
-            last_line = re.compile(r"^\t*%s$" % re.escape(document_ends.pop(0)), re.MULTILINE).search(text, at)
-            at = min(last_line.end() + 1, len(text)) if last_line else len(text)
+            at = end_of_document(text, at, document_ends.pop(0))
 
 
-class ShellParser(object):
+def end_of_document(text: str, at: int, delimiter: str) -> int:
+    """The position after the here-document that begins at `at`."""
+    last_line = re.compile(r"^\t*%s$" % re.escape(delimiter), re.MULTILINE).search(text, at)
+    return min(last_line.end() + 1, len(text)) if last_line else len(text)
+
+
+class ShellParser:
+    """`tokens`: those that are left, the next one last."""
+
     def __init__(self, text: str) -> None:
         self.tokens = shell_tokens(text)[::-1]
 
@@ -113,10 +120,10 @@ class ShellParser(object):
         return self.tokens.pop()
 
     def accept(self, *tokens: str) -> bool:
-        found = self.peek() in tokens
-        if found:
+        is_next = self.peek() in tokens
+        if is_next:
             self.take()
-        return found
+        return is_next
 
     def skip(self, *tokens: str) -> None:
         while self.accept(*tokens):
@@ -163,26 +170,40 @@ class ShellParser(object):
         return node
 
     def compound(self) -> "Node | None":
-        if self.accept("if"):
-            return self.branches()
-        if self.accept("for"):
-            return self.for_loop()
-        if self.accept("while", "until"):
-            self.sequence("do")
-            return ("while", self.sequence("done"))
-        if self.accept("case"):
-            return self.cases()
-        if self.accept("{"):
-            return self.sequence("}")
-        if self.accept("("):
-            return ("subshell", self.sequence(")"))
-        if self.accept("[["):
-            return ("command", ["[[", *self.words_until("]]")])
-        if self.accept("function") or self.tokens[-3:-1] == [")", "("]:
-            name = self.take()
-            self.skip("(", ")", "\n")
-            return ("function", name, self.command())
-        return None
+        """The command that begins with a keyword or a bracket, or a function. None for a simple command."""
+        parsers = {
+            "if": self.branches,
+            "for": self.for_loop,
+            "while": self.while_loop,
+            "until": self.while_loop,
+            "case": self.cases,
+            "{": self.group,
+            "(": self.subshell,
+            "[[": self.condition,
+            "function": self.function,
+        }
+        if self.peek() in parsers:
+            return parsers[self.take()]()
+        is_name_with_brackets = self.tokens[-3:-1] == [")", "("]
+        return self.function() if is_name_with_brackets else None
+
+    def while_loop(self) -> "Node":
+        self.sequence("do")
+        return ("while", self.sequence("done"))
+
+    def group(self) -> "Node":
+        return self.sequence("}")
+
+    def subshell(self) -> "Node":
+        return ("subshell", self.sequence(")"))
+
+    def condition(self) -> "Node":
+        return ("command", ["[[", *self.words_until("]]")])
+
+    def function(self) -> "Node":
+        name = self.take()
+        self.skip("(", ")", "\n")
+        return ("function", name, self.command())
 
     def words_until(self, *ends: str) -> "List[str]":
         words = []
@@ -218,14 +239,14 @@ class ShellParser(object):
     def cases(self) -> "Node":
         subject = self.take()
         self.expect("in")
-        found = []
+        cases = []
         self.skip("\n")
         while not self.accept("esac"):
             self.accept("(")
             patterns = [word for word in self.words_until(")") if word != "|"]
-            found.append((patterns, self.sequence()))
+            cases.append((patterns, self.sequence()))
             self.skip(";;", ";;&", ";&", "\n")
-        return ("case", subject, found)
+        return ("case", subject, cases)
 
 
 def parse_script(text: str) -> "Node":

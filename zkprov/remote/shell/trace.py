@@ -14,7 +14,7 @@ from .words import UNKNOWN, Scope, file_test, matching_files, negated
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Tuple
+    from typing import Any, Callable, Dict, List, Optional, Tuple
 
     Node = Tuple[Any, ...]
     JavaCall = Tuple[List[str], Dict[str, str]]
@@ -28,8 +28,26 @@ SHEBANG = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
 SHELLS = ("sh", "bash", "dash", "ksh", "zsh")
 CHANGE_USER = ("su", "runuser", "sudo", "daemon")
 WRAPPERS = (
-    *("exec", "nohup", "env", "setsid", "nice", "ionice", "numactl", "taskset", "chrt", "stdbuf", "timeout", "flock"),
-    *("setpriv", "gosu", "chpst", "setuidgid", "daemonize", "authbind", "systemd-cat", "start-stop-daemon"),
+    "exec",
+    "nohup",
+    "env",
+    "setsid",
+    "nice",
+    "ionice",
+    "numactl",
+    "taskset",
+    "chrt",
+    "stdbuf",
+    "timeout",
+    "flock",
+    "setpriv",
+    "gosu",
+    "chpst",
+    "setuidgid",
+    "daemonize",
+    "authbind",
+    "systemd-cat",
+    "start-stop-daemon",
     *CHANGE_USER,
 )
 INIT_LIBRARIES = ("/lsb/init-functions", "/init/vars.sh", "/init.d/functions", "/rc.status")
@@ -61,9 +79,9 @@ def find_program(name: str, environment: "Dict[str, str]") -> str:
         return UNKNOWN if UNKNOWN in path or "*" in path else path
     for folder in environment.get("PATH", UNKNOWN).split(":"):
         path = os.path.join(environment.get("PWD", UNKNOWN), folder, name)
-        found = file_test("-x", path)
-        if found is not False:
-            return path if found else UNKNOWN
+        is_executable = file_test("-x", path)
+        if is_executable is not False:
+            return path if is_executable else UNKNOWN
     return ""
 
 
@@ -71,7 +89,16 @@ def merged_value(one: "Optional[str]", other: "Optional[str]") -> str:
     """A variable after two branches that disagree. A classpath that one branch makes longer counts with all its entries."""
     shorter, longer = sorted((one or "", other or ""), key=len)
     extends = longer.startswith(shorter + ":") or longer.endswith(":" + shorter)
-    return longer if shorter == longer or (extends and (".jar" in longer or "*" in longer)) else UNKNOWN
+    is_classpath = ".jar" in longer or "*" in longer
+    return longer if shorter == longer or (extends and is_classpath) else UNKNOWN
+
+
+def count_leading(words: "List[str]", matches: "Callable[[str], object]") -> int:
+    """How many words at the beginning match."""
+    for at, word in enumerate(words):
+        if not matches(word):
+            return at
+    return len(words)
 
 
 def leaves_early(node: "Any") -> bool:
@@ -87,7 +114,7 @@ def forget_java(scope: "Scope") -> None:
     scope.exported.update(CHOOSE_JAVA)
 
 
-class ShellTrace(object):
+class ShellTrace:
     """`calls`: the words and the environment of each Java command with the server's class that may be reached."""
 
     def __init__(self) -> None:
@@ -107,12 +134,13 @@ class ShellTrace(object):
         branches = [scope.copy() for _ in nodes]
         for node, branch in zip(nodes, branches):
             self.follow(node, branch)
-        going_on = [branch for branch in branches if not branch.ended] or branches
-        scope.values = going_on[0].values
-        scope.ended = going_on[0].ended
-        for branch in going_on:
+        continuing = [branch for branch in branches if not branch.ended] or branches
+        scope.values = continuing[0].values
+        scope.ended = continuing[0].ended
+        for branch in continuing:
             scope.exported |= branch.exported
-            for name in {name for name, _ in scope.values.items() ^ branch.values.items()}:
+            differing = {name for name, _ in scope.values.items() ^ branch.values.items()}
+            for name in differing:
                 scope.values[name] = merged_value(scope.values.get(name), branch.values.get(name))
 
     def on_list(self, scope: "Scope", nodes: "List[Node]") -> "Optional[bool]":
@@ -156,7 +184,8 @@ class ShellTrace(object):
             files = matching_files(scope.path(field))
             # a pattern for jars stays one entry of the classpath
             of_jars = any(file.endswith(".jar") for file in files)
-            for value in files if files and not of_jars else [field]:
+            values = files if files and not of_jars else [field]
+            for value in values:
                 scope.values[name] = value
                 self.follow(body, scope)
         if leaves_early(body):
@@ -182,7 +211,7 @@ class ShellTrace(object):
         if words[:1] in (["export"], ["local"], ["readonly"], ["declare"], ["typeset"]):
             self.assign(scope, words[1:], export=words[0] == "export" or "-x" in words)
             return True
-        count = next((at for at, word in enumerate(words) if not ASSIGNMENT.match(word)), len(words))
+        count = count_leading(words, ASSIGNMENT.match)
         fields = scope.fields(words[count:])
         if not fields:
             self.assign(scope, words[:count], export=False)
@@ -194,13 +223,13 @@ class ShellTrace(object):
 
     def assign(self, scope: "Scope", words: "List[str]", export: bool) -> None:
         for word in words:
-            found = ASSIGNMENT.match(word) or ASSIGNMENT.match(scope.expand(word))
-            name = found.group(1) if found else word
-            if not found and UNKNOWN in scope.expand(word):
+            assignment = ASSIGNMENT.match(word) or ASSIGNMENT.match(scope.expand(word))
+            name = assignment.group(1) if assignment else word
+            if not assignment and UNKNOWN in scope.expand(word):
                 forget_java(scope)
-            if found:
-                before = scope.values.get(name, "") if found.group(2) else ""
-                scope.values[name] = before + scope.assigned(found.group(3))
+            if assignment:
+                before = scope.values.get(name, "") if assignment.group(2) else ""
+                scope.values[name] = before + scope.assigned(assignment.group(3))
             if export:
                 scope.exported.add(name)
 
@@ -214,8 +243,15 @@ class ShellTrace(object):
         if name == "ls" and len(arguments) == 1:
             return file_test("-e", scope.path(arguments[0]))
         if name in ("type", "which", "command") and arguments[-1:] == ["java"]:
-            # the script goes on to its Java command, and the caller looks for that program
+            # the script continues to its Java command, and the caller looks for that program
             return True
+        self.apply_command(scope, fields)
+        return None
+
+    def apply_command(self, scope: "Scope", fields: "List[str]") -> None:
+        """Follows a command whose success is unknown."""
+        name = fields[0]
+        arguments = fields[1:]
         if name in (".", "source") and not arguments:
             # it reads the output of a program
             forget_java(scope)
@@ -231,7 +267,6 @@ class ShellTrace(object):
             self.launch(scope.copy(), fields)
             if name == "exec" and arguments:
                 scope.ended = "exit"
-        return None
 
     def call_function(self, scope: "Scope", fields: "List[str]") -> None:
         outer = scope.arguments
@@ -284,7 +319,7 @@ class ShellTrace(object):
         self.follow(parse_script(text), inner)
 
     def launch_shell(self, scope: "Scope", arguments: "List[str]") -> None:
-        count = next((at for at, word in enumerate(arguments) if not word.startswith("-")), len(arguments))
+        count = count_leading(arguments, lambda word: word.startswith("-"))
         letters = "".join(word for word in arguments[:count] if not word.startswith("--"))
         if "l" in letters or "--login" in arguments[:count]:
             forget_java(scope)
@@ -301,20 +336,21 @@ class ShellTrace(object):
         if wrapper == "start-stop-daemon":
             arguments = command_of_daemon(arguments)
         for at, word in enumerate(arguments):
-            found = ASSIGNMENT.match(word)
-            name = os.path.basename(word)
+            assignment = ASSIGNMENT.match(word)
             is_option_value = at > 0 and arguments[at - 1] in ("-s", "--shell")
             if wrapper in CHANGE_USER and " " in word and not word.startswith("-"):
                 self.run_text(scope, word, ["sh"])
                 return
-            if found:
-                scope.values[found.group(1)] = found.group(3)
-                scope.exported.add(found.group(1))
-            elif not is_option_value and (
-                name in ("java", UNKNOWN, *SHELLS, *WRAPPERS) or self.is_start_script(scope, word)
-            ):
+            if assignment:
+                scope.values[assignment.group(1)] = assignment.group(3)
+                scope.exported.add(assignment.group(1))
+            elif not is_option_value and self.may_start_java(scope, word):
                 self.launch(scope, arguments[at:])
                 return
+
+    def may_start_java(self, scope: "Scope", word: str) -> bool:
+        name = os.path.basename(word)
+        return name in ("java", UNKNOWN, *SHELLS, *WRAPPERS) or self.is_start_script(scope, word)
 
 
 def apply_builtin(scope: "Scope", name: str, arguments: "List[str]") -> bool:
@@ -369,6 +405,7 @@ def output_of(text: str, outer: "Scope") -> str:
 
 
 def printed_by(scope: "Scope", fields: "List[str]") -> str:
+    """The output of a simple command; `UNKNOWN` for all but a few."""
     name = os.path.basename(fields[0])
     last = fields[-1]
     if name == "cygpath":
@@ -376,6 +413,16 @@ def printed_by(scope: "Scope", fields: "List[str]") -> str:
         return last
     if UNKNOWN in last:
         return UNKNOWN
+    if name in ("which", "command", "type"):
+        return find_program(last, scope.values) or last
+    if fields == ["uname"]:
+        return "Linux"
+    return printed_path(scope, name, fields)
+
+
+def printed_path(scope: "Scope", name: str, fields: "List[str]") -> str:
+    """Like `printed_by`, for the commands with which a script finds its own folder."""
+    last = fields[-1]
     if name == "pwd":
         folder = scope.values.get("PWD", UNKNOWN)
         return real_or_unknown(folder) if "-P" in fields else folder
@@ -383,9 +430,7 @@ def printed_by(scope: "Scope", fields: "List[str]") -> str:
         return os.path.dirname(last) or "."
     if name == "realpath" or (name == "readlink" and fields[1:2] in (["-f"], ["-e"], ["-m"])):
         return real_or_unknown(scope.path(last))
-    if name in ("which", "command", "type"):
-        return find_program(last, scope.values) or last
-    return "Linux" if fields == ["uname"] else UNKNOWN
+    return UNKNOWN
 
 
 def java_calls(command: "List[str]", environment: "Dict[str, str]") -> "List[JavaCall]":

@@ -4,6 +4,7 @@ import fnmatch
 import os
 import re
 import stat
+from operator import eq, ge, gt, le, lt, ne
 
 from .syntax import ScriptTooHard, end_of_quote, opener_at, shell_tokens
 
@@ -28,11 +29,10 @@ FILE_TESTS = {
     "-d": stat.S_ISDIR,
     "-x": lambda mode: bool(mode & 0o111),
 }  # type: Dict[str, Callable[[int], bool]]
-NUMBER_TESTS = {"-eq": (0,), "-ne": (-1, 1), "-lt": (-1,), "-le": (-1, 0), "-gt": (1,), "-ge": (0, 1)}
-"""For each operator, the signs of the difference for which it is true."""
+NUMBER_TESTS = {"-eq": eq, "-ne": ne, "-lt": lt, "-le": le, "-gt": gt, "-ge": ge}
 
 
-class Scope(object):
+class Scope:
     """The state of one shell. `arguments` begins with `$0`. `output_of` gives the value of `$(…)`.
 
     `ended`: "exit" or "return" once the script has reached that command.
@@ -73,12 +73,12 @@ class Scope(object):
 
     def fields(self, words: "List[str]") -> "List[str]":
         """The arguments that these words give. Patterns of file names stay as they are."""
-        found = []
+        fields = []
         for word in words:
             parts = self.expand(word, split=True).split(FIELD_BREAK)
             keeps_empty = len(parts) == 1 and word[0] in "'\"" and "@" not in word
-            found += [part for part in parts if part or keeps_empty]
-        return found
+            fields += [part for part in parts if part or keeps_empty]
+        return fields
 
     def assigned(self, word: str) -> str:
         """The value that the right side of an assignment gives."""
@@ -128,17 +128,22 @@ class Scope(object):
 
     def braced(self, inner: str) -> str:
         """The value of `${inner}`."""
-        found = BRACED.fullmatch(inner)
-        if not found:
+        match = BRACED.fullmatch(inner)
+        if not match:
             return UNKNOWN
-        name, _, operator, word = found.groups()
+        name, _, operator, word = match.groups()
         value = self.value(name)
-        if not operator:
-            return UNKNOWN if word else value or ""
-        if value == UNKNOWN:
+        if value == UNKNOWN or (word and not operator):
             return UNKNOWN
+        if not operator:
+            return value or ""
         if operator[0] in "#%":
             return without_affix(value or "", operator, self.expand(word))
+        return self.with_default(name, operator, word)
+
+    def with_default(self, name: str, operator: str, word: str) -> str:
+        """The value of `${name:-word}`, and of the same with `=`, `+` and `?`, or without the colon."""
+        value = self.value(name)
         is_set = bool(value) if operator[0] == ":" else value is not None
         if operator[-1] == "+":
             return self.expand(word) if is_set else ""
@@ -154,21 +159,34 @@ class Scope(object):
         for operators, decisive in ((("||", "-o"), True), (("&&", "-a"), False)):
             for at, word in enumerate(words[1:-1], 1):
                 if word in operators:
-                    results = (self.test(words[:at]), self.test(words[at + 1 :]))
-                    if decisive in results:
-                        return decisive
-                    return None if None in results else not decisive
+                    return combined(self.test(words[:at]), self.test(words[at + 1 :]), decisive)
         if len(words) > 1 and words[0] == "!":
             return negated(self.test(words[1:]))
-        if any(UNKNOWN in word for word in words):
+        return self.simple_test(words)
+
+    def simple_test(self, words: "List[str]") -> "Optional[bool]":
+        """Like `test`, without `!`, "and" and "or"."""
+        if len(words) > 3 or any(UNKNOWN in word for word in words):
             return None
         if len(words) == 3:
             return compared(*words)
-        if len(words) == 2 and words[0] in ("-z", "-n"):
-            return bool(words[1]) == (words[0] == "-n")
-        if len(words) == 2 and words[0] in FILE_TESTS:
-            return bool(words[1]) and file_test(words[0], self.path(words[1]))
-        return any(words) if len(words) < 2 else None
+        if len(words) < 2:
+            return any(words)
+        operator, operand = words
+        if operator in ("-z", "-n"):
+            return bool(operand) == (operator == "-n")
+        if operator in FILE_TESTS:
+            return bool(operand) and file_test(operator, self.path(operand))
+        return None
+
+
+def combined(left: "Optional[bool]", right: "Optional[bool]", decisive: bool) -> "Optional[bool]":
+    """`decisive`: the result of one side that decides the whole; True for "or", False for "and"."""
+    if decisive in (left, right):
+        return decisive
+    if None in (left, right):
+        return None
+    return not decisive
 
 
 def negated(result: "Optional[bool]") -> "Optional[bool]":
@@ -179,16 +197,16 @@ def compared(left: str, operator: str, right: str) -> "Optional[bool]":
     if operator in ("=", "==", "!="):
         return fnmatch.fnmatchcase(left, right) == (operator != "!=")
     if operator in NUMBER_TESTS and left.isdecimal() and right.isdecimal():
-        difference = int(left) - int(right)
-        return (difference > 0) - (difference < 0) in NUMBER_TESTS[operator]
+        return bool(NUMBER_TESTS[operator](int(left), int(right)))
     return None
 
 
 def file_test(operator: str, pattern: str) -> "Optional[bool]":
     if UNKNOWN in pattern:
         return None
+    paths = matching_files(pattern) or [pattern]
     try:
-        return FILE_TESTS[operator](os.stat((matching_files(pattern) or [pattern])[0]).st_mode)
+        return FILE_TESTS[operator](os.stat(paths[0]).st_mode)
     except (FileNotFoundError, NotADirectoryError):
         return False
     except OSError:
@@ -201,7 +219,7 @@ def matching_files(pattern: str) -> "List[str]":
     if "*" not in name or UNKNOWN in pattern:
         return []
     try:
-        return [os.path.join(folder, found) for found in sorted(fnmatch.filter(os.listdir(folder), name))]
+        return [os.path.join(folder, entry) for entry in sorted(fnmatch.filter(os.listdir(folder), name))]
     except OSError:
         return []
 
@@ -211,9 +229,16 @@ def without_affix(value: str, operator: str, pattern: str) -> str:
     if UNKNOWN in pattern or ("*" in pattern and len(value) > 4096):
         return UNKNOWN
     lengths = list(range(len(value) + 1)) if "*" in pattern else [min(len(pattern), len(value))]
-    for length in reversed(lengths) if len(operator) == 2 else lengths:
-        cut = length if operator[0] == "#" else len(value) - length
-        affix, rest = (value[:cut], value[cut:]) if operator[0] == "#" else (value[cut:], value[:cut])
+    if operator in ("##", "%%"):
+        # the longest match counts
+        lengths.reverse()
+    for length in lengths:
+        if operator[0] == "#":
+            affix = value[:length]
+            rest = value[length:]
+        else:
+            affix = value[len(value) - length :]
+            rest = value[: len(value) - length]
         if fnmatch.fnmatchcase(affix, pattern):
             return rest
     return value

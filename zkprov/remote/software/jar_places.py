@@ -33,14 +33,17 @@ def jar_places(classpath: "List[str]") -> "Dict[str, Any]":
         return {}
     beside = os.path.dirname(servers[0])
     # up to 3.4, ZooKeeper's own jar is above the others
-    folder = next((f for f in (beside + "/lib", beside) if is_whole_on_classpath(f, jars)), "")
+    candidates = (beside + "/lib", beside)
+    folder = next((candidate for candidate in candidates if is_whole_on_classpath(candidate, jars)), "")
+
     own = servers + [jar for jar in jars if JUTE_JAR.fullmatch(os.path.basename(jar))]
     outside = [jar for jar in own if not folder or not os.path.samefile(os.path.dirname(jar), folder)]
-    named = SERVER_JAR.fullmatch(os.path.basename(servers[0]))
+    match = SERVER_JAR.fullmatch(os.path.basename(servers[0]))
+    release = match.group(1) if match else None
     return {
         "folder": folder,
         "files": sorted({os.path.realpath(jar) for jar in outside}),
-        "release": (named.group(1) if named else "") or "",
+        "release": release or "",
     }
 
 
@@ -51,14 +54,14 @@ def places_of_unit(unit: str) -> "Dict[str, Any]":
 
 def jars_named_by(classpath: "List[str]") -> "List[str]":
     """The jars that exist, with wildcards expanded."""
-    found = []  # type: List[str]
+    jars = []  # type: List[str]
     for entry in classpath:
         folder, name = os.path.split(without_dots(entry))
         if name == "*":
-            found += [folder + "/" + jar for jar in jars_in_folder(folder)]
+            jars += [folder + "/" + jar for jar in jars_in_folder(folder)]
         elif name.endswith(".jar") and os.path.isfile(entry):
-            found.append(folder + "/" + name)
-    return found
+            jars.append(folder + "/" + name)
+    return jars
 
 
 def jars_in_folder(folder: str) -> "List[str]":
@@ -88,8 +91,12 @@ def logging_jars_of(jar: str) -> "List[str]":
             manifest = file.read(MOST_MANIFEST_BYTES).decode("utf-8", "replace")
     except (OSError, KeyError, zipfile.BadZipFile):
         return []
-    named = re.search(r"(?m)^Class-Path: (.*)$", re.sub(r"\r?\n ", "", manifest))
-    return [entry for entry in (named.group(1).split() if named else []) if LOGGING_JAR.fullmatch(entry)]
+
+    unwrapped = re.sub(r"\r?\n ", "", manifest)
+    classpath = re.search(r"(?m)^Class-Path: (.*)$", unwrapped)
+    if not classpath:
+        return []
+    return [entry for entry in classpath.group(1).split() if LOGGING_JAR.fullmatch(entry)]
 
 
 def can_be_redirected(path: str) -> bool:

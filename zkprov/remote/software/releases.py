@@ -13,7 +13,7 @@ from ..files.start_paths import links_folder, start_folder
 from ..problem import Problem
 from ..process.java import java_of
 from ..process.service import at_rest, servers
-from ..process.systemd import systemctl
+from ..process.systemd import parse_properties, systemctl
 from .jar_places import places_of_unit
 
 TYPE_CHECKING = False
@@ -33,15 +33,16 @@ def has_release(install_dir: str, release: str) -> bool:
 
 
 def releases(install_dir: str) -> "List[str]":
-    found = [FOLDER.fullmatch(name) for name in entries(install_dir)]
-    return sorted(one.group(1) for one in found if one and has_release(install_dir, one.group(1)))
+    matches = [FOLDER.fullmatch(name) for name in entries(install_dir)]
+    named = [match.group(1) for match in matches if match]
+    return sorted(release for release in named if has_release(install_dir, release))
 
 
 def current(install_dir: str) -> str:
     """The release that `current` leads to; empty if it leads to none."""
     path = os.path.join(install_dir, "current")
-    found = FOLDER.fullmatch(os.path.basename(os.path.realpath(path)))
-    return found.group(1) if found and os.path.exists(path) else ""
+    match = FOLDER.fullmatch(os.path.basename(os.path.realpath(path)))
+    return match.group(1) if match and os.path.exists(path) else ""
 
 
 def needs_java(zoo_cfg: str, release: str, least: int) -> None:
@@ -56,21 +57,25 @@ def needs_java(zoo_cfg: str, release: str, least: int) -> None:
 def starts_current(install_dir: str, unit: str) -> bool:
     """Whether the unit names `current` in its command, or has zkprov's drop-in for the jars that it names now."""
     try:
-        shown = systemctl("show", "--property=ExecStart,BindPaths,BindReadOnlyPaths", unit + ".service")
+        output = systemctl("show", "--property=ExecStart,BindPaths,BindReadOnlyPaths", unit + ".service")
     except OSError:
         # no systemd
         return False
-    settings = dict(line.partition("=")[::2] for line in shown.splitlines())
+    settings = parse_properties(output)
     mounts = (settings.get("BindPaths", "") + " " + settings.get("BindReadOnlyPaths", "")).split()
-    ours = (links_folder(unit) + "/jars:", start_folder(unit) + "/current.jar:")
-    covered = {os.path.realpath(mount.split(":")[1]) for mount in mounts if mount.startswith(ours)}
+    own_sources = (links_folder(unit) + "/jars:", start_folder(unit) + "/current.jar:")
+    covered = {os.path.realpath(mount.split(":")[1]) for mount in mounts if mount.startswith(own_sources)}
     if not covered:
-        return re.search(re.escape(install_dir) + r"/current(?=[/\s:;]|\Z)", shown) is not None
+        return re.search(re.escape(install_dir) + r"/current(?=[/\s:;]|\Z)", output) is not None
+
     link = start_folder(unit) + "/current"
     if not os.path.islink(link) or os.readlink(link) != install_dir + "/current":
         return False
     places = places_of_unit(unit)
-    return not places or all(os.path.realpath(p) in covered for p in (places["folder"], *places["files"]) if p)
+    if not places:
+        return True
+    paths = [path for path in (places["folder"], *places["files"]) if path]
+    return all(os.path.realpath(path) in covered for path in paths)
 
 
 def goes_by_current(install_dir: str, unit: str) -> None:

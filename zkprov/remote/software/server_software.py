@@ -26,21 +26,22 @@ def variables_of_process(pid: int) -> "Dict[str, str]":
     """The environment of a process; empty if we may not read it."""
     try:
         with open("/proc/%d/environ" % pid, "rb") as file:
-            pairs = [pair.partition("=") for pair in file.read(1000000).decode("utf-8", "replace").split("\0")]
+            text = file.read(1_000_000).decode("utf-8", "replace")
     except OSError:
         return {}
+    pairs = [pair.partition("=") for pair in text.split("\0")]
     return {name: value for name, _, value in pairs}
 
 
 def written_classpath(words: "List[bytes]", variables: "Dict[str, str]") -> str:
     """The classpath as Java gets it: from the last option, otherwise from the environment, as since ZooKeeper 3.10."""
-    found = variables.get("CLASSPATH", "")
+    classpath = variables.get("CLASSPATH", "")
     for at, word in enumerate(words[1:]):
         if words[at] in CLASSPATH_OPTIONS:
-            found = word.decode("utf-8", "replace")
+            classpath = word.decode("utf-8", "replace")
         elif word.startswith(CLASSPATH_PREFIXES):
-            found = word.partition(b"=")[2].decode("utf-8", "replace")
-    return found
+            classpath = word.partition(b"=")[2].decode("utf-8", "replace")
+    return classpath
 
 
 def classpath_entries(classpath: str, folder: str) -> "List[str]":
@@ -48,19 +49,20 @@ def classpath_entries(classpath: str, folder: str) -> "List[str]":
 
     Java ignores the others too: folders of a source tree, or an entry with a line break that a template has left.
     """
-    found = []  # type: List[str]
+    entries = []  # type: List[str]
     for entry in filter(None, classpath.split(":")):
         path = os.path.join(folder, entry)
         exists = os.path.exists(os.path.dirname(path) if path.endswith("/*") else path)
-        if exists and path.startswith("/") and os.path.normpath(path) not in found:
-            found.append(os.path.normpath(path))
-    return found
+        if exists and path.startswith("/") and os.path.normpath(path) not in entries:
+            entries.append(os.path.normpath(path))
+    return entries
 
 
 def release_of_jars(entries: "List[str]") -> str:
     """The release in the name of ZooKeeper's jar; empty if there is none."""
     for entry in entries:
-        for jar in sorted(glob.glob(entry)) if entry.endswith("/*") else [entry]:
+        jars = sorted(glob.glob(entry)) if entry.endswith("/*") else [entry]
+        for jar in jars:
             named = JAR_OF_RELEASE.fullmatch(os.path.basename(os.path.realpath(jar)))
             if named:
                 return named.group(1)
@@ -82,7 +84,7 @@ def install_dir_of_unit(unit: str) -> str:
         return os.path.dirname(os.readlink(adopted))
     paths = re.findall(r"/[\w./+@~-]*", text_of_unit(unit))
     matches = [re.match(r"(/.*?)/current\b", path) for path in paths]
-    named = [found.group(1) for found in matches if found]
+    named = [match.group(1) for match in matches if match]
     return next((folder for folder in named if release_started_by(unit, folder)), "")
 
 

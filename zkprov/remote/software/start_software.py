@@ -20,8 +20,8 @@ def java_major_of(java: str) -> int:
     home = os.path.dirname(os.path.dirname(os.path.realpath(java)))
     if os.path.basename(home) == "jre":
         home = os.path.dirname(home)
-    found = re.search(r'(?m)^JAVA_VERSION="?(?:1\.)?([0-9]{1,3})\b', script_text(home + "/release") or "")
-    return int(found.group(1)) if found else 0
+    match = re.search(r'(?m)^JAVA_VERSION="?(?:1\.)?([0-9]{1,3})\b', script_text(home + "/release") or "")
+    return int(match.group(1)) if match else 0
 
 
 def jars_of_entry(entry: str) -> "List[str]":
@@ -36,9 +36,9 @@ def is_server_jar(path: str) -> bool:
 def server_jars_of(classpath: "List[str]") -> "List[str]":
     """ZooKeeper's own jar, without links. A wildcard may give several, of which Java takes any."""
     for entry in classpath:
-        found = {os.path.realpath(jar) for jar in jars_of_entry(entry) if is_server_jar(jar)}
-        if found:
-            return sorted(found)
+        jars = {os.path.realpath(jar) for jar in jars_of_entry(entry) if is_server_jar(jar)}
+        if jars:
+            return sorted(jars)
     return []
 
 
@@ -46,7 +46,7 @@ def release_of_jar(jar: str) -> str:
     """The release in the name of the jar or of a link beside it, as Debian has it; empty if there is none."""
     beside = matching_files(os.path.join(os.path.dirname(jar), "zookeeper-*.jar"))
     for path in [jar, *(other for other in beside if os.path.realpath(other) == jar)]:
-        found = SERVER_JAR.fullmatch(os.path.basename(path))
-        if found and found.group(1):
-            return found.group(1)
+        match = SERVER_JAR.fullmatch(os.path.basename(path))
+        if match and match.group(1):
+            return match.group(1)
     return ""

@@ -15,8 +15,6 @@ if TYPE_CHECKING:
     from typing import Dict, List, Optional, Sequence, Tuple
 
 
-__all__ = ["JavaStart", "classpath_of_unit", "start_of_command", "start_of_unit", "unit_settings"]
-
 SYSTEMD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 UNIT_WORD = re.compile(r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\\.|\S)+""")
 UNIT_QUOTE = re.compile(r""""((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|\\.""")
@@ -25,7 +23,7 @@ NAMES_FILE = re.compile(r"(?:@|-javaagent:|-agentpath:)(/[^=]*)")
 CLASSPATH_FLAGS = ("-cp", "-classpath", "--class-path")
 
 
-class JavaStart(object):
+class JavaStart:
     """How the server would be started.
 
     `java`: the program as the command names it; empty if unknown
@@ -61,7 +59,9 @@ def start_of_unit(
         return JavaStart()
     environment = environment_of_unit(unit, settings, defaults or {})
     commands = [command_of_line(with_specifiers(line, unit), environment) for line in settings.get("ExecStart", [])]
-    start = common_start([call for command in commands for call in java_calls(command, environment)])
+    calls = [call for command in commands for call in java_calls(command, environment)]
+    start = common_start(calls)
+
     programs = [command[0] for command in commands if command[0] != start.java]
     variables = [with_specifiers(path, unit) for path in settings.get("EnvironmentFile", []) if "*" not in path]
     start.needs += [path for path in programs + variables if path.startswith("/")]
@@ -95,23 +95,32 @@ def common_start(calls: "List[Tuple[List[str], Dict[str, str]]]") -> JavaStart:
 
 
 def start_of_call(words: "List[str]", environment: "Dict[str, str]") -> JavaStart:
-    path = find_program(words[0], environment)
-    java, path = ("", "") if path == UNKNOWN else (words[0], path)
-    classpath = environment.get("CLASSPATH", UNKNOWN)
     options = words[1 : words.index(SERVER_CLASS)]
+    classpath = classpath_of_call(options, environment)
+    named = [os.path.join(environment["PWD"], entry) for entry in classpath.split(":") if entry]
+    entries = [path for entry in named if UNKNOWN not in entry for path in entries_named_by(entry)]
+    # Kafka's scripts add folders of a source tree, whose names have versions
+    known_parts = [os.path.dirname(entry.partition(UNKNOWN)[0]) for entry in named if UNKNOWN in entry]
+    complete = all(folder and file_test("-e", folder) is False for folder in known_parts)
+
+    start = JavaStart(classpath=list(dict.fromkeys(entries)), complete=complete)
+    java_path = find_program(words[0], environment)
+    if java_path != UNKNOWN:
+        start.java = words[0]
+        start.java_path = java_path
+    start.needs = [match.group(1) for match in map(NAMES_FILE.match, options) if match]
+    return start
+
+
+def classpath_of_call(options: "List[str]", environment: "Dict[str, str]") -> str:
+    """From the last of Java's options that names it, otherwise from the environment."""
+    classpath = environment.get("CLASSPATH", UNKNOWN)
     for before, word in zip(["", *options], options):
         if before in CLASSPATH_FLAGS:
             classpath = word
         elif word.startswith(("--class-path=", "-Djava.class.path=")):
             classpath = word.partition("=")[2]
-    named = [os.path.join(environment["PWD"], entry) for entry in classpath.split(":") if entry]
-    entries = [found for entry in named if UNKNOWN not in entry for found in entries_named_by(entry)]
-    # Kafka's scripts add folders of a source tree, whose names have versions
-    known_parts = [os.path.dirname(entry.partition(UNKNOWN)[0]) for entry in named if UNKNOWN in entry]
-    complete = all(folder and file_test("-e", folder) is False for folder in known_parts)
-    start = JavaStart(java, path, sorted(set(entries), key=entries.index), complete)
-    start.needs = [found.group(1) for found in map(NAMES_FILE.match, options) if found]
-    return start
+    return classpath
 
 
 def entries_named_by(entry: str) -> "List[str]":
@@ -125,25 +134,31 @@ def entries_named_by(entry: str) -> "List[str]":
 
 def without_dots(path: str) -> str:
     """The same place without `.` and `..`. A link is resolved only if `..` follows it."""
-    found = "/"
+    place = "/"
     for part in path.split("/"):
         if part == "..":
-            found = os.path.dirname(os.path.realpath(found) if os.path.islink(found) else found)
+            place = os.path.dirname(os.path.realpath(place) if os.path.islink(place) else place)
         elif part not in ("", "."):
-            found = os.path.join(found, part)
-    return found
+            place = os.path.join(place, part)
+    return place
 
 
 def unit_words(value: str) -> "List[str]":
     """The words of a setting, by the rules of systemd.syntax(7)."""
 
     def unescaped(text: str) -> str:
-        return re.sub(r"\\(.)", lambda found: UNIT_ESCAPES.get(found.group(1), found.group(1)), text)
+        return re.sub(r"\\(.)", lambda match: UNIT_ESCAPES.get(match.group(1), match.group(1)), text)
 
-    return [
-        UNIT_QUOTE.sub(lambda found: unescaped(found.group(found.lastindex or 0)), word)
-        for word in UNIT_WORD.findall(value)
-    ]
+    def unquoted(word: str) -> str:
+        return UNIT_QUOTE.sub(lambda match: unescaped(match.group(match.lastindex or 0)), word)
+
+    return [unquoted(word) for word in UNIT_WORD.findall(value)]
+
+
+def unit_variables(value: str) -> "Dict[str, str]":
+    """The variables in the value of `Environment=`."""
+    assignments = (word.partition("=") for word in unit_words(value))
+    return {name: text for name, _, text in assignments}
 
 
 def with_specifiers(value: str, unit: str) -> str:
@@ -151,7 +166,7 @@ def with_specifiers(value: str, unit: str) -> str:
     stem = name[: -len(".service")]
     prefix, _, instance = stem.partition("@")
     known = {"%": "%", "n": name, "N": stem, "p": prefix, "i": instance, "t": "/run", "S": "/var/lib", "E": "/etc"}
-    return re.sub(r"%([A-Za-z%])", lambda found: known.get(found.group(1), UNKNOWN), value)
+    return re.sub(r"%([A-Za-z%])", lambda match: known.get(match.group(1), UNKNOWN), value)
 
 
 def command_of_line(line: str, environment: "Dict[str, str]") -> "List[str]":
@@ -167,7 +182,7 @@ def command_of_line(line: str, environment: "Dict[str, str]") -> "List[str]":
         if re.fullmatch(r"\$\w+", word):
             command += unit_words(environment.get(word[1:], ""))
         else:
-            command.append(re.sub(r"\$\$|\$\{(\w+)\}", lambda found: variable_of(found.group(1), environment), word))
+            command.append(re.sub(r"\$\$|\$\{(\w+)\}", lambda match: variable_of(match.group(1), environment), word))
     return command
 
 
@@ -183,12 +198,13 @@ def environment_of_unit(unit: str, settings: "Dict[str, List[str]]", defaults: "
 
     environment = {"PATH": SYSTEMD_PATH, "HOME": UNKNOWN, "USER": UNKNOWN, **defaults}
     for value in values("Environment"):
-        environment.update(word.partition("=")[::2] for word in unit_words(value))
+        environment.update(unit_variables(value))
     for value in values("EnvironmentFile"):
         pattern = value.lstrip("-")
         for path in matching_files(pattern) or [pattern]:
             environment.update(variables_in_file(path))
-    folder = (values("WorkingDirectory") or ["/"])[-1].lstrip("-")
+    folders = values("WorkingDirectory")
+    folder = folders[-1].lstrip("-") if folders else "/"
     environment["PWD"] = folder if folder.startswith("/") else UNKNOWN
     return environment
 
@@ -197,10 +213,13 @@ def variables_in_file(path: str) -> "Dict[str, str]":
     """The variables of an `EnvironmentFile=`. One that cannot be read may choose Java and the jars."""
     text = script_text(path)
     if text is None:
-        return {} if file_test("-e", path) is False else dict.fromkeys(("JAVA_HOME", "PATH", "CLASSPATH"), UNKNOWN)
-    found = {}
+        if file_test("-e", path) is False:
+            return {}
+        return dict.fromkeys(("JAVA_HOME", "PATH", "CLASSPATH"), UNKNOWN)
+
+    variables = {}
     lines = "\n".join(logical_lines(text.replace("\\\n", "")))
     for name, value in re.findall(r"""(?m)^(\w+)[ \t]*=[ \t]*("(?:\\.|[^"\\])*"|'[^']*'|.*)""", lines):
         is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "'\""
-        found[name] = value[1:-1] if is_quoted else value
-    return found
+        variables[name] = value[1:-1] if is_quoted else value
+    return variables

@@ -7,10 +7,19 @@ if TYPE_CHECKING:
     from typing import Dict, List, Sequence
 
 UNIT_FOLDERS = [
-    *("/etc/systemd/system.control", "/run/systemd/system.control", "/run/systemd/transient"),
-    *("/run/systemd/generator.early", "/etc/systemd/system", "/etc/systemd/system.attached", "/run/systemd/system"),
-    *("/run/systemd/system.attached", "/run/systemd/generator", "/usr/local/lib/systemd/system"),
-    *("/usr/lib/systemd/system", "/lib/systemd/system", "/run/systemd/generator.late"),
+    "/etc/systemd/system.control",
+    "/run/systemd/system.control",
+    "/run/systemd/transient",
+    "/run/systemd/generator.early",
+    "/etc/systemd/system",
+    "/etc/systemd/system.attached",
+    "/run/systemd/system",
+    "/run/systemd/system.attached",
+    "/run/systemd/generator",
+    "/usr/local/lib/systemd/system",
+    "/usr/lib/systemd/system",
+    "/lib/systemd/system",
+    "/run/systemd/generator.late",
 ]
 """In the order of systemd.unit(5): a file in an earlier folder hides one of the same name in a later folder."""
 
@@ -37,16 +46,17 @@ def drop_ins_of(unit: str) -> "List[str]":
     names = names_of_service(unit)
     # the unit may be an alias
     names.append(os.path.basename(os.path.realpath(fragment_of(unit) or names[0])))
+    # a-b-c.service also gets the drop-ins of a-b-.service and a-.service
     parts = names[0].partition("@")[0].split("-")
     names += ["-".join(parts[:count]) + "-.service" for count in range(len(parts) - 1, 0, -1)]
     folders = [os.path.join(folder, name + ".d") for folder in UNIT_FOLDERS for name in names]
     folders += [os.path.join(folder, "service.d") for folder in UNIT_FOLDERS]
-    found = {}  # type: Dict[str, str]
+    paths = {}  # type: Dict[str, str]
     for folder in filter(os.path.isdir, folders):
         for name in os.listdir(folder):
             if name.endswith(".conf") and not name.startswith("."):
-                found.setdefault(name, os.path.join(folder, name))
-    return [found[name] for name in sorted(found)]
+                paths.setdefault(name, os.path.join(folder, name))
+    return [paths[name] for name in sorted(paths)]
 
 
 def logical_lines(text: str) -> "List[str]":
@@ -57,9 +67,11 @@ def logical_lines(text: str) -> "List[str]":
         if line.lstrip().startswith(("#", ";")):
             continue
         whole = begun + line
-        continues = (len(whole) - len(whole.rstrip("\\"))) % 2 == 1
-        begun = whole[:-1] + " " if continues else ""
-        if not continues:
+        backslashes = len(whole) - len(whole.rstrip("\\"))
+        if backslashes % 2:
+            begun = whole[:-1] + " "
+        else:
+            begun = ""
             lines.append(whole.strip())
     return [*lines, begun.strip()]
 
@@ -83,5 +95,6 @@ def unit_settings(unit: str, without: "Sequence[str]" = ()) -> "Dict[str, List[s
             if line.startswith("["):
                 section = line
             elif equals and section == "[Service]":
-                settings[key] = [*settings.get(key, []), value] if value else []
+                earlier = settings.get(key, [])
+                settings[key] = [*earlier, value] if value else []
     return settings

@@ -5,7 +5,7 @@ import os
 import pwd
 import stat
 
-from ..files.history import named
+from ..files.history import list_data_files
 from ..files.safe_files import Refused, allows, open_file, user_groups
 from ..files.zoo_cfg import settings_in
 
@@ -24,19 +24,30 @@ MAY_CHANGE = os.W_OK
 
 def account_of_process(pid: int) -> "Account":
     with open("/proc/%d/status" % pid, "rb") as file:
-        status = {key: value.split() for key, _, value in (line.partition(b":") for line in file)}
-    return int(status[b"Uid"][1]), [int(gid) for gid in (status[b"Gid"][1], *status[b"Groups"])]
+        lines = [line.partition(b":") for line in file]
+    status = {key: value.split() for key, _, value in lines}
+    # the second id is the effective one
+    uid = int(status[b"Uid"][1])
+    groups = [status[b"Gid"][1], *status[b"Groups"]]
+    return uid, [int(gid) for gid in groups]
 
 
 def account_of_unit(settings: "Dict[str, List[str]]") -> "Optional[Account]":
     """The account that a unit names; None if it names none. Raises KeyError if the host does not know a name."""
-    user = (settings.get("User") or [""])[-1]
+    users = settings.get("User")
+    user = users[-1] if users else ""
     if user in ("", "root") or user.isdigit() or "%" in user or settings.get("DynamicUser"):
         return None
     entry = pwd.getpwnam(user)
-    names = (settings.get("Group") or [])[-1:] + " ".join(settings.get("SupplementaryGroups", [])).split()
-    groups = [int(name) if name.isdigit() else grp.getgrnam(name).gr_gid for name in names if "%" not in name]
+    primary = settings.get("Group", [])[-1:]
+    supplementary = " ".join(settings.get("SupplementaryGroups", [])).split()
+    groups = [gid_of(name) for name in primary + supplementary if "%" not in name]
     return entry.pw_uid, groups + user_groups(entry.pw_uid)
+
+
+def gid_of(group: str) -> int:
+    """`group`: a name or a number. Raises KeyError."""
+    return int(group) if group.isdigit() else grp.getgrnam(group).gr_gid
 
 
 def needed_files(zoo_cfg: str) -> "List[Tuple[str, int]]":
@@ -48,10 +59,11 @@ def needed_files(zoo_cfg: str) -> "List[Tuple[str, int]]":
     logs = os.path.join(settings["dataDir"], settings.get("dataLogDir", ""), "version-2")
     needed = [(zoo_cfg, MAY_READ), (snapshots, MAY_CHANGE), (logs, MAY_CHANGE)]
     needed += [(os.path.join(snapshots, name), MAY_READ) for name in ("currentEpoch", "acceptedEpoch")]
-    for folder, kind in ((snapshots, b"snapshot."), (logs, b"log.")):
-        files = sorted((zxid, path) for path, zxid, _ in named(folder, kind))
-        needed += [(os.fsdecode(path), MAY_READ) for _, path in files[-1:]]
-    return [(path, access) for path, access in sorted(set(needed), key=needed.index) if os.path.lexists(path)]
+    for folder, prefix in ((snapshots, b"snapshot."), (logs, b"log.")):
+        files = list_data_files(folder, prefix)
+        if files:
+            needed.append((os.fsdecode(files[-1].path), MAY_READ))
+    return [(path, access) for path, access in dict.fromkeys(needed) if os.path.lexists(path)]
 
 
 def why_closed(path: str, access: int, account: "Account") -> str:
@@ -71,7 +83,8 @@ def why_closed(path: str, access: int, account: "Account") -> str:
         return "%s cannot be opened: %s" % (path, error.strerror) if os.path.lexists(path) else ""
     if is_allowed(path, access, account):
         return ""
-    return "the server's user cannot %s %s" % ("write into" if access == MAY_CHANGE else "read", path)
+    verb = "write into" if access == MAY_CHANGE else "read"
+    return "the server's user cannot %s %s" % (verb, path)
 
 
 def is_allowed(path: str, access: int, account: "Account") -> bool:
@@ -92,16 +105,18 @@ def is_allowed(path: str, access: int, account: "Account") -> bool:
             denied = not os.access(path, access)
         finally:
             os._exit(int(denied))
-    return os.waitpid(child, 0)[1] == 0 or not os.path.exists(path)
+    _, wait_status = os.waitpid(child, 0)
+    return wait_status == 0 or not os.path.exists(path)
 
 
 def modes_allow(path: str, access: int, account: "Account") -> bool:
+    uid, groups = account
     try:
         status = os.stat(path)
     except OSError:
         return False
-    if not allows(status, account[0], account[1], access):
+    if not allows(status, uid, groups, access):
         return False
-    if stat.S_ISDIR(status.st_mode) and not allows(status, account[0], account[1], MAY_ENTER):
+    if stat.S_ISDIR(status.st_mode) and not allows(status, uid, groups, MAY_ENTER):
         return False
     return path == "/" or modes_allow(os.path.dirname(path), MAY_ENTER, account)

@@ -115,7 +115,8 @@ def start_files(start: "Dict[str, Any]") -> "Dict[str, bytes]":
         texts[f"{own}/shell-{number}.sh"] = shell_file(path, f"{own}/former-{number}.sh", start["own_folder"])
     files = {path: text.encode() for path, text in texts.items()}
     if start["files"]:
-        numbered = [f"{links_folder(start['unit'])}/numbered/{n}.jar" for n in range(1, MOST_JARS + 1)]
+        links = links_folder(start["unit"])
+        numbered = [f"{links}/numbered/{number}.jar" for number in range(1, MOST_JARS + 1)]
         files[own + "/current.jar"] = jar_that_names(start["logging"] + numbered)
     files[drop_in_path(start["unit"])] = drop_in(start).encode()
     return files

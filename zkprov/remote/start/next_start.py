@@ -11,15 +11,15 @@ import subprocess
 from ..files.start_paths import links_unit_path, start_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
-from ..process.server_owner import belongs_to, server_users
-from ..process.server_processes import is_zoo_cfg, server_commands
+from ..process.server_owner import server_users
+from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import systemctl
 from ..shell.words import file_test
 from ..software.jar_places import RELEASE_DROP_IN
 from ..software.releases import folder_of, starts_current
 from ..software.start_software import is_server_jar, jars_of_entry, java_major_of, release_of_jar, server_jars_of
-from ..software.unit_command import JavaStart, start_of_command, start_of_unit, unit_words
+from ..software.unit_command import JavaStart, start_of_command, start_of_unit, unit_variables
 from ..software.unit_files import fragment_of, service_name, unit_settings
 from .access import account_of_process, account_of_unit, needed_files, why_closed
 from .ports import listeners_beside, open_by
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
 
 
-class StartSurvey(object):
+class StartSurvey:
     """`facts`: the fields of `StartFacts`, as far as they have been read."""
 
     def __init__(self, wanted: "Dict[str, Any]") -> None:
@@ -43,10 +43,10 @@ class StartSurvey(object):
         self.settings = {}  # type: Dict[str, List[str]]
         self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
 
-    def obstacle(self, part: str, text: str) -> None:
+    def add_obstacle(self, part: str, text: str) -> None:
         self.facts["obstacles"].append({"part": part, "text": text})
 
-    def unknown(self, text: str) -> None:
+    def add_unknown(self, text: str) -> None:
         self.facts["unknown"].append(text)
 
     def read(self) -> "Dict[str, Any]":
@@ -54,9 +54,9 @@ class StartSurvey(object):
             try:
                 read_part()
             except OSError as error:
-                self.unknown("{} cannot be read: {}".format(error.filename or "a file", error.strerror))
+                self.add_unknown("{} cannot be read: {}".format(error.filename or "a file", error.strerror))
             except (Problem, subprocess.TimeoutExpired):
-                self.unknown("systemctl does not answer")
+                self.add_unknown("systemctl does not answer")
         return self.facts
 
     def read_software(self) -> None:
@@ -66,10 +66,10 @@ class StartSurvey(object):
         needed = [path for path in start.needs if path not in self.wanted["written"]]
         missing = [path for path in needed if file_test("-e", path) is False]
         for path in missing:
-            self.obstacle("files", path + " does not exist")
+            self.add_obstacle("files", path + " does not exist")
         if not start.java and not start.classpath:
             if not missing:
-                self.unknown("the start command does not show which Java and jars it uses")
+                self.add_unknown("the start command does not show which Java and jars it uses")
             return
         self.read_java(start)
         self.read_jars(start)
@@ -78,7 +78,7 @@ class StartSurvey(object):
         """None if an obstacle or the reason why the start is unknown has been noted."""
         wanted = self.wanted
         if wanted["unknown_start"]:
-            self.unknown(wanted["unknown_start"])
+            self.add_unknown(wanted["unknown_start"])
             return None
         if wanted["unit"] and not self.has_usable_unit(wanted["unit"]):
             return None
@@ -92,7 +92,8 @@ class StartSurvey(object):
             return self.start_by_unit(wanted["unit"])
         start = start_of_command(command, environment)
         # the command may get another PATH than this program
-        start.java = start.java if start.java_path else ""
+        if not start.java_path:
+            start.java = ""
         return start
 
     def has_usable_unit(self, unit: str) -> bool:
@@ -100,11 +101,11 @@ class StartSurvey(object):
         fragment = fragment_of(unit)
         shared = why_not_stopped(unit, self.pid)
         if shared:
-            self.obstacle("starter", shared)
+            self.add_obstacle("starter", shared)
         elif not fragment:
-            self.obstacle("starter", "there is no unit {}, and no zkprov_start_command".format(name))
+            self.add_obstacle("starter", "there is no unit {}, and no zkprov_start_command".format(name))
         elif not os.path.getsize(fragment):
-            self.obstacle("masked", name + " is masked")
+            self.add_obstacle("masked", name + " is masked")
         else:
             return True
         return False
@@ -113,20 +114,11 @@ class StartSurvey(object):
         own_settings = unit_settings(unit, without=[RELEASE_DROP_IN])
         self.settings = own_settings if self.wanted["as_before_adoption"] else unit_settings(unit)
         if any(own_settings.get(key) for key in MOUNT_SETTINGS):
-            self.unknown(service_name(unit) + " sees other files than the host, because it has mounts of its own")
+            self.add_unknown(service_name(unit) + " sees other files than the host, because it has mounts of its own")
             return None
         start = start_of_unit(unit, self.settings, manager_environment())
         if any(self.settings.get(key) for key in MOUNT_SETTINGS):
-            install_dir = self.wanted["install_dir"]
-            missing = missing_parts_of_drop_in(unit, self.settings)
-            if missing:
-                start.needs += missing
-                self.facts["outdated_drop_in"] = True
-            if starts_current(install_dir, unit):
-                start.classpath = [install_dir + "/current/lib/*"]
-                start.complete = True
-            else:
-                self.facts["outdated_drop_in"] = True
+            self.apply_drop_in(start, unit)
         elif self.settings != own_settings:
             # an earlier zkprov wrote it, with a command line
             self.facts["outdated_drop_in"] = True
@@ -134,23 +126,39 @@ class StartSurvey(object):
             self.switch_release(start, unit)
         return start
 
+    def apply_drop_in(self, start: "JavaStart", unit: str) -> None:
+        """Changes `start` to what the unit sees through the mounts of zkprov's drop-in."""
+        missing = missing_parts_of_drop_in(unit, self.settings)
+        if missing:
+            start.needs += missing
+            self.facts["outdated_drop_in"] = True
+
+        install_dir = self.wanted["install_dir"]
+        if starts_current(install_dir, unit):
+            start.classpath = [install_dir + "/current/lib/*"]
+            start.complete = True
+        else:
+            self.facts["outdated_drop_in"] = True
+
     def switch_release(self, start: "JavaStart", unit: str) -> None:
         """Changes the classpath to the one after `current` has been switched."""
         link = self.wanted["install_dir"] + "/current/"
         folder = folder_of(self.wanted["install_dir"], self.wanted["release"]) + "/"
         if not any(entry.startswith(link) for entry in start.classpath) and start.complete:
-            self.obstacle("release", "{} does not start the release in {}".format(service_name(unit), link[:-1]))
-        start.classpath = [folder + e[len(link) :] if e.startswith(link) else e for e in start.classpath]
+            self.add_obstacle("release", "{} does not start the release in {}".format(service_name(unit), link[:-1]))
+        for at, entry in enumerate(start.classpath):
+            if entry.startswith(link):
+                start.classpath[at] = folder + entry[len(link) :]
 
     def read_java(self, start: "JavaStart") -> None:
         runs = file_test("-x", start.java_path) if start.java_path else False
         if not start.java or runs is None:
-            self.unknown("the start command does not show which Java it uses")
+            self.add_unknown("the start command does not show which Java it uses")
         elif not start.java_path:
-            self.obstacle("java", "no folder of its PATH has " + start.java)
+            self.add_obstacle("java", "no folder of its PATH has " + start.java)
         elif not runs:
             state = "is not executable" if os.path.exists(start.java_path) else "does not exist"
-            self.obstacle("java", "{} {}".format(start.java_path, state))
+            self.add_obstacle("java", "{} {}".format(start.java_path, state))
         else:
             self.facts["java"] = start.java_path
             self.facts["java_major"] = java_major_of(start.java_path)
@@ -167,7 +175,7 @@ class StartSurvey(object):
         had_jute = any("/zookeeper-jute-" in path for path in self.opened or ())
         named = [jar for entry in start.classpath for jar in jars_of_entry(entry)]
         if had_jute and self.facts["same_jar"] and not any("/zookeeper-jute" in jar for jar in beside + named):
-            self.obstacle("jars", "zookeeper-jute is missing in " + os.path.dirname(jars[0]))
+            self.add_obstacle("jars", "zookeeper-jute is missing in " + os.path.dirname(jars[0]))
 
     def note_no_jar(self, start: "JavaStart") -> None:
         link = self.wanted["install_dir"] + "/current"
@@ -178,13 +186,14 @@ class StartSurvey(object):
         had_one = had_server_jar(self.opened) and not self.wanted["release"]
         expected = had_one or not any(jars_of_entry(entry) for entry in start.classpath)
         if hidden or not start.complete or not expected:
-            self.unknown("the start command does not show which jars it uses")
+            self.add_unknown("the start command does not show which jars it uses")
         elif any(folder.startswith(link + "/") for folder in folders):
-            self.obstacle("jars", link + " does not lead to ZooKeeper's jars")
+            self.add_obstacle("jars", link + " does not lead to ZooKeeper's jars")
         else:
             places = [entry for entry in start.classpath if entry.endswith(("/*", ".jar"))]
             likely = [place for place in places if os.path.exists(os.path.dirname(place))] or places
-            self.obstacle("jars", "ZooKeeper's jar is not in " + (":".join(likely[:3]) or "its classpath"))
+            searched = ":".join(likely[:3]) or "its classpath"
+            self.add_obstacle("jars", "ZooKeeper's jar is not in " + searched)
 
     def read_ports(self) -> None:
         if self.pid:
@@ -192,33 +201,31 @@ class StartSurvey(object):
 
     def read_data(self) -> None:
         try:
-            account = account_of_unit(self.settings) or (account_of_process(self.pid) if self.pid else None)
+            account = account_of_unit(self.settings)
+            if account is None and self.pid:
+                account = account_of_process(self.pid)
         except KeyError:
-            self.obstacle("files", "the user or a group of its unit does not exist")
+            self.add_obstacle("files", "the user or a group of its unit does not exist")
             return
         if account is None:
             return
-        if os.geteuid() not in (0, account[0]):
-            self.unknown("only root can determine whether the server's user can read its data")
+
+        uid, _ = account
+        if os.geteuid() not in (0, uid):
+            self.add_unknown("only root can determine whether the server's user can read its data")
         closed = [why_closed(path, access, account) for path, access in needed_files(self.zoo_cfg)]
         prepares = " ".join(self.settings.get("ExecStartPre", []))
         for why in filter(None, closed):
             if "chown" in prepares or "chmod" in prepares:
-                self.unknown(why + ", unless ExecStartPre corrects that")
+                self.add_unknown(why + ", unless ExecStartPre corrects that")
             else:
-                self.obstacle("data", why)
+                self.add_obstacle("data", why)
 
 
 def pid_of_server(zoo_cfg: str, user: str, folders: "List[str]") -> int:
     """0 if no server is seen on this zoo.cfg."""
-    users = server_users(zoo_cfg, user, folders)
-    for pid, _, _, argument in server_commands():
-        try:
-            if is_zoo_cfg(pid, argument, zoo_cfg) and belongs_to(pid, users):
-                return pid
-        except OSError:
-            continue
-    return 0
+    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, user, folders)), None)
+    return server.pid if server else 0
 
 
 def missing_parts_of_drop_in(unit: str, settings: "Dict[str, List[str]]") -> "List[str]":
@@ -237,7 +244,7 @@ def manager_environment() -> "Dict[str, str]":
     """The variables that systemd gives to all units."""
     if not os.path.isdir("/run/systemd/system"):
         return {}
-    return dict(word.partition("=")[::2] for word in unit_words(systemctl("show-environment")))
+    return unit_variables(systemctl("show-environment"))
 
 
 def next_start_facts(wanted: "Dict[str, Any]") -> "Dict[str, Any]":

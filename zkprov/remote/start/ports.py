@@ -2,7 +2,7 @@
 
 import os
 
-from ..process.tcp_peers import LISTENS, readable
+from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -14,16 +14,16 @@ MOST_LISTENERS = 5000
 
 def open_by(pid: int) -> "Optional[Set[str]]":
     """The paths and the sockets (`socket:[INODE]`) that a process has open; None if we may not see them."""
-    found = set()
+    targets = set()
     try:
         for number in os.listdir("/proc/%d/fd" % pid):
             try:
-                found.add(os.readlink("/proc/%d/fd/%s" % (pid, number)))
+                targets.add(os.readlink("/proc/%d/fd/%s" % (pid, number)))
             except FileNotFoundError:
                 continue
     except OSError:
         return None
-    return found
+    return targets
 
 
 def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, Any]]":
@@ -33,19 +33,20 @@ def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, 
     """
     rows = listening_rows("/proc/%d/net/tcp" % pid) + listening_rows("/proc/%d/net/tcp6" % pid)
     user = os.stat("/proc/%d" % pid).st_uid
-    of_user = {row[9] for row in rows if int(row[7]) == user}
+    of_user = {row[INODE] for row in rows if int(row[UID]) == user}
     if opened is None:
         own = of_user
     else:
         if any("socket:[%s]" % inode not in opened for inode in of_user):
             # a server that has just become the leader has opened its quorum port meanwhile
             opened = opened | (open_by(pid) or set())
-        own = {row[9] for row in rows if "socket:[%s]" % row[9] in opened}
-    found = []
+        own = {row[INODE] for row in rows if "socket:[%s]" % row[INODE] in opened}
+
+    listeners = []
     for row in rows[:MOST_LISTENERS]:
-        address, _, port = row[1].partition(":")
-        found.append({"address": readable(address), "port": int(port, 16), "own": row[9] in own})
-    return found
+        address, port = split_endpoint(row[LOCAL])
+        listeners.append({"address": readable(address), "port": port, "own": row[INODE] in own})
+    return listeners
 
 
 def listening_rows(table: str) -> "List[List[str]]":
@@ -55,7 +56,7 @@ def listening_rows(table: str) -> "List[List[str]]":
             next(file, None)
             for fields in map(str.split, file):
                 # the kernel lists them first, and a busy server has thousands of other sockets
-                if fields[3] != LISTENS:
+                if fields[STATE] != LISTENS:
                     break
                 rows.append(fields)
     except FileNotFoundError:

@@ -5,7 +5,7 @@ import re
 
 from ..files.records import text_in
 from ..problem import Problem
-from ..process.server_processes import server_commands
+from ..process.server_processes import list_server_commands
 from ..process.systemd import systemctl
 from ..software.jar_places import (
     RELEASE_DROP_IN,
@@ -18,7 +18,7 @@ from ..software.jar_places import (
     places_of_unit,
 )
 from ..software.server_software import classpath_entries, variables_of_process, written_classpath
-from ..software.unit_command import unit_settings
+from ..software.unit_files import unit_settings
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,23 +34,25 @@ ZOOCFG_OF_SYSTEMD = re.compile(r"(?<!\S)\$ZOOCFG(?!\S)|(?<!\$)\$\{ZOOCFG\}")
 APACHE_START = re.compile(r".*/zkServer\.sh +(--config +\S+ +)?start(-foreground)?")
 
 
-def describe_start(a: "Dict[str, Any]", places: "Dict[str, Any]", own_folder: str) -> "Dict[str, Any]":
+def describe_start(request: "Dict[str, Any]", places: "Dict[str, Any]", own_folder: str) -> "Dict[str, Any]":
     """The argument of `start_files`. Raises `Problem` if zkprov cannot change the unit's release.
 
     `places`: of the former release; `own_folder`: where zoo.cfg moves, empty if it stays
     """
     check_systemd_can_mount()
-    check_install_dir(a["install_dir"])
+    check_install_dir(request["install_dir"])
     if not places:
-        text = f"cannot determine which jars {a['unit']}.service starts"
-        raise Problem("unhealthy", text, f"let the unit start the jars in {a['install_dir']}/current/lib")
-    if any(jar.startswith(os.path.realpath(a["install_dir"]) + "/apache-zookeeper-") for jar in places["files"]):
-        text = f"{a['unit']}.service names single jars of a release in {a['install_dir']}"
-        raise Problem("unhealthy", text, f"set zkprov_install_dir: {a['install_dir']}-releases")
+        text = f"cannot determine which jars {request['unit']}.service starts"
+        raise Problem("unhealthy", text, f"let the unit start the jars in {request['install_dir']}/current/lib")
+    own_releases = os.path.realpath(request["install_dir"]) + "/apache-zookeeper-"
+    if any(jar.startswith(own_releases) for jar in places["files"]):
+        text = f"{request['unit']}.service names single jars of a release in {request['install_dir']}"
+        raise Problem("unhealthy", text, f"set zkprov_install_dir: {request['install_dir']}-releases")
+
     fixed, rest = fixed_part_of(places["folder"]) if places["folder"] else ("", "")
     start = {
-        "unit": a["unit"],
-        "install_dir": a["install_dir"],
+        "unit": request["unit"],
+        "install_dir": request["install_dir"],
         "folder": places["folder"],
         "files": places["files"],
         "fixed": fixed,
@@ -59,15 +61,23 @@ def describe_start(a: "Dict[str, Any]", places: "Dict[str, Any]", own_folder: st
         "own_folder": own_folder,
         "shell_files": [],
         "command": "",
-        "sandboxed": systemctl("show", "--property=ProtectSystem", a["unit"] + ".service").strip()[-3:] != "=no",
+        "sandboxed": is_sandboxed(request["unit"]),
     }
     if own_folder:
-        start.update(way_to_moved_file(a, places, own_folder + "/zoo.cfg"))
-    for path in (a["install_dir"], places["folder"], fixed + rest, own_folder, *places["files"], *start["shell_files"]):
+        start.update(pass_moved_zoo_cfg(request, places, own_folder + "/zoo.cfg"))
+
+    folders = [request["install_dir"], places["folder"], fixed + rest, own_folder]
+    for path in folders + [*places["files"], *start["shell_files"]]:
         # the server's user may have chosen these names
         if path and not PLAIN_PATH.fullmatch(path):
             raise Problem("unhealthy", f"unusual characters in the path {path!r}", "use a path without them")
     return start
+
+
+def is_sandboxed(unit: str) -> bool:
+    """Whether the unit makes folders of the system read-only."""
+    output = systemctl("show", "--property=ProtectSystem", unit + ".service")
+    return not output.strip().endswith("=no")
 
 
 def former_places(unit: str, server: int, recorded: "Dict[str, Any]") -> "Dict[str, Any]":
@@ -75,22 +85,23 @@ def former_places(unit: str, server: int, recorded: "Dict[str, Any]") -> "Dict[s
 
     `server`: its pid if it was started without zkprov's drop-in, otherwise 0. `recorded`: the places at the adoption.
     """
-    found = places_of_unit(unit)
-    for pid, _, words, _ in server_commands():
-        if not found and pid == server:
-            found = jar_places(classpath_of_process(pid, words))
-    return found or recorded
+    places = places_of_unit(unit)
+    for command in list_server_commands():
+        if not places and command.pid == server:
+            places = jar_places(classpath_of_process(server, command.words))
+    return places or recorded
 
 
 def classpath_of_process(pid: int, words: "List[bytes]") -> "List[str]":
     """The entries of a running server's classpath, as full paths. `words`: its command line before the main class."""
-    return classpath_entries(written_classpath(words, variables_of_process(pid)), os.readlink("/proc/%d/cwd" % pid))
+    classpath = written_classpath(words, variables_of_process(pid))
+    return classpath_entries(classpath, os.readlink("/proc/%d/cwd" % pid))
 
 
 def check_systemd_can_mount() -> None:
-    found = re.match(r"systemd (\d+)", systemctl("--version"))
-    if found and int(found.group(1)) < LEAST_SYSTEMD:
-        text = f"systemd {found.group(1)} cannot show other jars to a unit; that needs {LEAST_SYSTEMD}"
+    version = re.match(r"systemd (\d+)", systemctl("--version"))
+    if version and int(version.group(1)) < LEAST_SYSTEMD:
+        text = f"systemd {version.group(1)} cannot show other jars to a unit; that needs {LEAST_SYSTEMD}"
         raise Problem("unhealthy", text, "let the unit start the jars in zkprov_install_dir/current/lib")
 
 
@@ -105,24 +116,24 @@ def check_install_dir(install_dir: str) -> None:
         path = os.path.dirname(path)
 
 
-def way_to_moved_file(a: "Dict[str, Any]", places: "Dict[str, Any]", moved: str) -> "Dict[str, Any]":
+def pass_moved_zoo_cfg(request: "Dict[str, Any]", places: "Dict[str, Any]", moved: str) -> "Dict[str, Any]":
     """`shell_files` or `command`, by which the server gets the moved zoo.cfg as its argument.
 
     A link is not enough: ZooKeeper writes its dynamic configuration next to the path that it was given.
     """
-    commands = unit_settings(a["unit"], without=(RELEASE_DROP_IN,)).get("ExecStart", [])
+    commands = unit_settings(request["unit"], without=(RELEASE_DROP_IN,)).get("ExecStart", [])
     command = commands[0] if len(commands) == 1 else ""
-    with_moved = command_with_file(command, a["zoo_cfg"], moved)
+    with_moved = command_with_file(command, request["zoo_cfg"], moved)
     if with_moved != command:
         return {"command": with_moved}
-    shell_files = shell_files_naming(a["zoo_cfg"], places)
+    shell_files = shell_files_naming(request["zoo_cfg"], places)
     if shell_files:
         return {"shell_files": shell_files}
     if APACHE_START.fullmatch(command):
         return {"command": command + " " + moved}
-    text = "ZooKeeper cannot write next to {}, and {}.service cannot be given another file"
+    text = f"ZooKeeper cannot write next to {request['zoo_cfg']}, and {request['unit']}.service cannot be given another file"
     remedy = "let the server use a zoo.cfg in a folder that its user owns"
-    raise Problem("unhealthy", text.format(a["zoo_cfg"], a["unit"]), remedy)
+    raise Problem("unhealthy", text, remedy)
 
 
 def command_with_file(command: str, zoo_cfg: str, moved: str) -> str:
@@ -142,8 +153,8 @@ def shell_files_naming(zoo_cfg: str, places: "Dict[str, Any]") -> "List[str]":
     """
     home = os.path.dirname(places["folder"] or places["files"][0])
     known = (os.path.dirname(zoo_cfg) + "/environment", home + "/bin/zkEnv.sh", home + "/libexec/zkEnv.sh")
-    found = {}  # type: Dict[str, str]
+    files = {}  # type: Dict[str, str]
     for path in known:
         if os.path.isfile(path) and not can_be_redirected(path) and "ZOOCFG=" in text_in(path):
-            found.setdefault(os.path.realpath(path), path)
-    return list(found.values())
+            files.setdefault(os.path.realpath(path), path)
+    return list(files.values())

@@ -1,4 +1,4 @@
-"""Which backups on a host are whole, which are none, and which go."""
+"""Which backups on a host count as complete, and which are removed."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from zkprov.remote.backup import actions as program
 __all__ = ["either", "host", "server"]
 
 
-def test_what_was_cut_off_is_none_and_the_next_removes_it(either: Host) -> None:
+def test_an_interrupted_backup_is_incomplete_and_the_next_one_removes_it(either: Host) -> None:
     backups.copy(either, NAME, "", data=False)
     (partial,) = backups.list_backups(either)
     assert (partial.name, partial.state, partial.what) == (NAME, "partial", "") and partial.size > 0
@@ -34,7 +34,7 @@ def test_what_was_cut_off_is_none_and_the_next_removes_it(either: Host) -> None:
 
 
 @pytest.mark.parametrize("what", ["sealed", "renamed", "gone"])
-def test_who_lists_them_while_one_is_made_sees_no_error(
+def test_listing_backups_while_one_is_made_gives_no_error(
     host: InventoryHost, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     """The moment after a folder was found without its manifest cannot be timed."""
@@ -59,7 +59,7 @@ def test_who_lists_them_while_one_is_made_sees_no_error(
     assert [(b.name, b.state) for b in backups.list_backups(local)] == expected
 
 
-def test_what_waits_for_its_seal_is_left_for_a_while(either: Host, host: InventoryHost) -> None:
+def test_a_copy_without_manifest_is_kept_for_a_while(either: Host, host: InventoryHost) -> None:
     """Somebody else's, who copies on other hosts still."""
     backups.copy(either, NAME, "", data=False)
     made(either, LATER, data=False)
@@ -71,14 +71,14 @@ def test_what_waits_for_its_seal_is_left_for_a_while(either: Host, host: Invento
     assert {b.state for b in backups.list_backups(either)} == {"whole"} and not place(host).exists()
 
 
-def test_what_was_not_copied_whole_is_removed_by_whoever_comes(either: Host, host: InventoryHost) -> None:
+def test_an_incomplete_copy_is_removed_by_any_later_backup(either: Host, host: InventoryHost) -> None:
     backups.copy(either, NAME, "", data=False)
     (place(host) / "unsealed.json").unlink()
     made(either, LATER, data=False)
     assert not place(host).exists()
 
 
-def test_what_is_given_up_is_removed_and_a_whole_one_never(either: Host) -> None:
+def test_an_aborted_backup_is_removed_but_never_a_complete_one(either: Host) -> None:
     backups.drop(either, NAME)  # where there is nothing at all
     backups.copy(either, NAME, "", data=False)
     backups.drop(either, NAME)
@@ -88,7 +88,9 @@ def test_what_is_given_up_is_removed_and_a_whole_one_never(either: Host) -> None
     assert [b.state for b in backups.list_backups(either)] == ["whole"]
 
 
-def test_the_newest_are_kept_and_none_goes_before_the_new_one_is_whole(host: InventoryHost, server: Server) -> None:
+def test_the_newest_backups_are_kept_and_none_is_removed_before_the_new_one_is_complete(
+    host: InventoryHost, server: Server
+) -> None:
     local = LocalHost(host)
     names = [f"2026112{n}T000000Z-{n}" for n in range(1, 5)]
     for name in names[:2]:
@@ -104,7 +106,7 @@ def test_the_newest_are_kept_and_none_goes_before_the_new_one_is_whole(host: Inv
     ]  # fmt: skip
 
 
-def test_the_last_ones_made_are_kept_whatever_a_clock_said(either: Host) -> None:
+def test_the_backups_made_last_are_kept_even_if_the_clock_was_set_back(either: Host) -> None:
     """`backup_keep` is 2."""
     ahead = [f"2030112{n}T000000Z-{n}" for n in (1, 2)]
     back = [f"2026112{n}T000000Z-{n}" for n in (3, 2, 1)]
@@ -117,7 +119,7 @@ def test_the_last_ones_made_are_kept_whatever_a_clock_said(either: Host) -> None
     assert {b.name for b in backups.list_backups(either)} == set(back[1:])
 
 
-def test_those_of_another_server_in_the_same_folder_are_its_own(
+def test_backups_of_another_server_in_the_same_folder_are_left_alone(
     host: InventoryHost, server: Server, tmp_path: Path
 ) -> None:
     folders = {f"{kind}_dir": str(tmp_path / "zk9" / kind) for kind in ("config", "data", "data_log", "log")}
@@ -130,7 +132,9 @@ def test_those_of_another_server_in_the_same_folder_are_its_own(
     assert [b.name for b in backups.list_backups(other)] == ["20260101T000000Z-other"]
 
 
-def test_hosts_alike_that_share_a_folder_keep_their_own(host: InventoryHost, server: Server) -> None:
+def test_hosts_with_the_same_paths_that_share_a_folder_keep_their_own_backups(
+    host: InventoryHost, server: Server
+) -> None:
     """Two ensembles may mount one folder, and have their files at the same place."""
     other = LocalHost(msgspec.structs.replace(host, name="test-zk1"))
     made(other, "20260101T000000Z-other", data=False)
@@ -140,7 +144,7 @@ def test_hosts_alike_that_share_a_folder_keep_their_own(host: InventoryHost, ser
     assert len(backups.list_backups(LocalHost(host))) == 2
 
 
-def test_one_that_was_sealed_while_the_folder_was_waited_for_stays(
+def test_a_backup_that_is_completed_during_the_wait_for_the_lock_stays(
     host: InventoryHost, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     local = LocalHost(host)
@@ -158,7 +162,7 @@ def test_one_that_was_sealed_while_the_folder_was_waited_for_stays(
     assert not backups.damaged_files(local, NAME)
 
 
-def test_what_another_has_copied_under_the_same_name_is_not_removed(either: Host) -> None:
+def test_a_copy_of_another_server_with_the_same_name_is_not_removed(either: Host) -> None:
     """By hand a name may be given twice; neither call knows the other."""
     backups.copy(either, LATER, "", data=False)
     with pytest.raises(BusyError, match="exists and is incomplete"):
@@ -168,7 +172,7 @@ def test_what_another_has_copied_under_the_same_name_is_not_removed(either: Host
 
 @pytest.mark.parametrize("folders", ["its own", "named alike"])
 @pytest.mark.parametrize("first_is", ["copied", "sealed"])
-def test_hosts_that_share_a_folder_for_their_backups_are_told(
+def test_a_backup_folder_that_hosts_share_is_reported(
     host: InventoryHost, server: Server, tmp_path: Path, folders: str, first_is: str
 ) -> None:
     """A mount of several machines, where each part of one backup has the same name."""
@@ -188,7 +192,7 @@ def test_hosts_that_share_a_folder_for_their_backups_are_told(
     assert not backups.damaged_files(LocalHost(host), NAME)
 
 
-def test_files_that_others_put_there_are_left(host: InventoryHost, server: Server) -> None:
+def test_unrelated_files_in_the_backup_folder_are_left_alone(host: InventoryHost, server: Server) -> None:
     (Path(host.backups) / "mine").mkdir(parents=True, mode=0o700)
     Path(host.backups).chmod(0o700)
     made(LocalHost(host), data=False)
@@ -206,7 +210,7 @@ def test_files_that_others_put_there_are_left(host: InventoryHost, server: Serve
         ),
     ],
 )
-def test_what_is_damaged_is_named(either: Host, host: InventoryHost, damage: Any, said: str) -> None:
+def test_damaged_files_of_a_backup_are_named(either: Host, host: InventoryHost, damage: Any, said: str) -> None:
     made(either, data=False)
     damage(place(host))
     (told,) = backups.damaged_files(either, NAME)
@@ -221,7 +225,7 @@ def test_a_manifest_of_a_newer_zkprov(host: InventoryHost, server: Server) -> No
         backups.list_backups(LocalHost(host))
 
 
-def test_a_copy_that_begins_after_it_was_given_up_copies_nothing(host: InventoryHost, server: Server) -> None:
+def test_a_copy_that_begins_after_its_backup_was_aborted_copies_nothing(host: InventoryHost, server: Server) -> None:
     """A play that is ended here may have its program about to begin on the host."""
     given = {"name": NAME, "run": "r1", "data": True}
     _, arguments, _ = backup_program(host, "copy", {**given, "name": "20270115T080000Z-before"})

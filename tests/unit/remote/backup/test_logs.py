@@ -1,4 +1,4 @@
-"""Transaction logs in a backup: how far one reaches, what stands in it twice, and what is written to meanwhile."""
+"""Transaction logs in a backup: their last zxid, repeated transactions, and logs that grow while they are copied."""
 
 from __future__ import annotations
 
@@ -18,9 +18,7 @@ from zkprov.remote.backup import files
 __all__ = ["host", "server"]
 
 
-def test_of_a_log_that_grows_while_it_is_copied_no_half_transaction_is_taken(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_copy_of_a_growing_log_has_no_partial_transaction(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     source = tmp_path / "log.1"
     target = tmp_path / "copy"
     source.write_bytes(log(1, 2, 3))

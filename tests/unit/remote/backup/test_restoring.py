@@ -1,4 +1,4 @@
-"""How far a disk reaches, and a backup's data laid where none is; here and by the program that goes over SSH."""
+"""Reading how recent a disk's data is, and restoring a backup into empty folders: locally, and by the program for SSH."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from zkprov.model.repair.backup import DataExtent
 __all__ = ["either", "host", "server"]
 
 
-def test_how_far_a_disk_reaches(either: Host) -> None:
+def test_reads_how_recent_the_data_on_a_disk_is(either: Host) -> None:
     assert backups.read_data_extent(either) == DataExtent(2, 1, 0x100000007, 0x100000005, _time(40))
 
 
@@ -28,31 +28,31 @@ def _time(size: int) -> int:
     return int(struct.unpack(">q", bytes(range(size))[:8])[0])
 
 
-def test_a_log_that_is_cut_off_reaches_up_to_what_is_whole(either: Host, server: Server) -> None:
+def test_a_truncated_log_counts_up_to_its_last_complete_transaction(either: Host, server: Server) -> None:
     server.log("log.100000006", log(0x100000006, 0x100000007, padding=0)[:-20])
     found = backups.read_data_extent(either)
     assert (found.zxid, found.damaged) == (0x100000006, "")
 
 
-def test_what_is_damaged_before_the_end_is_told(either: Host, server: Server) -> None:
+def test_damage_before_the_end_of_a_log_is_reported(either: Host, server: Server) -> None:
     content = bytearray(log(0x100000006, 0x100000007))
     content[40] ^= 1
     server.log("log.100000006", bytes(content))
     assert "log.100000006: damaged at byte 16" in backups.read_data_extent(either).damaged
 
 
-def test_without_epochs_or_log(either: Host, server: Server) -> None:
+def test_reads_a_disk_without_epochs_or_log(either: Host, server: Server) -> None:
     server.drop("log.100000001", "log.100000006", "currentEpoch")
     (server.data / "version-2" / "acceptedEpoch").write_text("junk")
     assert backups.read_data_extent(either) == DataExtent(None, None, 0x100000005, 0x100000005)
 
 
-def test_without_a_snapshot(either: Host, server: Server) -> None:
+def test_reads_a_disk_without_a_snapshot(either: Host, server: Server) -> None:
     server.drop("snapshot.0", "snapshot.100000005")
     assert "no complete snapshot" in backups.read_data_extent(either).damaged
 
 
-def test_a_backup_is_laid_where_nothing_is(either: Host, server: Server) -> None:
+def test_a_backup_is_restored_into_empty_folders(either: Host, server: Server) -> None:
     made(LocalHost(either.host))
     before = {p: (server.data / p).read_bytes() for p in contents(server.data) if "snapshot.0" not in p}
     logs = {p: (server.logs / p).read_bytes().rstrip(b"\0") for p in contents(server.logs)}
@@ -68,7 +68,7 @@ def test_a_backup_is_laid_where_nothing_is(either: Host, server: Server) -> None
     assert backups.read_data_extent(either) == DataExtent(2, 1, 0x100000007, 0x100000005, _time(40))
 
 
-def test_nothing_is_written_over(either: Host, server: Server) -> None:
+def test_a_restore_overwrites_nothing(either: Host, server: Server) -> None:
     made(LocalHost(either.host))
     shutil.rmtree(server.data / "version-2")
     with pytest.raises(NotHealthyError, match="data_log/version-2 is not empty"):
@@ -76,7 +76,7 @@ def test_nothing_is_written_over(either: Host, server: Server) -> None:
     assert not (server.data / "version-2").exists()
 
 
-def test_what_is_not_as_it_was_saved_is_not_laid(either: Host, server: Server) -> None:
+def test_a_backup_that_has_changed_is_not_restored(either: Host, server: Server) -> None:
     made(LocalHost(either.host))
     for folder in (server.data, server.logs):
         shutil.rmtree(folder / "version-2")
@@ -89,7 +89,7 @@ def test_what_is_not_as_it_was_saved_is_not_laid(either: Host, server: Server) -
     assert not any((f / "version-2").exists() for f in (server.data, server.logs))
 
 
-def test_a_backup_without_data_lays_nothing(either: Host, server: Server) -> None:
+def test_a_backup_without_data_restores_nothing(either: Host, server: Server) -> None:
     made(either, data=False)
     for folder in (server.data, server.logs):
         shutil.rmtree(folder / "version-2")
@@ -97,7 +97,7 @@ def test_a_backup_without_data_lays_nothing(either: Host, server: Server) -> Non
         backups.restore(either, NAME)
 
 
-def test_a_time_is_where_zookeeper_has_it() -> None:
+def test_the_time_of_a_transaction_is_read_from_its_header() -> None:
     """TxnHeader: clientId, cxid, zxid, time, type (`zookeeper.jute`)."""
     from zkprov.remote.backup import files
 
@@ -106,7 +106,7 @@ def test_a_time_is_where_zookeeper_has_it() -> None:
     assert files.TIME.unpack_from(record, files.RECORD.size + files.TXN.size) == (1_772_323_200_000,)
 
 
-def test_a_path_that_climbs_out_is_none(either: Host, server: Server, tmp_path: Path) -> None:
+def test_a_path_that_leaves_the_backup_is_refused(either: Host, server: Server, tmp_path: Path) -> None:
     made(LocalHost(either.host))
     manifest = place(either.host) / "manifest.json"
     manifest.write_text(manifest.read_text().replace("data/version-2/currentEpoch", "data/version-2/../../x"))

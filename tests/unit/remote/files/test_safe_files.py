@@ -136,7 +136,7 @@ def test_a_refusal_names_the_link_and_what_to_do(
 
 
 @pytest.mark.parametrize("text", [SECRET, "0123456789ABCDEF", "0123456789abcdef0", "0123456789abcdef\nmore", ""])
-def test_only_a_mark_of_zkprov_s_own_is_one(host: InventoryHost, server: Server, text: str) -> None:
+def test_only_a_mark_that_zkprov_wrote_counts(host: InventoryHost, server: Server, text: str) -> None:
     for mark_disk in (
         lambda: host_actions.answer({"act": "mark_disk", "folders": [host.data_dir]})["ok"],
         LocalHost(host).mark_disk,
@@ -245,7 +245,7 @@ def test_a_link_is_followed_that_only_root_can_have_put_there(
     assert "it is a link that root did not make" in str(read_host(host))
 
 
-def test_a_hard_link_to_another_user_s_file(host: InventoryHost, server: Server, outside: Outside) -> None:
+def test_a_hard_link_to_another_users_file_is_refused(host: InventoryHost, server: Server, outside: Outside) -> None:
     """Some kernels let any user make one (`fs.protected_hardlinks` = 0)."""
     (server.data / "myid").unlink()
     (server.data / "myid").hardlink_to(outside.file)
@@ -310,7 +310,7 @@ def test_a_folder_that_is_replaced_leads_nowhere_else(tmp_path: Path, outside: O
     outside.check()
 
 
-def test_many_make_one_folder(tmp_path: Path) -> None:
+def test_many_processes_can_make_the_same_folder_at_once(tmp_path: Path) -> None:
     """As several runs do that begin at once."""
     wrong: list[OSError] = []
 
@@ -331,7 +331,7 @@ def test_many_make_one_folder(tmp_path: Path) -> None:
     assert wrong == []
 
 
-def test_a_removal_takes_links_and_not_what_they_lead_to(tmp_path: Path, outside: Outside) -> None:
+def test_a_removal_deletes_links_but_not_their_targets(tmp_path: Path, outside: Outside) -> None:
     tree = tmp_path / "tree"
     (tree / "a" / "b").mkdir(parents=True)
     (tree / "a" / "b" / "link").symlink_to(outside.folder)

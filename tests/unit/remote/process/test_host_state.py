@@ -99,7 +99,7 @@ def test_a_running_server_is_seen(tmp_path: Path) -> None:
         assert look.disk.value.active is True and look.disk.value.config_writable is True
 
 
-def test_whether_a_server_may_write_beside_its_zoo_cfg() -> None:
+def test_detects_whether_a_server_may_write_beside_its_zoo_cfg() -> None:
     """Debian's package has the folder of zoo.cfg as root's."""
     user = {"user": 54321, "group": 54321, "extra_groups": []} if os.geteuid() == 0 else {}
     # the folders of tests are closed to other users
@@ -119,7 +119,7 @@ def test_whether_a_server_may_write_beside_its_zoo_cfg() -> None:
         assert may_write(2**22 + 1, str(folder)) is None
 
 
-def test_what_a_running_server_was_given_is_seen_and_its_stores_are_looked_into(tmp_path: Path) -> None:
+def test_the_flags_and_key_stores_of_a_running_server_are_read(tmp_path: Path) -> None:
     lay(tmp_path, {"conf/zoo.cfg": STATIC})
     words = (
         "java",
@@ -151,7 +151,7 @@ def test_what_a_running_server_was_given_is_seen_and_its_stores_are_looked_into(
     assert stopped is not None and stopped.flags is None and stopped.active is False
 
 
-def test_a_server_on_other_files_makes_a_host_no_bare_one(tmp_path: Path) -> None:
+def test_a_host_with_a_server_on_other_files_is_not_bare(tmp_path: Path) -> None:
     lay(tmp_path, {"other/zoo.cfg": STATIC})
     command = [sys.executable, "-c", "print(flush=True); input()", MAIN_CLASS, "other/zoo.cfg"]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}

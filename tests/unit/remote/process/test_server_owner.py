@@ -101,7 +101,7 @@ def test_a_backup_is_loaded_by_the_inventory_s_java(
 
 
 @pytest.mark.parametrize("changed", ["data", "version-2"])
-def test_what_the_loading_server_leaves_leads_nowhere(
+def test_links_that_the_temporary_server_leaves_are_not_followed(
     host: InventoryHost, server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changed: str
 ) -> None:
     """It runs as ZooKeeper's user, and is started a second time where digests differ."""
@@ -130,7 +130,7 @@ def test_what_the_loading_server_leaves_leads_nowhere(
     assert not list(server.data.parent.glob("*.verify-*"))
 
 
-def test_a_program_that_another_user_could_replace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_finds_the_user_that_could_replace_a_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Root runs `java -version` with the rights of that user, wherever the user could come in."""
     theirs = tmp_path / "theirs"
     link = tmp_path / "java"

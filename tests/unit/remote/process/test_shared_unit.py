@@ -42,7 +42,7 @@ def test_another_unit_is_not_shared_by_its_name():
         "server elsewhere",
     ],
 )
-def test_other_programs(processes, others):
+def test_finds_the_other_programs_of_a_unit(processes, others):
     assert other_programs(processes, SERVER) == others
 
 

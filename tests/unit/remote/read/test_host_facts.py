@@ -1,4 +1,4 @@
-"""The program that looks at a host, run on this one: what it fetches is read as the files themselves are, whatever is wrong with them."""
+"""The program that surveys a host, run on this machine. Its answer gives the same facts as a local read, also for bad files."""
 
 from __future__ import annotations
 
@@ -100,14 +100,16 @@ DISKS = [
 
 
 @pytest.mark.parametrize("files", DISKS)
-def test_every_folder_is_read_alike(tmp_path: Path, files: dict[str, str | bytes]) -> None:
+def test_the_program_and_a_local_read_agree_on_every_folder(tmp_path: Path, files: dict[str, str | bytes]) -> None:
     lay(tmp_path / "conf", files)
     same(tmp_path)
 
 
 @pytest.mark.parametrize("text", ["1\n", "one\n", "", "1 \n", None])
 @pytest.mark.parametrize("data", [{}, {"data/version-2/log.1": ""}, {"log/version-2/zkprov-disk": "m\n"}])
-def test_every_disk_is_read_alike(tmp_path: Path, text: str | None, data: dict[str, str | bytes]) -> None:
+def test_the_program_and_a_local_read_agree_on_every_disk(
+    tmp_path: Path, text: str | None, data: dict[str, str | bytes]
+) -> None:
     cfg = f"dataDir={tmp_path}/data\ndataLogDir={tmp_path}/log\n{THREE}"
     lay(tmp_path, {"conf/zoo.cfg": cfg, "data/.zkprov-disk": "m\n", "data/.zkprov-data": "m\n", **data})
     if text is not None:
@@ -115,7 +117,7 @@ def test_every_disk_is_read_alike(tmp_path: Path, text: str | None, data: dict[s
     same(tmp_path)
 
 
-def test_a_whole_server(tmp_path: Path) -> None:
+def test_reads_a_complete_server(tmp_path: Path) -> None:
     conf = tmp_path / "conf"
     cfg = f"dataDir={tmp_path}/data\ndataLogDir={tmp_path}/log\ndynamicConfigFile={conf}/zoo.cfg.dynamic.1a\n"
     marks = {
@@ -131,19 +133,19 @@ def test_a_whole_server(tmp_path: Path) -> None:
     assert (look.disk.value.has_data, look.disk.value.initialize, look.disk.value.active) == (True, True, False)
 
 
-def test_data_elsewhere_than_in_the_inventory(tmp_path: Path) -> None:
+def test_reads_data_that_is_not_where_the_inventory_says(tmp_path: Path) -> None:
     lay(tmp_path, {"conf/zoo.cfg": f"dataDir={tmp_path}/other\n", "other/version-2/log.1": "x", "other/myid": "7"})
     look = same(tmp_path)
     assert look.disk.value is not None
     assert (look.disk.value.my_id, look.disk.value.has_data) == (7, True)
 
 
-def test_one_folder_for_all(tmp_path: Path) -> None:
+def test_reads_a_server_that_has_all_files_in_one_folder(tmp_path: Path) -> None:
     lay(tmp_path / "conf", {"zoo.cfg": STATIC, "myid": "1", "version-2/log.1": ""})
     same(tmp_path, data_dir=str(tmp_path / "conf"), data_log_dir=str(tmp_path / "conf"))
 
 
-def test_what_is_no_file_is_not_waited_for(tmp_path: Path) -> None:
+def test_a_path_that_is_no_plain_file_does_not_block(tmp_path: Path) -> None:
     os.mkfifo(lay(tmp_path / "conf", {"README": "x"}) / "zoo.cfg")
     same(tmp_path)
     (tmp_path / "conf/zoo.cfg").unlink()
@@ -168,7 +170,7 @@ except AssertionError as error:
 
 
 @pytest.mark.parametrize("closed", ["conf/zoo.cfg", "conf", "data", "data/myid", "data/version-2"])
-def test_what_may_not_be_read(tmp_path: Path, closed: str) -> None:
+def test_reports_files_that_may_not_be_read(tmp_path: Path, closed: str) -> None:
     lay(tmp_path, {"conf/zoo.cfg": STATIC, "data/myid": "1", "data/version-2/log.1": "x"})
     (tmp_path / closed).chmod(0)
     try:
@@ -188,7 +190,9 @@ LINE = st.tuples(
 
 @settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(lines=st.lists(LINE, max_size=5))
-def test_a_config_written_in_any_way_is_read_alike(tmp_path: Path, lines: list[tuple[str, str, str, str]]) -> None:
+def test_the_program_and_a_local_read_agree_on_any_syntax_of_zoo_cfg(
+    tmp_path: Path, lines: list[tuple[str, str, str, str]]
+) -> None:
     """Also where the program there does not see which file is meant: then it is asked for by its name."""
     lay(tmp_path / "conf", {"zoo.cfg": "".join("".join(line) for line in lines), "a": THREE, "b/myid": "4"})
     one = host(tmp_path)
@@ -196,7 +200,7 @@ def test_a_config_written_in_any_way_is_read_alike(tmp_path: Path, lines: list[t
 
 
 def test_a_file_that_only_we_see_is_fetched_by_its_name(tmp_path: Path) -> None:
-    text = program("host_facts").replace('settings.get("dynamicConfigFile")', "False")
+    text = program("host_facts").replace('self.settings.get("dynamicConfigFile")', "False")
     lay(tmp_path / "conf", {"zoo.cfg": DYNAMIC.replace("/etc/zookeeper/", ""), "zoo.cfg.dynamic.100000000": THREE})
 
     class Blind(Here):
@@ -208,7 +212,7 @@ def test_a_file_that_only_we_see_is_fetched_by_its_name(tmp_path: Path) -> None:
     assert here.rounds == 2
 
 
-def test_files_that_are_too_much_together_are_not_sent(tmp_path: Path) -> None:
+def test_files_beyond_the_total_limit_are_not_sent(tmp_path: Path) -> None:
     big = "#" * 990_000
     lay(tmp_path / "conf", {"zoo.cfg": f"dynamicConfigFile=a\n{big}", "zoo.cfg.dynamic.next": big, "a": big})
     lay(tmp_path, {"data/myid": big})
@@ -234,7 +238,7 @@ def test_an_answer_of_another_shape_is_junk(tmp_path: Path, answer: Any) -> None
 
 
 @pytest.mark.parametrize("number", [10**30, -1, 0])
-def test_an_error_number_that_is_none_is_junk(tmp_path: Path, number: int) -> None:
+def test_an_invalid_error_number_is_junk(tmp_path: Path, number: int) -> None:
     class Odd(Here):
         def run(self, host: InventoryHost, program: str, arguments: Any, *, timeout_s: float | None = None) -> Any:
             answer = super().run(host, program, arguments, timeout_s=timeout_s)
@@ -245,7 +249,7 @@ def test_an_error_number_that_is_none_is_junk(tmp_path: Path, number: int) -> No
 
 
 @pytest.mark.parametrize(("after_s", "written"), [(-60.0, False), (0.1, False), (60.0, True), (None, None)])
-def test_whether_zoo_cfg_was_written_since_its_server_was_started(
+def test_detects_a_zoo_cfg_that_was_written_after_the_server_started(
     tmp_path: Path, after_s: float | None, written: bool | None
 ) -> None:
     lay(tmp_path / "conf", {"zoo.cfg": STATIC})
@@ -277,7 +281,7 @@ def test_files_with_an_odd_content_are_a_problem(tmp_path: Path) -> None:
     assert fact.value.problems[0] == f"{tmp_path}/conf/zoo.cfg: invalid answer"
 
 
-def test_a_host_that_is_not_reached_is_a_fact_with_its_remedy(tmp_path: Path) -> None:
+def test_an_unreachable_host_is_reported_with_a_remedy(tmp_path: Path) -> None:
     class Gone(Connections):
         def run(self, host: InventoryHost, *_: Any, **__: Any) -> Any:
             raise UnreachableError("no answer", outcome=Outcome.TIMEOUT.value, place=host.name, remedy="is it up?")

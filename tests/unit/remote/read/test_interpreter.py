@@ -39,7 +39,7 @@ def found(minimum: tuple[int, int], path: Path, own: tuple[int, int]) -> dict[st
     return answer
 
 
-def test_the_oldest_is_ansible_s() -> None:
+def test_the_oldest_accepted_python_is_the_one_that_ansible_needs() -> None:
     oldest, newest = supported_pythons()
     assert oldest == basic._PY_MIN
     assert constants.INTERPRETER_PYTHON_FALLBACK[0] == "python{}.{}".format(*newest)
@@ -81,14 +81,14 @@ def variables(told: Told, python: str) -> dict[str, Any]:
     return variables_of(host, "/var/lib/zkprov/zk1", Interpreter(host, told))
 
 
-def test_plays_get_it() -> None:
+def test_plays_get_the_python_that_was_found() -> None:
     told = Told("/usr/bin/python3.11")
     assert variables(told, "python3")["ansible_python_interpreter"] == "/usr/bin/python3.11"
     assert variables(told, "/opt/python")["ansible_python_interpreter"] == "/opt/python"
     assert told.asked == 1
 
 
-def test_a_host_without_one_is_refused() -> None:
+def test_a_host_without_a_suitable_python_is_refused() -> None:
     with pytest.raises(NotHealthyError) as refused:
         variables(Told(None), "python3")
     assert str(refused.value) == f"zk1: no Python {OLDEST} or later there, which Ansible needs: python3 is 3.6"

@@ -20,18 +20,18 @@ OTHERS = [
 ]  # fmt: skip
 
 
-def test_suitable_flags() -> None:
+def test_keeps_only_flags_that_suit_another_host() -> None:
     default = "-Xmx" + heap_of(memory_kb())
     assert suitable([*OTHERS, *SUITABLE, default]) == SUITABLE
 
 
-def test_flags_in_a_file(tmp_path: Path) -> None:
+def test_reads_flags_from_a_file(tmp_path: Path) -> None:
     (tmp_path / "jvm_flags").write_text("# mine\n-Xss1m\n'-Da=b c'\n")
     assert expanded(f"@{tmp_path}/jvm_flags") == ["-Xss1m", "-Da=b c"]
     assert expanded("@/no/such") == [] and expanded("-Xss1m") == ["-Xss1m"]
 
 
-def test_no_server(tmp_path: Path) -> None:
+def test_there_are_no_flags_without_a_server(tmp_path: Path) -> None:
     assert flags_of_server(str(tmp_path / "zoo.cfg"), "", []) is None
 
 

@@ -79,12 +79,12 @@ java.lang.Exception: changes proposed in reconfig
         ("\0\n[[[[\nERROR\n", ""),
     ],
 )
-def test_the_error_that_explains_most(text: str, error: str) -> None:
+def test_chooses_the_error_that_explains_most(text: str, error: str) -> None:
     cause = cause_in(text, 36_000)
-    assert (cause.said if cause else "") == error
+    assert (cause.message if cause else "") == error
 
 
-def test_files_of_the_log_folder(tmp_path: Path) -> None:
+def test_finds_the_cause_in_the_files_of_the_log_folder(tmp_path: Path) -> None:
     """The newest ones, without secrets; entries and files that are older than the start do not count."""
     assert first_cause(str(tmp_path / "none"), "", 60) == {}
     (tmp_path / "zookeeper.log").write_text(FOLLOWS.replace(NOW, "2020-01-01 00:00:00"))
@@ -124,9 +124,9 @@ def real_log(name: str) -> str:
         ("bad-password", "key-store", "Invalid keystore format"),
     ],
 )
-def test_logs_of_real_failures(name: str, kind: str, words: str) -> None:
+def test_recognises_the_logs_of_real_failures(name: str, kind: str, words: str) -> None:
     cause = cause_in(real_log(name), 36_000)
-    assert cause is not None and cause.kind == kind and words in cause.said
+    assert cause is not None and cause.kind == kind and words in cause.message
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,7 @@ def test_logs_of_real_failures(name: str, kind: str, words: str) -> None:
 def test_an_exhausted_resource_comes_before_the_errors_that_follow(thrown: str, kind: str) -> None:
     text = f"{NOW},100 [myid:] - WARN  {PEER} - Unexpected exception\n{thrown}\n{FOLLOWS}{ENDS}"
     cause = cause_in(text, 36_000)
-    assert cause is not None and cause.kind == kind and thrown.endswith(cause.said)
+    assert cause is not None and cause.kind == kind and thrown.endswith(cause.message)
 
 
 def test_what_does_not_stop_a_server_is_no_cause() -> None:

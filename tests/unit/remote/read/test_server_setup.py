@@ -52,7 +52,7 @@ def asked(zoo_cfg: Path) -> ServerSetup | None:
     return next((one for one in found.servers if one.zoo_cfg == str(zoo_cfg)), None)
 
 
-def test_a_server_as_its_files_and_its_process_show_it(zoo_cfg: Path, process: int) -> None:
+def test_describes_a_server_from_its_files_and_its_process(zoo_cfg: Path, process: int) -> None:
     found = asked(zoo_cfg)
     assert found is not None
     assert (found.pid, found.my_id, found.heap, found.same) == (process, 3, "64m", (str(zoo_cfg),))

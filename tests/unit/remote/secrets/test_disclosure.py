@@ -45,7 +45,7 @@ from zkprov.resources import PACKAGE, module_text, resource_folder
         ("dataDir", "/srv/zkvendor.token=x", f"/srv/zkvendor.token={HIDDEN}"),
     ],
 )
-def test_values(name: str, value: str, public: str) -> None:
+def test_only_harmless_values_are_shown(name: str, value: str, public: str) -> None:
     assert public_value(name, value) == public
 
 
@@ -81,7 +81,7 @@ def test_nothing_is_hidden_in_the_files_that_zkprov_writes(connection: str) -> N
         ("-XX:OnError=page x", f"-XX:OnError={HIDDEN}"),
     ],
 )
-def test_flags(flag: str, public: str) -> None:
+def test_only_harmless_parts_of_flags_are_shown(flag: str, public: str) -> None:
     assert public_flag(flag) == public
 
 
@@ -107,7 +107,7 @@ APACHE = "https://archive.apache.org/dist/zookeeper/zookeeper-3.9.5/apache-zooke
         ("https://repo/T0KEN/zookeeper.tar.gz?sig=x", "https://repo/(hidden)/zookeeper.tar.gz?(hidden)"),
     ],
 )
-def test_urls(url: str, public: str) -> None:
+def test_only_harmless_parts_of_urls_are_shown(url: str, public: str) -> None:
     assert public_url(url) == public_url(public) == public
 
 

@@ -1,4 +1,4 @@
-"""The releases of a host reached over SSH: what lies there, what the unit starts, and what it is switched to, by the program itself."""
+"""The releases of a host that is reached over SSH: which are installed, which one the unit starts, and how it is switched."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def unit(host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
 
 
 @pytest.mark.usefixtures("unit")
-def test_what_lies_there_is_told_oldest_first(remote: AnsibleHost, lay: Callable[..., None]) -> None:
+def test_installed_releases_are_listed_oldest_first(remote: AnsibleHost, lay: Callable[..., None]) -> None:
     assert remote.releases() == () and remote.current() == ""
     for release in ("3.10.1", "3.9.5", "3.8.6", "3.9.5-rc1"):
         lay(release)
@@ -98,7 +98,7 @@ def test_what_lies_there_is_told_oldest_first(remote: AnsibleHost, lay: Callable
     assert remote.releases() == ("3.8.6", "3.9.5", "3.10.1") and remote.current() == ""
 
 
-def test_it_is_switched_while_nothing_runs(
+def test_the_release_is_switched_while_no_server_runs(
     remote: AnsibleHost, lay: Callable[..., None], unit: Callable[..., None], host: InventoryHost
 ) -> None:
     lay("3.8.6", current=True)
@@ -121,7 +121,7 @@ def test_it_is_switched_while_nothing_runs(
     assert remote.current() == "3.9.5"
 
 
-def test_a_current_that_is_no_link_is_left(
+def test_a_current_that_is_not_a_link_is_left_alone(
     remote: AnsibleHost, lay: Callable[..., None], unit: Callable[..., None], host: InventoryHost
 ) -> None:
     lay("3.9.5")
@@ -132,7 +132,9 @@ def test_a_current_that_is_no_link_is_left(
 
 
 @pytest.mark.usefixtures("unit")
-def test_only_whoever_has_the_host(remote: AnsibleHost, lay: Callable[..., None], plays: Told) -> None:
+def test_only_the_run_that_has_the_fence_may_change_the_release(
+    remote: AnsibleHost, lay: Callable[..., None], plays: Told
+) -> None:
     lay("3.8.6", current=True)
     lay("3.9.5")
     remote.fence("r1", 1)
@@ -145,7 +147,9 @@ def test_only_whoever_has_the_host(remote: AnsibleHost, lay: Callable[..., None]
 
 
 @pytest.mark.usefixtures("unit")
-def test_what_lies_there_is_not_laid_again(remote: AnsibleHost, lay: Callable[..., None], plays: Told) -> None:
+def test_an_installed_release_is_not_installed_again(
+    remote: AnsibleHost, lay: Callable[..., None], plays: Told
+) -> None:
     lay("3.7.2")
     remote.fence("r1")
     remote.install_release("3.7.2", "r1")
@@ -205,7 +209,7 @@ def test_a_unit_that_starts_something_else_is_not_switched(
 
 
 @pytest.mark.parametrize("more", [{"classpath": "/srv/zk/lib/*"}, {"start_command": "x", "is_active_command": "true"}])
-def test_what_the_inventory_says_is_elsewhere_is_not_asked(
+def test_a_host_is_not_asked_if_the_inventory_starts_its_server_otherwise(
     remote: AnsibleHost, host: InventoryHost, plays: Told, more: dict[str, str]
 ) -> None:
     own = AnsibleHost(msgspec.structs.replace(host, **more), Here(), plays)
@@ -224,7 +228,7 @@ def test_a_host_without_systemd(remote: AnsibleHost, tmp_path: Path, monkeypatch
         remote.releases()
 
 
-def test_whoever_plans_is_told_of_each_host(
+def test_the_planner_gets_the_releases_of_each_host(
     remote: AnsibleHost, lay: Callable[..., None], unit: Callable[..., None], host: InventoryHost, plays: Told
 ) -> None:
     lay("3.8.6", current=True)

@@ -132,7 +132,7 @@ def test_releases_are_not_installed_behind_a_link_to_a_release(tmp_path, below):
         (252, "a:b", "unusual characters"),
     ],
 )
-def test_what_a_drop_in_cannot_say_is_refused(tmp_path, monkeypatch, systemd, name, problem):
+def test_a_start_that_a_drop_in_cannot_express_is_refused(tmp_path, monkeypatch, systemd, name, problem):
     monkeypatch.setattr(start_setup, "systemctl", lambda *_: f"systemd {systemd}")
     fill(tmp_path / name, OLD)
     places = {"folder": str(tmp_path / name), "files": []}

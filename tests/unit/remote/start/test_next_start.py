@@ -77,7 +77,7 @@ def obstacles(host: Host, facts: StartFacts) -> list[str]:
     return host.short(*(f"{x.part}: {x.text}" for x in facts.obstacles))
 
 
-def test_a_sound_host_has_nothing_unknown(host: Host, server_port: int) -> None:
+def test_a_healthy_host_has_nothing_unknown(host: Host, server_port: int) -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
         facts = read(host, BY_SCRIPT)
         owners = {listener.port: listener.own for listener in facts.listeners}
@@ -86,7 +86,7 @@ def test_a_sound_host_has_nothing_unknown(host: Host, server_port: int) -> None:
     assert [jar.release for jar in facts.jars] == ["3.8.6"] and facts.same_jar
 
 
-def test_the_joined_program_follows_a_start_command(host: Host) -> None:
+def test_the_program_as_it_is_sent_follows_a_start_command(host: Host) -> None:
     host.write("zk/conf/java.env", "JAVA_HOME=ROOT/gone")
     facts = read(host, connections=Here, command=f"runuser -u zk -- {host.root}/zk/bin/zkServer.sh start")
     assert obstacles(host, facts) == ["java: ROOT/gone/bin/java does not exist"]
@@ -112,7 +112,7 @@ def test_finds_what_was_removed(host: Host, unit: str, removed: str, expected: s
     assert obstacles(host, read(host)) == [expected]
 
 
-def test_a_missing_or_masked_unit(host: Host) -> None:
+def test_a_missing_or_masked_unit_is_an_obstacle(host: Host) -> None:
     assert obstacles(host, read(host)) == ["starter: there is no unit zk.service, and no zkprov_start_command"]
     (host.root / "etc").mkdir()
     (host.root / "etc/zk.service").symlink_to("/dev/null")

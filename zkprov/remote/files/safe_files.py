@@ -137,7 +137,7 @@ class ForeignLink:
         self.groups = user_groups(status.st_uid)
 
     def check(self, status: os.stat_result, kind: int) -> None:
-        """Raises `Refused` unless `found` is of this kind, and the user may enter it (a folder) or read it (a file)."""
+        """Raises `Refused` unless `status` is of this kind, and the user may enter it (a folder) or read it (a file)."""
         wanted = os.X_OK if kind == stat.S_IFDIR else os.R_OK
         if stat.S_IFMT(status.st_mode) != kind:
             raise self.refused

@@ -59,7 +59,7 @@ def start_program(arguments: "list[str]") -> "Child | OSError":
 
 
 def wait_for(process: "Child | OSError | None") -> "dict[str, Any] | None":
-    """{`status`, `said`} of a process from `start`; {`problem`} if it could not start or takes too long; None without a process."""
+    """{`status`, `said`} of a process from `start_program`; {`problem`} if it could not start or takes too long; None without a process."""
     if process is None:
         return None
     if isinstance(process, OSError):

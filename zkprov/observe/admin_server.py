@@ -15,19 +15,19 @@ from typing import Annotated, TypeVar
 
 import msgspec
 
-from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered, read_all
+from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import ClientSession, Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
+from zkprov.observe import http_response
 from zkprov.observe.four_letter_words import NOT_SERVING, excerpt, release_in
+from zkprov.observe.http_response import Headers, Response, read_response
 
 T = TypeVar("T")
 
-MAX_HEAD = 64 * 1024
-MAX_HEADERS = 100
-Headers = dict[str, str]
+MAX_HEAD = http_response.MAX_HEAD  # TRANSITION: use http_response.MAX_HEAD
 TlsSource = Callable[[], ssl.SSLContext | None]
 """Makes the context for HTTPS; None if there is no authority to trust. Raises `BadInput`."""
 CLIENT_PORT = re.compile(r"(?:[^:]*|\[[^\]]*\]|(?:[0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}):([0-9]{1,5})")
@@ -105,17 +105,32 @@ def parse_zabstate(body: bytes) -> ZabState:
         raise Unanswered(Outcome.NOT_SERVING, "the server is standalone, or has no quorum")
     phase = answer.zabstate.upper()
     if answer.myid is None or answer.zab_epoch is None or answer.last_zxid is None or phase not in PHASES:
-        raise Unanswered(Outcome.JUNK, f"not an answer to zabstate: {excerpt(body.decode('utf-8', 'replace'))}")
-    port = CLIENT_PORT.fullmatch(answer.client_address) if isinstance(answer.client_address, str) else None
-    zxid = int(answer.last_zxid, 16)
-    return ZabState(answer.myid, answer.voting, answer.zab_epoch, zxid, phase, int(port[1]) if port else None)
+        raise _not_an_answer("zabstate", body)
+    return ZabState(
+        server_id=answer.myid,
+        voting=answer.voting,
+        epoch=answer.zab_epoch,
+        zxid=int(answer.last_zxid, 16),
+        phase=phase,
+        client_port=_port_in(answer.client_address),
+    )
+
+
+def _port_in(address: object) -> int | None:
+    match = CLIENT_PORT.fullmatch(address) if isinstance(address, str) else None
+    return int(match[1]) if match else None
+
+
+def _not_an_answer(command: str, body: bytes) -> Unanswered:
+    text = body.decode("utf-8", "replace")
+    return Unanswered(Outcome.JUNK, f"not an answer to {command}: {excerpt(text)}")
 
 
 def parse_leader(body: bytes) -> LeaderView:
     """Raises `Unanswered`, with ABSENT for a standalone server."""
     answer = decode(body, LeaderAnswer)
     if answer.is_leader is None or answer.leader_id is None or answer.leader_ip is None:
-        raise Unanswered(Outcome.JUNK, f"not an answer to leader: {excerpt(body.decode('utf-8', 'replace'))}")
+        raise _not_an_answer("leader", body)
     return LeaderView(answer.is_leader, answer.leader_id, answer.leader_ip)
 
 
@@ -123,7 +138,7 @@ def parse_voting_view(body: bytes) -> tuple[int, ...]:
     """The ids of the voters, sorted; empty for a standalone server. Raises `Unanswered`."""
     answer = decode(body, VotingViewAnswer)
     if answer.current_config is None:
-        raise Unanswered(Outcome.JUNK, f"not an answer to voting_view: {excerpt(body.decode('utf-8', 'replace'))}")
+        raise _not_an_answer("voting_view", body)
     return tuple(sorted(answer.current_config))
 
 
@@ -131,40 +146,45 @@ def parse_hash(body: bytes) -> Digests:
     """Digests by zxid; a zxid with two different digests is kept apart. Raises `Unanswered`."""
     answer = decode(body, HashAnswer)
     if answer.digests is None:
-        raise Unanswered(Outcome.JUNK, f"not an answer to hash: {excerpt(body.decode('utf-8', 'replace'))}")
+        raise _not_an_answer("hash", body)
     by_zxid: dict[int, set[int]] = {}
-    for one in answer.digests:
-        by_zxid.setdefault(one.zxid, set()).add(one.digest)
-    twice = frozenset(zxid for zxid, digests in by_zxid.items() if len(digests) > 1)
-    return Digests({d.zxid: d.digest for d in answer.digests if d.zxid not in twice}, twice)
+    for entry in answer.digests:
+        by_zxid.setdefault(entry.zxid, set()).add(entry.digest)
+    ambiguous = frozenset(zxid for zxid, digests in by_zxid.items() if len(digests) > 1)
+    return Digests({d.zxid: d.digest for d in answer.digests if d.zxid not in ambiguous}, ambiguous)
 
 
 def parse_monitor(body: bytes) -> Srvr:
     """The same values as `srvr`, except the zxid, which is 0. Raises `Unanswered`."""
     answer = decode(body, MonitorAnswer)
     if answer.server_state not in set(Mode) or not answer.version:
-        raise Unanswered(Outcome.JUNK, f"not an answer to monitor: {excerpt(body.decode('utf-8', 'replace'))}")
-    release = release_in(answer.version)
-    return Srvr(Mode(answer.server_state), 0, release, answer.num_alive_connections, answer.znode_count)
+        raise _not_an_answer("monitor", body)
+    return Srvr(
+        mode=Mode(answer.server_state),
+        zxid=0,
+        release=release_in(answer.version),
+        connections=answer.num_alive_connections,
+        znodes=answer.znode_count,
+    )
 
 
 def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
     """The connections that have a session, on the plain and the secure port. Raises `Unanswered`."""
     answer = decode(body, ConnectionsAnswer)
     if answer.connections is None:
-        raise Unanswered(Outcome.JUNK, f"not an answer to connections: {excerpt(body.decode('utf-8', 'replace'))}")
-    found = []
-    for one in (*answer.connections, *answer.secure_connections):
+        raise _not_an_answer("connections", body)
+    sessions = []
+    for connection in (*answer.connections, *answer.secure_connections):
         # a client that is disconnecting has no address any more
-        host, _, port = (one.remote_socket_address or "").rpartition(":")
-        if not one.session_id or not host:
+        host, _, port = (connection.remote_socket_address or "").rpartition(":")
+        if not connection.session_id or not host:
             continue
         try:
             at = HostPort(host.strip("[]").partition("%")[0], int(port))
         except ValueError:
             raise Unanswered(Outcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
-        found.append(ClientSession(at, f"{unsigned(one.session_id):#x}", one.session_timeout))
-    return tuple(found)
+        sessions.append(ClientSession(at, f"{unsigned(connection.session_id):#x}", connection.session_timeout))
+    return tuple(sessions)
 
 
 A = TypeVar("A", bound=Answer)
@@ -177,20 +197,19 @@ def decode(body: bytes, kind: type[A]) -> A:
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
         raise Unanswered(Outcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
     if answer.error is not None:
-        raise Unanswered(*meaning(answer.error))
+        raise _reported_error(answer.error)
     if answer.command != COMMANDS[kind]:
         raise Unanswered(Outcome.JUNK, f"it answered another command: {excerpt(answer.command)}")
     return answer
 
 
-def meaning(error: str) -> tuple[Outcome, str]:
-    """The outcome that an `error` field stands for, and a text for it."""
-    detail = error[:200]
+def _reported_error(error: str) -> Unanswered:
+    """What the `error` field of an answer stands for."""
     if NOT_SERVING in error:
-        return Outcome.NOT_SERVING, "not currently serving requests: it has no quorum"
+        return Unanswered(Outcome.NOT_SERVING, "not currently serving requests: it has no quorum")
     if error == "server is not initialized":  # `leader` on a standalone server
-        return Outcome.ABSENT, "the server is standalone"
-    return Outcome.CLOSED, detail
+        return Unanswered(Outcome.ABSENT, "the server is standalone")
+    return Unanswered(Outcome.CLOSED, error[:200])
 
 
 PARSERS: dict[str, Callable[[bytes], object]] = {
@@ -219,8 +238,7 @@ def check_status(status: int, headers: Headers, body: bytes) -> None:
 
 
 class Connection:
-    """A connection to one AdminServer, for one question after the other;
-    reopened if the server closed it.
+    """A connection to one AdminServer, for one question after the other. It is reopened if the server closes it.
 
     CPU time on a server that has just started (3.9.5): 80–100 ms for the first question, 2–9 ms for
     each later one, and 1–2 ms for a new connection.
@@ -230,35 +248,28 @@ class Connection:
         self._at = at
         self._tls = tls
         self._access = AdminAccess()
-        self._held = AsyncExitStack()
-        self._open: tuple[StreamReader, StreamWriter] | None = None
+        self._exit_stack = AsyncExitStack()
+        self._streams: tuple[StreamReader, StreamWriter] | None = None
 
     async def ask(self, dialer: Dialer, command: str, parse: Callable[[bytes], T]) -> Fact[T]:
         """GET the URL of a command. Returns a fact in every case, by the dialer's deadline."""
 
         async def question() -> T:
-            kept = self._open is not None
-            try:
-                status, headers, body = await self._get(dialer, command)
-            except (Unanswered, OSError):
-                await self.end()
-                if not kept:
-                    raise
-                status, headers, body = await self._get(dialer, command)
-            check_status(status, headers, body)
-            return parse(body)
+            response = await self._get_or_reconnect(dialer, command)
+            check_status(response.status, response.headers, response.body)
+            return parse(response.body)
 
-        whole = False
+        is_in_time = False
         try:
             fact = await dialer.fact(f"{command}@{self._at}", question)
-            whole = fact.outcome is not Outcome.TIMEOUT
+            is_in_time = fact.outcome is not Outcome.TIMEOUT
         finally:
-            if not whole:
+            if not is_in_time:
                 await self.end()  # a late answer would be taken for the next one
         return fact
 
     async def change_access(self, access: AdminAccess) -> bool:
-        """Ask in this way from now on. Returns whether that is another way than before."""
+        """Use this protocol and URL from now on. Returns whether they differ from the previous ones."""
         if access == self._access:
             return False
         await self.end()
@@ -277,72 +288,37 @@ class Connection:
             raise Unanswered(Outcome.DENIED, "it accepts only HTTPS (admin.forceHttps): set zkprov_ca_file")
         return context
 
-    async def _get(self, dialer: Dialer, command: str) -> tuple[int, Headers, bytes]:
-        if self._open is None:
-            self._open = await self._held.enter_async_context(dialer.connect(self._at, self._context()))
-        reader, writer = self._open
-        # HTTP/1.0 avoids chunked answers. A server that does not confirm keep-alive closes the connection.
-        head = f"GET {self._access.path}/{command} HTTP/1.0\r\nHost: {self._at}\r\nAccept: application/json\r\n"
-        writer.write(f"{head}Connection: keep-alive\r\n\r\n".encode("ascii", "replace"))
-        status, headers, body = await read_answer(reader)
-        if "content-length" not in headers or headers.get("connection", "").lower() != "keep-alive":
+    async def _get_or_reconnect(self, dialer: Dialer, command: str) -> Response:
+        """If a kept connection fails, ask again over a new one: the server may have closed it in the meantime."""
+        was_kept = self._streams is not None
+        try:
+            return await self._get(dialer, command)
+        except (Unanswered, OSError):
             await self.end()
-        return status, headers, body
+            if not was_kept:
+                raise
+            return await self._get(dialer, command)
+
+    async def _get(self, dialer: Dialer, command: str) -> Response:
+        if self._streams is None:
+            self._streams = await self._exit_stack.enter_async_context(dialer.connect(self._at, self._context()))
+        reader, writer = self._streams
+
+        # HTTP/1.0, which h11 does not write, avoids chunked answers
+        request = (
+            f"GET {self._access.path}/{command} HTTP/1.0\r\n"
+            f"Host: {self._at}\r\n"
+            "Accept: application/json\r\n"
+            "Connection: keep-alive\r\n"
+            "\r\n"
+        )
+        writer.write(request.encode("ascii", "replace"))
+        response = await read_response(reader)
+        if not response.keeps_connection:
+            await self.end()
+        return response
 
     async def end(self) -> None:
         """Close the connection; the next question opens a new one."""
-        self._open = None
-        await self._held.aclose()
-
-
-async def read_answer(reader: StreamReader) -> tuple[int, Headers, bytes]:
-    """Status, headers (names in lower case) and body of one HTTP answer. Raises `Unanswered`."""
-    first = await line_of(reader)
-    match = re.fullmatch(rb"HTTP/1\.[01] (\d{3})(?: [^\r\n]*)?\r?\n", first)
-    if not match:
-        if not first.endswith(b"\n") and first.startswith(b"HTTP/1."[: len(first)]):
-            raise Unanswered(
-                Outcome.TRUNCATED, "closed the connection without an answer" if not first else "incomplete answer"
-            )
-        raise Unanswered(Outcome.JUNK, f"not HTTP: {excerpt(first.decode('latin-1'))}")
-    headers: Headers = {}
-    size = 0
-    while (line := await line_of(reader)) not in (b"\r\n", b"\n"):
-        if not line.endswith(b"\n"):
-            raise Unanswered(Outcome.TRUNCATED, "incomplete answer: ends within its headers")
-        size += len(line)
-        if size > MAX_HEAD:
-            raise Unanswered(Outcome.TOO_LARGE, f"more than {MAX_HEAD} bytes of headers")
-        name, colon, value = line.decode("latin-1").partition(":")
-        if not colon or len(headers) >= MAX_HEADERS:
-            raise Unanswered(
-                Outcome.JUNK, f"not HTTP: {excerpt(line.decode('latin-1')) if not colon else 'too many headers'}"
-            )
-        headers.setdefault(name.strip().lower(), value.strip())
-    return int(match[1]), headers, await body_of(reader, headers.get("content-length"))
-
-
-async def body_of(reader: StreamReader, stated: str | None) -> bytes:
-    """The body: `stated` bytes, or everything without a Content-Length. Raises `Unanswered`."""
-    if stated is None:
-        return await read_all(reader)
-    if not re.fullmatch(r"[0-9]{1,18}", stated):
-        raise Unanswered(Outcome.JUNK, f"Content-Length is not a number: {excerpt(stated)}")
-    length = int(stated)
-    if length > MAX_ANSWER:
-        raise Unanswered(Outcome.TOO_LARGE, f"{length} bytes announced")
-    body = b""
-    while len(body) < length:
-        part = await reader.read(length - len(body))
-        if not part:
-            raise Unanswered(Outcome.TRUNCATED, f"incomplete answer: {len(body)} of {length} bytes")
-        body += part
-    return body
-
-
-async def line_of(reader: StreamReader) -> bytes:
-    """One line with its end, or the rest of the stream. Raises `Unanswered` for a line over 64 KiB."""
-    try:
-        return await reader.readline()
-    except ValueError:  # longer than the reader's buffer, 64 KiB
-        raise Unanswered(Outcome.JUNK, "a line of more than 64 KiB") from None
+        self._streams = None
+        await self._exit_stack.aclose()

@@ -1,0 +1,65 @@
+"""Each kind of bad HTTP response has its own outcome and message."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from zkprov.connect.answer_size import MAX_ANSWER
+from zkprov.connect.dial import Unanswered
+from zkprov.model.survey.facts import Outcome
+from zkprov.observe.http_response import Response, read_response
+
+OK = b"HTTP/1.1 200 OK\r\n"
+
+
+def read(data: bytes, *, ends: bool = True) -> Response:
+    async def feed_and_read() -> Response:
+        reader = asyncio.StreamReader()
+        reader.feed_data(data)
+        if ends:
+            reader.feed_eof()
+        return await asyncio.wait_for(read_response(reader), 10)
+
+    return asyncio.run(feed_and_read())
+
+
+def distinct_headers(count: int) -> bytes:
+    return b"".join(b"X%d: y\r\n" % number for number in range(count))
+
+
+BAD_RESPONSES = [
+    (b"", Outcome.TRUNCATED, "closed the connection without an answer"),
+    (b"HTTP/1.1 20", Outcome.TRUNCATED, "incomplete answer"),
+    (OK + b"Content-Le", Outcome.TRUNCATED, "incomplete answer: ends within its headers"),
+    (OK + b"Content-Length: 500\r\n\r\n{}", Outcome.TRUNCATED, "incomplete answer: 2 of 500 bytes"),
+    (OK + b"Content-Length: -1\r\n\r\n{}", Outcome.JUNK, "Content-Length is not a number: '-1'"),
+    (OK + b"no colon\r\n", Outcome.JUNK, r"not HTTP: 'no colon\r\n'"),
+    (OK + b"X: " + b"y" * 70_000, Outcome.JUNK, "a line of more than 64 KiB"),
+    (OK + distinct_headers(101) + b"\r\n", Outcome.JUNK, "not HTTP: too many headers"),
+    (OK + b"X: y\r\n" * 11_000, Outcome.TOO_LARGE, "more than 65536 bytes of headers"),
+    (OK + b"Content-Length: 4294967296\r\n\r\n", Outcome.TOO_LARGE, "4294967296 bytes announced"),
+    (OK + b"\r\n" + bytes(MAX_ANSWER + 1), Outcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes"),
+]
+
+
+@pytest.mark.parametrize(("data", "outcome", "detail"), BAD_RESPONSES, ids=[case[2] for case in BAD_RESPONSES])
+def test_a_bad_response_is_explained(data: bytes, outcome: Outcome, detail: str) -> None:
+    with pytest.raises(Unanswered) as caught:
+        read(data)
+    assert (caught.value.outcome, caught.value.detail) == (outcome, detail)
+
+
+def test_another_protocol_is_recognized_while_its_connection_stays_open() -> None:
+    with pytest.raises(Unanswered, match="not HTTP: an SSH server"):
+        read(b"SSH-2.0-OpenSSH_9.6\r\n", ends=False)
+
+
+def test_a_response_at_the_limits_is_read() -> None:
+    response = read(OK + distinct_headers(100) + b"\r\n" + bytes(MAX_ANSWER))
+    assert (response.status, len(response.headers), len(response.body)) == (200, 100, MAX_ANSWER)
+
+
+def test_lines_may_end_without_a_carriage_return() -> None:
+    assert read(b"HTTP/1.0 200\nContent-Length: 2\n\n{}", ends=False) == Response(200, {"content-length": "2"}, b"{}")

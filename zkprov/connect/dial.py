@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from zkprov import debug_log
+from zkprov.connect import answer_size
 from zkprov.connect.logged_answers import connect_text, place_and_question, summary_of
 from zkprov.connect.threads import CallQueue, in_thread
 from zkprov.connect.tls import Tls, untrusted
@@ -30,9 +31,11 @@ from zkprov.model.survey.facts import Fact, Outcome
 
 T = TypeVar("T")
 
-MAX_ANSWER = 4 * 1024 * 1024
-"""The most bytes to read of one answer. The largest real ones (`cons` with 20,000 clients) are smaller."""
+Address = tuple[str, int]
+"""An IP address and a port."""
+Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
+MAX_ANSWER = answer_size.MAX_ANSWER  # TRANSITION: use answer_size.MAX_ANSWER
 MAX_THREADS = 64
 MAX_DISKS = 32
 NO_TLS = "the port does not use TLS"
@@ -119,72 +122,75 @@ class Dialer:
     ) -> None:
         self._timeout_s = timeout_s
         self._opened = opened
-        self._answer_s = 0.0
-        self._open: set[asyncio.Timeout] = set()
-        self._ending: asyncio.TimerHandle | None = None
+        self._slowest_answer_s = 0.0
+        self._timeouts: set[asyncio.Timeout] = set()
+        self._prolonging: asyncio.TimerHandle | None = None
         self._tls = tls
         self._tunnels = tunnels or NO_TUNNELS
         self._loop = asyncio.get_running_loop()
         self.began = self._loop.time()
         self.deadline = self.began + timeout_s
-        self._latest = self.deadline + MORE_S
-        self.local_ends: set[tuple[str, int]] = set()
+        self._latest_deadline = self.deadline + MORE_S
+        self.local_ends: set[Address] = set()
         """This machine's ends of all connections, because `cons` lists them too."""
         self.limits = limits or Limits()
-        self._resolved: dict[HostPort, asyncio.Task[tuple[tuple[str, int], ...]]] = {}
+        self._resolved: dict[HostPort, asyncio.Task[tuple[Address, ...]]] = {}
 
     def since(self) -> float:
+        """Seconds since the survey began."""
         return self._loop.time() - self.began
 
     def note_response_time(self, seconds: float) -> None:
         """Record how long a server took for a short answer over an open connection."""
-        self._answer_s = max(self._answer_s, seconds)
+        self._slowest_answer_s = max(self._slowest_answer_s, seconds)
 
     def at_least(self, usual_s: float) -> float:
         """`usual_s` for one short question, or more if servers are slow."""
-        return max(usual_s, 4 * self._answer_s)
+        return max(usual_s, 4 * self._slowest_answer_s)
 
     @asynccontextmanager
     async def in_time(self) -> AsyncIterator[None]:
         """Raises TimeoutError at the deadline, which may be moved in the meantime."""
         async with asyncio.timeout_at(self.deadline) as limit:
-            self._open.add(limit)
-            self._ending = self._ending or self._loop.call_at(self.deadline - JUST_BEFORE_S, self._prolong)
+            self._timeouts.add(limit)
+            if self._prolonging is None:
+                self._prolonging = self._loop.call_at(self.deadline - JUST_BEFORE_S, self._prolong)
             try:
                 yield
             finally:
-                self._open.discard(limit)
-                if not self._open and self._ending:
-                    self._ending.cancel()
-                    self._ending = None
+                self._timeouts.discard(limit)
+                if not self._timeouts and self._prolonging:
+                    self._prolonging.cancel()
+                    self._prolonging = None
 
     def _prolong(self) -> None:
         """Move the deadline if servers are slow. This runs just before it."""
-        stood_at, took_s = self._opened() if self._opened else (0.0, 0.0)
+        opened_at, opening_s = self._opened() if self._opened else (0.0, 0.0)
         # a question to a host takes about as many round trips as opening the connection, and starts a program there
-        time_s = max(self._timeout_s, ROUND_TRIPS * self._answer_s, 2 * took_s)
-        later = min(max(self.began, stood_at) + time_s, self._latest)
-        self._ending = None
+        time_s = max(self._timeout_s, ROUND_TRIPS * self._slowest_answer_s, 2 * opening_s)
+        later = min(max(self.began, opened_at) + time_s, self._latest_deadline)
+        self._prolonging = None
         if later <= self.deadline:
             return
         self.deadline = later
-        for limit in self._open:
+        for limit in self._timeouts:
             if not limit.expired():
                 limit.reschedule(later)
-        self._ending = self._loop.call_at(later - JUST_BEFORE_S, self._prolong)
+        self._prolonging = self._loop.call_at(later - JUST_BEFORE_S, self._prolong)
 
-    async def resolve(self, at: HostPort) -> tuple[tuple[str, int], ...]:
+    async def resolve(self, at: HostPort) -> tuple[Address, ...]:
         """The addresses of `at`, in the resolver's order, looked up once. Raises `Unanswered` if there are none."""
         if is_ip_address(at.host) or at in self._tunnels:  # a tunnelled name is resolved at the far end
             return ((at.host, at.port),)
         if at not in self._resolved:
-            self._resolved[at] = task = self._loop.create_task(self._look_up(at))
+            task = self._loop.create_task(self._ask_resolver(at))
+            self._resolved[at] = task
             # all callers may have given up by then; without this, asyncio prints a traceback
             task.add_done_callback(lambda done: done.cancelled() or done.exception())
         # shielded, because a caller that gives up must not cancel the lookup for the others
         return await asyncio.shield(self._resolved[at])
 
-    async def endpoint(self, at: HostPort) -> tuple[str, int] | None:
+    async def endpoint(self, at: HostPort) -> Address | None:
         """The first address of `at`, or None if it does not resolve in time."""
         try:
             async with self.in_time():
@@ -192,10 +198,11 @@ class Dialer:
         except (Unanswered, TimeoutError):
             return None
 
-    async def _look_up(self, at: HostPort) -> tuple[tuple[str, int], ...]:
-        def ask() -> tuple[tuple[str, int], ...]:
-            found = socket.getaddrinfo(at.host, at.port, type=socket.SOCK_STREAM)
-            return tuple(dict.fromkeys((str(a[4][0]), int(a[4][1])) for a in found))
+    async def _ask_resolver(self, at: HostPort) -> tuple[Address, ...]:
+        def ask() -> tuple[Address, ...]:
+            entries = socket.getaddrinfo(at.host, at.port, type=socket.SOCK_STREAM)
+            addresses = [(str(address[0]), int(address[1])) for *_, address in entries]
+            return tuple(dict.fromkeys(addresses))
 
         try:
             async with self.in_time():
@@ -211,40 +218,40 @@ class Dialer:
             raise Unanswered(Outcome.NOT_ASKED, f"the name {at.host} does not resolve ({reason})") from None
 
     @asynccontextmanager
-    async def connect(
-        self, at: HostPort, context: ssl.SSLContext | None = None
-    ) -> AsyncIterator[tuple[asyncio.StreamReader, asyncio.StreamWriter]]:
+    async def connect(self, at: HostPort, context: ssl.SSLContext | None = None) -> AsyncIterator[Streams]:
         """A connection to `at`, which is aborted at the end. Raises `Unanswered`, and TimeoutError at the deadline.
 
         `context`: for TLS to an endpoint that is not a client port
         """
         addresses = await self.resolve(at)
-        context = context or (self._tls.context_at(at) if self._tls else None)
+        if context is None and self._tls:
+            context = self._tls.context_at(at)
+
         async with self.limits.sockets:
             is_tunnelled = at in self._tunnels
             # the line of the question tells enough about a plain connection
             shown = Shown.IF_CHANGED if context or is_tunnelled else Shown.DETAIL
             with Exchange(at, connect_text(has_tls=bool(context), is_tunnelled=is_tunnelled), shown):
-                opening = self._tunnelled(at, context) if is_tunnelled else self._first(addresses, at, context)
-                reader, writer = await opening
+                if is_tunnelled:
+                    reader, writer = await self._open_through_tunnel(at, context)
+                else:
+                    reader, writer = await self._open_first_reachable(addresses, at, context)
             try:
-                name = writer.get_extra_info("sockname")
-                if name:
-                    self.local_ends.add((str(name[0]), int(name[1])))
+                local_end = writer.get_extra_info("sockname")
+                if local_end:
+                    self.local_ends.add((str(local_end[0]), int(local_end[1])))
                 yield reader, writer
             finally:
                 writer.transport.abort()
 
-    async def _tunnelled(
-        self, at: HostPort, context: ssl.SSLContext | None
-    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def _open_through_tunnel(self, at: HostPort, context: ssl.SSLContext | None) -> Streams:
         # its SSH connection may have to be opened first, which then moves the deadline
-        left = max(0.01, self._latest - self._loop.time())
+        left_s = max(0.01, self._latest_deadline - self._loop.time())
         try:
-            sock = await in_thread(partial(self._tunnels.open_connection, at, left), self.limits.threads)
+            sock = await in_thread(partial(self._tunnels.open_connection, at, left_s), self.limits.threads)
         except UnreachableError as problem:
-            more = f" ({problem.remedy})" if problem.remedy else ""
-            raise Unanswered(Outcome(problem.outcome), f"over SSH: {problem.problem}{more}") from None
+            remedy = f" ({problem.remedy})" if problem.remedy else ""
+            raise Unanswered(Outcome(problem.outcome), f"over SSH: {problem.problem}{remedy}") from None
         try:
             return await asyncio.open_connection(sock=sock, ssl=context, server_hostname=at.host if context else None)
         except ssl.SSLError as refused:
@@ -257,35 +264,38 @@ class Dialer:
             sock.close()
             raise
 
-    async def _first(
-        self, addresses: tuple[tuple[str, int], ...], at: HostPort, context: ssl.SSLContext | None
-    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def _open_first_reachable(
+        self, addresses: tuple[Address, ...], at: HostPort, context: ssl.SSLContext | None
+    ) -> Streams:
         error: OSError | None = None
         # the certificate must have the name from the inventory, whatever that resolves to
-        name = at.host if context else None
-        for left, (host, port) in zip(range(len(addresses), 0, -1), addresses, strict=True):
+        server_name = at.host if context else None
+        for remaining, (host, port) in zip(range(len(addresses), 0, -1), addresses, strict=True):
             # an address that does not answer must leave time for the next ones
-            share = (self.deadline - self._loop.time()) / left
+            share_s = (self.deadline - self._loop.time()) / remaining
             try:
-                async with asyncio.timeout(share):
-                    return await asyncio.open_connection(host, port, ssl=context, server_hostname=name)
+                async with asyncio.timeout(share_s):
+                    return await asyncio.open_connection(host, port, ssl=context, server_hostname=server_name)
             except TimeoutError:
-                if left == 1:
+                if remaining == 1:
                     raise
             except ssl.SSLError as refused:
                 raise unanswered(refused) from None
             except OSError as raised:
-                if context and isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError):
+                was_cut = isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError)
+                if was_cut and context:
                     # it accepts connections, but closes them at the start of TLS
                     raise Unanswered(Outcome.JUNK, NO_TLS) from None
-                if isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError):
+                if was_cut:
                     raise Unanswered(Outcome.TRUNCATED, CUT) from None
                 error = raised
+
         code = error.errno if error is not None else None
         if code in (errno.EMFILE, errno.ENFILE):
             # a problem of this machine, so nothing is known about the server
             raise Unanswered(Outcome.NOT_ASKED, "too many open files on this machine")
-        raise Unanswered(Outcome.REFUSED, os.strerror(code).lower() if code else "cannot be reached")
+        reason = os.strerror(code).lower() if code else "cannot be reached"
+        raise Unanswered(Outcome.REFUSED, reason)
 
     async def fact(self, source: str, question: Callable[[], Awaitable[T]]) -> Fact[T]:
         """The result of `question()` as a fact, whatever happens in it, and never after the deadline.
@@ -305,22 +315,26 @@ class Dialer:
             async with self.in_time():
                 value = await question()
         except Unanswered as reason:
-            return Fact(source, reason.outcome, None, self.since(), reason.detail, asked)
+            return Fact(source, reason.outcome, at=self.since(), detail=reason.detail, asked=asked)
         except TimeoutError:
             return Fact(source, Outcome.TIMEOUT, at=self.since(), detail=f"no answer in {self.since():.1f} s")
-        except (ConnectionError, asyncio.IncompleteReadError):
-            return Fact(source, Outcome.TRUNCATED, at=self.since(), detail="the connection was cut")
-        except ssl.SSLError as error:
-            met = unanswered(error)
-            return Fact(source, met.outcome, at=self.since(), detail=met.detail)
-        except PermissionError:
-            return Fact(source, Outcome.DENIED, at=self.since(), detail="permission denied")
-        except OSError as error:
-            return Fact(source, Outcome.REFUSED, at=self.since(), detail=error.strerror or "cannot be reached")
         except Exception as error:
-            detail = f"unexpected: {type(error).__name__}: {str(error)[:200]}"
-            return Fact(source, Outcome.JUNK, at=self.since(), detail=detail)
-        return Fact(source, Outcome.OK, value, self.since(), asked=asked)
+            failure = _explain(error)
+            return Fact(source, failure.outcome, at=self.since(), detail=failure.detail)
+        return Fact(source, Outcome.OK, value, at=self.since(), asked=asked)
+
+
+def _explain(error: Exception) -> Unanswered:
+    """The outcome that an exception during a question stands for."""
+    if isinstance(error, ConnectionError | asyncio.IncompleteReadError):
+        return Unanswered(Outcome.TRUNCATED, "the connection was cut")
+    if isinstance(error, ssl.SSLError):
+        return unanswered(error)
+    if isinstance(error, PermissionError):
+        return Unanswered(Outcome.DENIED, "permission denied")
+    if isinstance(error, OSError):
+        return Unanswered(Outcome.REFUSED, error.strerror or "cannot be reached")
+    return Unanswered(Outcome.JUNK, f"unexpected: {type(error).__name__}: {str(error)[:200]}")
 
 
 def unanswered(error: ssl.SSLError) -> Unanswered:
@@ -329,7 +343,7 @@ def unanswered(error: ssl.SSLError) -> Unanswered:
     return Unanswered(Outcome.DENIED, why) if why else Unanswered(Outcome.JUNK, NO_TLS)
 
 
-async def read_all(reader: asyncio.StreamReader, cap: int = MAX_ANSWER) -> bytes:
+async def read_all(reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSWER) -> bytes:
     """Everything up to the end of the stream. Raises `Unanswered` (TOO_LARGE) beyond `cap` bytes."""
     parts: list[bytes] = []
     size = 0

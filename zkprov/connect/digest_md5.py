@@ -28,7 +28,7 @@ class DigestMd5:
         self._user = user
         self._password = password
         self._cnonce = cnonce
-        self._expected = ""
+        self._expected_proof = ""
         self.done = False
 
     def __repr__(self) -> str:
@@ -36,21 +36,23 @@ class DigestMd5:
 
     def answer(self, challenge: bytes) -> bytes:
         """The reply to a challenge; empty to the server's proof that it knows the password. Raises `Refused`."""
-        said = pairs(challenge)
-        if self._expected:
-            if said.get("rspauth") != self._expected:
+        directives = pairs(challenge)
+        if self._expected_proof:
+            if directives.get("rspauth") != self._expected_proof:
                 raise Refused("the server does not prove that it knows the password")
             self.done = True
             return b""
-        if not said.get("nonce") or said.get("algorithm", "").lower() != "md5-sess":
+        if not directives.get("nonce") or directives.get("algorithm", "").lower() != "md5-sess":
             raise Refused("not a challenge of DIGEST-MD5")
-        if "auth" not in [q.strip() for q in said.get("qop", "auth").split(",")]:
-            raise Refused(f"the server wants another quality of protection: {said['qop'][:40]}")
-        nonce = said["nonce"]
-        realm = said.get("realm", SERVER)
+        protections = [protection.strip() for protection in directives.get("qop", "auth").split(",")]
+        if "auth" not in protections:
+            raise Refused(f"the server wants another quality of protection: {directives['qop'][:40]}")
+
+        nonce = directives["nonce"]
+        realm = directives.get("realm", SERVER)
         uri = f"{SERVICE}/{SERVER}"
         secret = self._secret(realm, nonce)
-        self._expected = self._response(secret, nonce, f":{uri}")
+        self._expected_proof = self._response(secret, nonce, f":{uri}")
         values = {
             "charset": "utf-8",
             "username": _quoted(self._user),
@@ -63,16 +65,16 @@ class DigestMd5:
             "response": self._response(secret, nonce, f"AUTHENTICATE:{uri}"),
             "qop": "auth",
         }
-        return ",".join(f"{k}={v}" for k, v in values.items()).encode()
+        return ",".join(f"{name}={value}" for name, value in values.items()).encode()
 
     def _secret(self, realm: str, nonce: str) -> str:
         """The RFC's H(A1), in hex."""
         inner = _md5(b":".join(map(_bytes, (self._user, realm, self._password))))
         return _md5(inner + f":{nonce}:{self._cnonce}".encode()).hex()
 
-    def _response(self, secret: str, nonce: str, what: str) -> str:
-        asked = _md5(what.encode()).hex()
-        return _md5(f"{secret}:{nonce}:00000001:{self._cnonce}:auth:{asked}".encode()).hex()
+    def _response(self, secret: str, nonce: str, a2: str) -> str:
+        a2_hash = _md5(a2.encode()).hex()
+        return _md5(f"{secret}:{nonce}:00000001:{self._cnonce}:auth:{a2_hash}".encode()).hex()
 
 
 def pairs(challenge: bytes) -> dict[str, str]:
@@ -81,16 +83,17 @@ def pairs(challenge: bytes) -> dict[str, str]:
         text = challenge.decode()
     except UnicodeDecodeError:
         raise Refused("not a challenge of DIGEST-MD5") from None
-    found: dict[str, str] = {}
-    at = 0
-    while at < len(text):
-        pair = _PAIR.match(text, at)
+    directives: dict[str, str] = {}
+    position = 0
+    while position < len(text):
+        pair = _PAIR.match(text, position)
         if pair is None:
             raise Refused("not a challenge of DIGEST-MD5")
-        value = pair[3] if pair[2] is None else re.sub(r"\\(.)", r"\1", pair[2])
-        found.setdefault(pair[1].lower(), value)
-        at = pair.end()
-    return found
+        name, quoted, bare = pair.groups()
+        value = bare if quoted is None else re.sub(r"\\(.)", r"\1", quoted)
+        directives.setdefault(name.lower(), value)
+        position = pair.end()
+    return directives
 
 
 def _quoted(text: str) -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import threading
-import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -17,23 +16,29 @@ from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import log_requests
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun, NotAllowed, NotHealthyError
+from zkprov.system.tasks import THREADS
+from zkprov.system.waiting import Deadline, wait_until
 
 if TYPE_CHECKING:
     import ssl
 
     from kazoo.client import KazooClient
 
+    from zkprov.connect.kazoo_handler import Handler
+    from zkprov.connect.kazoo_sasl import SaslConnection
     from zkprov.connect.tunnels import Tunnels
 
 
 CLOSE_S = 1.0
 """How long closing a session may take. The server ends it in any case, at the session timeout."""
+_POLL_S = 0.05
 
 
-def connect(
+def connect(  # noqa: PLR0913 - independent options, each with a default
     servers: Sequence[HostPort],
     keyring: Keyring = NO_KEYS,
     timeout_s: float = 10.0,
+    *,
     patience_s: float = 8.0,
     stop: threading.Event | None = None,
     tls: ssl.SSLContext | None = None,
@@ -44,8 +49,6 @@ def connect(
     `tls`: for all of `servers`. Raises `NotHealthyError` if no member opens a session within `patience_s` or if one
     refuses the credentials, and `InterruptedRun` once `stop` is set.
     """
-    from kazoo.client import KazooClient
-
     from zkprov.connect.kazoo_handler import Handler
 
     handler = Handler(servers, keyring=keyring, tls=tls, tunnels=tunnels)
@@ -53,71 +56,94 @@ def connect(
     servers = handler.usable(servers)
     if not servers:
         raise no_session(servers, unlisted)
-    auth, sasl = keyring.credentials_for(servers[0])
-    quiet = logging.getLogger("zkprov.kazoo")
-    quiet.setLevel(logging.CRITICAL)
-    quiet.propagate = False
+
+    credentials = keyring.credentials_for(servers[0])
+    client = _new_client(handler, timeout_s)
+    sasl = None
+    if credentials.sasl is not None:
+        from zkprov.connect.kazoo_sasl import use_sasl
+
+        sasl = use_sasl(client, *credentials.sasl, logger=_silent_logger())
+
+    stop = stop or threading.Event()
+    deadline = Deadline(patience_s)
+    opened = client.start_async()
+    while not _start_has_ended(opened, sasl):
+        if stop.is_set():
+            close(client)
+            raise InterruptedRun("stopped by a signal; nothing was changed")
+        if deadline.is_over:
+            close(client)
+            raise no_session(servers, unlisted)
+
+    if sasl is not None and sasl.refused:
+        close(client)
+        remedy = "compare zkprov_sasl_user and its password with jaas.conf on the servers"
+        raise NotHealthyError(sasl.refused, place=_listed(servers), remedy=remedy)
+    if credentials.auth is not None and _is_rejected(client, credentials.auth, deadline, stop):
+        close(client)
+        scheme, _ = credentials.auth
+        problem = f"the servers reject zkprov's credentials of the scheme {scheme}"
+        remedy = (
+            "with DigestAuthenticationProvider.enabled=false, use zkprov_sasl_super or zkprov_super_dn, and no password"
+        )
+        raise NotAllowed(problem, place=_listed(servers), remedy=remedy)
+    return client
+
+
+def _silent_logger() -> logging.Logger:
+    logger = logging.getLogger("zkprov.kazoo")
+    logger.setLevel(logging.CRITICAL)
+    logger.propagate = False
+    return logger
+
+
+def _new_client(handler: Handler, timeout_s: float) -> KazooClient:
+    from kazoo.client import KazooClient
+
     client = KazooClient(
         hosts=handler.hosts,
         timeout=timeout_s,
         connection_retry={"max_tries": -1, "delay": 0.05, "backoff": 1.5, "max_delay": 1.0},
         command_retry={"max_tries": 3, "delay": 0.05},
-        logger=quiet,
+        logger=_silent_logger(),
         handler=handler,
     )
     if debug_log.is_on():
         log_requests(client, handler)
-    ours = None
-    if sasl is not None:
-        from zkprov.connect.kazoo_sasl import use_sasl
-
-        ours = use_sasl(client, *sasl, logger=quiet)
-    began = time.monotonic()
-    opened = client.start_async()
-
-    def came_out() -> bool:
-        # kazoo reports a session as open before SASL has ended, and no longer once SASL was refused
-        if ours is not None and (not ours.settled.wait(0.05) or ours.refused):
-            return bool(ours.refused)
-        return bool(opened.wait(0.05))
-
-    while not came_out():
-        if stop is not None and stop.is_set():
-            close(client)
-            raise InterruptedRun("stopped by a signal; nothing was changed")
-        if time.monotonic() - began > patience_s:
-            close(client)
-            raise no_session(servers, unlisted)
-    if ours is not None and ours.refused:
-        close(client)
-        remedy = "compare zkprov_sasl_user and its password with jaas.conf on the servers"
-        raise NotHealthyError(ours.refused, place=_first_of(servers), remedy=remedy)
-    if auth is not None and _is_rejected(client, auth, began + patience_s, stop or threading.Event()):
-        close(client)
-        remedy = (
-            "with DigestAuthenticationProvider.enabled=false, use zkprov_sasl_super or zkprov_super_dn, and no password"
-        )
-        rejected = f"the servers reject zkprov's credentials of the scheme {auth[0]}"
-        raise NotAllowed(rejected, place=_first_of(servers), remedy=remedy)
     return client
+
+
+def _start_has_ended(opened: threading.Event, sasl: SaslConnection | None) -> bool:
+    """Wait a moment, and return whether the session is open or SASL was refused.
+
+    kazoo reports a session as open before SASL has ended, and no longer once SASL was refused.
+    """
+    if sasl is not None:
+        sasl_has_ended = sasl.settled.wait(_POLL_S)
+        if sasl.refused:
+            return True
+        if not sasl_has_ended:
+            return False
+    return opened.wait(_POLL_S)
 
 
 def no_session(tried: Sequence[HostPort], unlisted: Sequence[HostPort]) -> NotHealthyError:
     """The error if none of `tried` opens a session. `unlisted`: the members that were left out."""
     if not unlisted:
-        return NotHealthyError("no server opened a session", place=_first_of(tried), remedy="zkprov status")
-    problem = f"zkprov sends its password only to servers that you list, not to {_first_of(unlisted)}"
+        return NotHealthyError("no server opened a session", place=_listed(tried), remedy="zkprov status")
+    problem = f"zkprov sends its password only to servers that you list, not to {_listed(unlisted)}"
     if tried:
         problem = f"no server opened a session; {problem}"
     remedy = "add these members to the inventory, or to --connect; zkprov status  shows which ones serve"
-    return NotHealthyError(problem, place=_first_of(tried), remedy=remedy)
+    return NotHealthyError(problem, place=_listed(tried), remedy=remedy)
 
 
-def _first_of(servers: Sequence[HostPort]) -> str:
+def _listed(servers: Sequence[HostPort]) -> str:
     return ", ".join(str(at) for at in servers[:9])
 
 
-def _is_rejected(client: KazooClient, auth: tuple[str, str], deadline: float, stop: threading.Event) -> bool:
+def _is_rejected(client: KazooClient, auth: tuple[str, str], deadline: Deadline, stop: threading.Event) -> bool:
     """Give the credential to the server, and return whether it rejects the scheme. A wrong password is not rejected.
 
     kazoo gives the credential again at each new connection, so a lost answer does not matter. With
@@ -126,8 +152,7 @@ def _is_rejected(client: KazooClient, auth: tuple[str, str], deadline: float, st
     from kazoo.exceptions import AuthFailedError
 
     answer = client.add_auth_async(*auth)
-    while not answer.ready() and not stop.is_set() and time.monotonic() < deadline:
-        answer.wait(0.05)
+    wait_until(answer.ready, deadline, every_s=_POLL_S, pause=answer.wait, stop=stop)
     return isinstance(answer.exception, AuthFailedError)
 
 
@@ -149,9 +174,7 @@ def reconnect_to(client: KazooClient, servers: Sequence[HostPort], patience_s: f
     if client.handler.is_at(servers) or not client.handler.usable(servers):
         return
     client.handler.drop()
-    deadline = time.monotonic() + patience_s
-    while not (client.handler.is_at(servers) and client.connected) and time.monotonic() < deadline:
-        time.sleep(0.005)
+    wait_until(lambda: client.handler.is_at(servers) and client.connected, Deadline(patience_s), every_s=0.005)
 
 
 def close(client: KazooClient, patience_s: float = CLOSE_S) -> None:
@@ -163,6 +186,4 @@ def close(client: KazooClient, patience_s: float = CLOSE_S) -> None:
         with contextlib.suppress(Exception):
             client.close()
 
-    ending = threading.Thread(target=end, daemon=True, name="zkprov-close")
-    ending.start()
-    ending.join(patience_s)
+    THREADS.start(end, "zkprov-close", wait_s=patience_s)

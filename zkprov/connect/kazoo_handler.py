@@ -9,9 +9,8 @@ import contextlib
 import select
 import socket
 import ssl
-import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kazoo.handlers.threading import SequentialThreadingHandler
 
@@ -21,20 +20,26 @@ from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import CLIENT_ANSWER
+from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     from zkprov.connect.tunnels import Tunnels
 
 
-def _same(opened: str, named: str) -> bool:
+def _is_same_endpoint(opened: str, named: str) -> bool:
     """Whether both are the same endpoint. `opened` is an address, but `named` may be a name."""
     if opened == named:
         return True
     host, _, port = named.rpartition(":")
     with contextlib.suppress(OSError, ValueError):
-        found = socket.getaddrinfo(host.strip("[]"), int(port), type=socket.SOCK_STREAM)
-        return any("{!s}:{}".format(*at[4][:2]) == opened for at in found)
+        entries = socket.getaddrinfo(host.strip("[]"), int(port), type=socket.SOCK_STREAM)
+        return any(f"{address[0]!s}:{address[1]!s}" == opened for *_, address in entries)
     return False
+
+
+class _Connection(NamedTuple):
+    endpoint: str
+    sock: socket.socket
 
 
 class LimitedSocket:
@@ -82,7 +87,7 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
         self._tls = tls
         self._tunnels = tunnels
         self._numbered: dict[tuple[str, int], HostPort] = {}
-        self._opened: tuple[str, socket.socket] | None = None
+        self._last_connection: _Connection | None = None
         self.server = "ZooKeeper"
         """The address to which the client has connected last, for the debug log."""
         self.refused_bytes = 0
@@ -100,8 +105,8 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
         for at in servers:
             if self._tunnels is not None and at in self._tunnels and at not in self._numbered.values():
                 self._numbered[("0.0.0.0", len(self._numbered) + 1)] = at  # noqa: S104
-        shown = {at: f"{host}:{n}" for (host, n), at in self._numbered.items()}
-        return ",".join(shown.get(at, str(at)) for at in servers)
+        aliases = {at: f"{host}:{number}" for (host, number), at in self._numbered.items()}
+        return ",".join(aliases.get(at, str(at)) for at in servers)
 
     def create_connection(
         self, address: tuple[str, int], hostname: str | None = None, timeout: float | None = None, **_: Any
@@ -115,48 +120,51 @@ class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no
         return opened
 
     def _open_to(self, address: tuple[str, int], hostname: str | None, limit_s: float) -> LimitedSocket:
-        deadline = time.monotonic() + limit_s
-        numbered = self._numbered.get((address[0], address[1]))
-        if numbered is not None and self._tunnels is not None:
+        deadline = Deadline(limit_s)
+        tunnelled = self._numbered.get((address[0], address[1]))
+        if tunnelled is not None and self._tunnels is not None:
             try:
-                plain = self._tunnels.open_connection(numbered, limit_s)
+                plain = self._tunnels.open_connection(tunnelled, limit_s)
             except UnreachableError as problem:
                 raise ConnectionError(str(problem)) from None  # makes kazoo try the next server
-            hostname = numbered.host
+            hostname = tunnelled.host
         else:
             plain = socket.create_connection(address, timeout=limit_s)
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        made = plain
+        sock = plain
         if self._tls is not None:
             try:
-                plain.settimeout(max(0.01, deadline - time.monotonic()))
-                made = self._tls.wrap_socket(plain, server_hostname=hostname or address[0])
+                plain.settimeout(max(0.01, deadline.left_s))
+                sock = self._tls.wrap_socket(plain, server_hostname=hostname or address[0])
             except BaseException:
                 plain.close()
                 raise
-        self._opened = f"{address[0]}:{address[1]}", made
-        return LimitedSocket(made, self._note_refused)
+        self._last_connection = _Connection(f"{address[0]}:{address[1]}", sock)
+        return LimitedSocket(sock, self._note_refused)
 
     def _note_refused(self, size: int) -> None:
         self.refused_bytes = size
 
     def is_at(self, servers: Sequence[HostPort]) -> bool:
         """Whether the connection that was opened last is to one of `servers`."""
-        if self._opened is None:
+        if self._last_connection is None:
             return False
-        return any(_same(self._opened[0], server) for server in self.named(servers).split(","))
+        return any(
+            _is_same_endpoint(self._last_connection.endpoint, server) for server in self.named(servers).split(",")
+        )
 
     def drop(self) -> None:
-        """Close that connection. The client then opens another one."""
-        if self._opened is not None:
+        """Close the connection that was opened last. The client then opens another one."""
+        if self._last_connection is not None:
             with contextlib.suppress(OSError):
-                self._opened[1].shutdown(socket.SHUT_RDWR)
+                self._last_connection.sock.shutdown(socket.SHUT_RDWR)
 
     def select(self, *args: Any, **kwargs: Any) -> tuple[list[Any], list[Any], list[Any]]:
         """Count TLS sockets with decrypted data as ready, because `select` does not notice them."""
-        ready = [s for s in args[0] if isinstance(s, LimitedSocket) and s.has_decrypted_data()]
+        readers, writers = args[:2]
+        ready = [sock for sock in readers if isinstance(sock, LimitedSocket) and sock.has_decrypted_data()]
         if not ready:
             waited: tuple[list[Any], list[Any], list[Any]] = super().select(*args, **kwargs)
             return waited
-        _, writable, _ = select.select([], args[1], [], 0)
+        _, writable, _ = select.select([], writers, [], 0)
         return ready, writable, []

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import secrets
 import threading
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kazoo.exceptions import AuthFailedError, ConnectionDropped
 from kazoo.protocol.connection import ConnectionHandler
@@ -36,12 +36,12 @@ class SaslConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no t
     def _authenticate_with_sasl(self, host: str, timeout: float) -> None:
         """Called by kazoo for each connection. Raises `AuthFailedError`, which ends the client."""
         exchange = DigestMd5(self._user, self._password, secrets.token_hex(16))
-        said = b""
+        message = b""
         xid = 0
         try:
             while not exchange.done:
                 xid += 1
-                self._submit(SASL(said), timeout, xid)
+                self._submit(SASL(message), timeout, xid)
                 header, buffer, offset = self._read_header(timeout)
                 if header.err in NOT_KNOWN:
                     raise AuthFailedError(
@@ -52,7 +52,7 @@ class SaslConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no t
                 challenge, _ = SASL.deserialize(buffer, offset)
                 if challenge is None:
                     break
-                said = exchange.answer(bytes(challenge))
+                message = exchange.answer(bytes(challenge))
         except (Refused, AuthFailedError) as error:
             self.refused = f"SASL: {error}" if isinstance(error, Refused) else str(error)
             self.settled.set()
@@ -62,7 +62,6 @@ class SaslConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no t
 
 def use_sasl(client: KazooClient, user: str, password: str, logger: logging.Logger) -> SaslConnection:
     """Make a client authenticate by SASL. Call this before the client is started."""
-    connection: Any = SaslConnection(client, user, password, logger)
+    connection = SaslConnection(client, user, password, logger)
     client._connection = connection
-    found: SaslConnection = connection
-    return found
+    return connection

@@ -37,7 +37,9 @@ def place_and_question(source: str) -> tuple[str, str]:
     question, _, place = source.rpartition("@")
     if not question:
         return "zkprov", source
-    return place, f"read {question}" if question.startswith("/") else _QUESTIONS.get(question, question)
+    if question.startswith("/"):
+        return place, f"read {question}"
+    return place, _QUESTIONS.get(question, question)
 
 
 def summary_of(fact: Fact[Any]) -> tuple[str, str]:
@@ -46,35 +48,45 @@ def summary_of(fact: Fact[Any]) -> tuple[str, str]:
         return IN_WORDS[fact.outcome], ""
     if fact.outcome is not Outcome.OK:
         return fact.detail or IN_WORDS[fact.outcome], ""
-    return summary_of(fact.value) if isinstance(fact.value, Fact) else _summary_of_value(fact.value)
+    if isinstance(fact.value, Fact):
+        return summary_of(fact.value)
+    return _state_of(fact.value), _figures_of(fact.value)
 
 
-def _summary_of_value(value: object) -> tuple[str, str]:
+def _state_of(value: object) -> str:
     state = "ok"
-    figures = ""
     match value:
         case Srvr():
             state = f"{value.mode}, {value.release}, epoch {value.epoch}"
-            figures = f"zxid {value.zxid:#x}, {value.znodes} znodes"
         case ZabState():
-            state = f"id {value.server_id}, {value.phase}, {'voting' if value.voting else 'not voting'}"
+            voting = "voting" if value.voting else "not voting"
+            state = f"id {value.server_id}, {value.phase}, {voting}"
         case LeaderView():
             state = "no leader" if value.leader_id < 0 else f"the leader is id {value.leader_id}"
         case Conf():
-            state = f"id {value.server_id}, {value.members.config_text if value.members else 'standalone'}"
+            configuration = value.members.config_text if value.members else "standalone"
+            state = f"id {value.server_id}, {configuration}"
         case Members():
             state = value.config_text
         case Identity():
             state = f"{value.path}, czxid {value.czxid:#x}"
-        case Digests():
-            figures = f"{len(value.by_zxid)} checksums"
         case LedgerEntries():
             lock = f"locked by {value.lock_holder}" if value.lock_holder else "not locked"
             state = f"{lock}, paused" if value.paused else lock
         case Disk():
-            state = ", ".join(filter(None, (f"myid {value.my_id}", _RUNNING[value.active], *value.problems[:1])))
+            parts = [f"myid {value.my_id}", _RUNNING[value.active], *value.problems[:1]]
+            state = ", ".join(part for part in parts if part)
         case BrokerFacts():
             state = f"broker {value.id}, {value.mode}"
+    return state
+
+
+def _figures_of(value: object) -> str:
+    match value:
+        case Srvr():
+            return f"zxid {value.zxid:#x}, {value.znodes} znodes"
+        case Digests():
+            return f"{len(value.by_zxid)} checksums"
         case dict() | tuple() | list():
-            figures = "1 entry" if len(value) == 1 else f"{len(value)} entries"
-    return state, figures
+            return "1 entry" if len(value) == 1 else f"{len(value)} entries"
+    return ""

@@ -49,8 +49,11 @@ def request_text(request: Any) -> str:
     if kind == "Transaction":
         shown = "; ".join(map(request_text, request.operations[:_MOST_OPERATIONS]))
         more = len(request.operations) - _MOST_OPERATIONS
-        return f"multi [{shown}]" + (f" and {more} more" if more > 0 else "")
-    text = f"{_OPERATIONS.get(kind, kind)} {getattr(request, 'path', '')}".rstrip()
+        return f"multi [{shown}] and {more} more" if more > 0 else f"multi [{shown}]"
+
+    operation = _OPERATIONS.get(kind, kind)
+    path = getattr(request, "path", "")
+    text = f"{operation} {path}".rstrip()
     version = getattr(request, "version", -1)
     if version == _IMPOSSIBLE_VERSION:
         return f"test of rights: a {text} that must fail"

@@ -10,9 +10,10 @@ from zkprov.debug_log import Exchange, Shown
 def resolve(name: str) -> frozenset[str]:
     """The addresses that a name has on this machine. Raises OSError, and UnicodeError if it is not a name."""
     with Exchange(name, "resolve the name", Shown.IF_CHANGED) as logged:
-        found = frozenset(str(entry[4][0]) for entry in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM))
-        logged.answer(", ".join(sorted(found)))
-    return found
+        entries = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
+        addresses = frozenset(str(address[0]) for *_, address in entries)
+        logged.answer(", ".join(sorted(addresses)))
+    return addresses
 
 
 def addresses_of(name: str) -> frozenset[str]:

@@ -42,15 +42,15 @@ class CallQueue:
             self._watched = True
             loop = asyncio.get_running_loop()
             # not until all calls of this turn of the loop are in the queue
-            loop.call_soon(self._go_on, loop)
+            loop.call_soon(self._start_thread, loop)
         return await future
 
-    def _go_on(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _start_thread(self, loop: asyncio.AbstractEventLoop) -> None:
         """Start another thread, as long as calls are waiting."""
         self._watched = bool(self._waiting)
         if self._watched:
             _thread.start_new_thread(self._work, ())
-            loop.call_later(TURN_S, self._go_on, loop)
+            loop.call_later(TURN_S, self._start_thread, loop)
 
     def _work(self) -> None:
         while self._waiting:

@@ -44,7 +44,10 @@ def context_of(files: ClientFiles, named: str = "zkprov_{}_file") -> ssl.SSLCont
 
     `named`: how the three settings (`ca`, `cert`, `key`) are named in messages.
     """
-    ca, cert, key = (named.format(word) for word in ("ca", "cert", "key"))
+    ca_setting = named.format("ca")
+    cert_setting = named.format("cert")
+    key_setting = named.format("key")
+
     # `create_default_context` would also trust the system's authorities, if ours cannot be read
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
@@ -52,28 +55,29 @@ def context_of(files: ClientFiles, named: str = "zkprov_{}_file") -> ssl.SSLCont
         context.load_verify_locations(files.ca)
     except (OSError, ssl.SSLError) as error:
         why = _reason(error, "it has no certificate")
-        raise BadInput(f"{ca}: {why}", place=files.ca, remedy="name a PEM file of CA certificates") from None
+        raise BadInput(f"{ca_setting}: {why}", place=files.ca, remedy="name a PEM file of CA certificates") from None
     if not files.cert:
         return context
-    _private(files.key, key)
+    _check_key_is_private(files.key, key_setting)
     try:
         check_file(files.cert, KEY_FILE)
         check_file(files.key, KEY_FILE)
         # without a password function, OpenSSL would ask on the terminal
         context.load_cert_chain(files.cert, files.key, password=lambda: "")
     except (OSError, ssl.SSLError) as error:
-        missing = next((f for f in (files.cert, files.key) if not Path(f).is_file()), files.cert)
+        only_key_is_missing = Path(files.cert).is_file() and not Path(files.key).is_file()
+        place = files.key if only_key_is_missing else files.cert
         why = _reason(error, "certificate and key do not match, or the key has a passphrase")
         remedy = "name a certificate and its key, both as PEM, and the key without a passphrase"
-        raise BadInput(f"{cert}, {key}: {why}", place=missing, remedy=remedy) from None
+        raise BadInput(f"{cert_setting}, {key_setting}: {why}", place=place, remedy=remedy) from None
     return context
 
 
-def _private(path: str, named: str) -> None:
+def _check_key_is_private(path: str, setting: str) -> None:
     try:
         mode = Path(path).stat().st_mode
     except OSError as error:
-        raise BadInput(f"{named}: {_reason(error, '')}", place=path, remedy="name the certificate's key") from None
+        raise BadInput(f"{setting}: {_reason(error, '')}", place=path, remedy="name the certificate's key") from None
     if mode & 0o077:
         raise BadInput(
             f"others can read the key (mode {mode & 0o777:04o})",
@@ -84,7 +88,10 @@ def _private(path: str, named: str) -> None:
 
 def _reason(error: OSError, otherwise: str) -> str:
     """`otherwise` for an `ssl.SSLError`, which is an OSError with OpenSSL's own text."""
-    return otherwise if isinstance(error, ssl.SSLError) else f"cannot be read: {(error.strerror or '').lower()}"
+    if isinstance(error, ssl.SSLError):
+        return otherwise
+    reason = error.strerror or ""
+    return f"cannot be read: {reason.lower()}"
 
 
 def untrusted(error: ssl.SSLError) -> str:

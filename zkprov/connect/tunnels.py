@@ -18,19 +18,19 @@ class Tunnels:
 
     def __init__(self, hosts: Sequence[InventoryHost], connections: Callable[[], Connections]) -> None:
         self._connections = connections
-        self._ways = {at: (host, there) for host in hosts for at, there in host.tunnels.items()}
+        self._hosts = {at: host for host in hosts for at in host.tunnels}
 
     def __contains__(self, at: HostPort) -> bool:
-        return at in self._ways
+        return at in self._hosts
 
     def open_connection(self, at: HostPort, timeout_s: float) -> socket.socket:
-        """It blocks. Raises `UnreachableError`."""
-        host, there = self._ways[at]
-        return self._connections().forward(host, there, timeout_s=timeout_s)
+        """A socket that leads to `at`. This blocks. Raises `UnreachableError`."""
+        host = self._hosts[at]
+        return self._connections().forward(host, host.tunnels[at], timeout_s=timeout_s)
 
 
-def _none() -> Connections:
+def _no_connections() -> Connections:
     raise LookupError("there is no tunnel to open")
 
 
-NO_TUNNELS = Tunnels((), _none)
+NO_TUNNELS = Tunnels((), _no_connections)

@@ -11,7 +11,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered
+from zkprov.connect.answer_size import MAX_ANSWER
+from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.observe.four_letter_words import VALUE, classify

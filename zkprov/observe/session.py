@@ -16,7 +16,8 @@ from typing import Any
 from kazoo.protocol import serialization as wire
 
 from zkprov import debug_log
-from zkprov.connect.dial import MAX_ANSWER, Dialer, Unanswered, unanswered
+from zkprov.connect.answer_size import MAX_ANSWER
+from zkprov.connect.dial import Dialer, Unanswered, unanswered
 from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import request_text

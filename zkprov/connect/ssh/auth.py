@@ -7,7 +7,6 @@ import binascii
 import contextlib
 import os
 import socket
-import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -18,13 +17,14 @@ from zkprov.limited_read import check_file, read_bytes
 from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import KEY_FILE, TooLarge
 from zkprov.model.survey.facts import Outcome
+from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     import paramiko
 
 _MAGIC = b"openssh-key-v1\x00"
 # The files that ssh tries by default. It is normal that some do not exist.
-_DEFAULTS = {
+_DEFAULT_FILES = {
     "id_rsa",
     "id_ecdsa",
     "id_ecdsa_sk",
@@ -44,26 +44,26 @@ class _Keys(NamedTuple):
     encrypted: list[str]
 
 
-def log_in(transport: paramiko.Transport, target: SshTarget, deadline: float) -> None:
+def log_in(transport: paramiko.Transport, target: SshTarget, deadline: Deadline) -> None:
     """Raises `UnreachableError` with DENIED, TIMEOUT or TRUNCATED."""
-    with _agent_keys(target, deadline) as held:
-        _try_keys(transport, target, deadline, _keys(target, held))
+    with _agent_keys(target, deadline) as agent_keys:
+        _try_keys(transport, target, deadline, _collect_keys(target, agent_keys))
 
 
-def _try_keys(transport: paramiko.Transport, target: SshTarget, deadline: float, keys: _Keys) -> None:
+def _try_keys(transport: paramiko.Transport, target: SshTarget, deadline: Deadline, keys: _Keys) -> None:
     import paramiko
 
     tried: list[str] = []
     for label, key in keys.offered:
-        transport.auth_timeout = max(0.01, deadline - time.monotonic())
+        transport.auth_timeout = max(0.01, deadline.left_s)
         try:
-            more = transport.auth_publickey(target.user, key)
-        except paramiko.BadAuthenticationType as bad:
-            kinds = ", ".join(bad.allowed_types)
+            further_methods = transport.auth_publickey(target.user, key)
+        except paramiko.BadAuthenticationType as refusal:
+            kinds = ", ".join(refusal.allowed_types)
             remedy = "allow PubkeyAuthentication in its sshd_config"
             raise _denied(target, f"its sshd accepts no keys, only {kinds}", remedy) from None
         except (paramiko.SSHException, EOFError, OSError) as error:
-            if time.monotonic() >= deadline:
+            if deadline.is_over:
                 raise unreachable(target, Outcome.TIMEOUT, "the login took too long") from None
             if not transport.is_active():
                 if not tried:
@@ -75,69 +75,75 @@ def _try_keys(transport: paramiko.Transport, target: SshTarget, deadline: float,
                 ) from None
             tried.append(label if isinstance(error, paramiko.AuthenticationException) else f"{label} ({error})")
             continue
-        if more:
-            raise _denied(target, f"{label} was accepted, but its sshd also requires {' and '.join(more)}")
+        if further_methods:
+            raise _denied(target, f"{label} was accepted, but its sshd also requires {' and '.join(further_methods)}")
         return
-    no = f"none of these keys was accepted: {', '.join(tried)}" if tried else "there is no key to log in with"
-    notes = "; ".join([no, *keys.notes])
+    raise _no_key_accepted(target, keys, tried)
+
+
+def _no_key_accepted(target: SshTarget, keys: _Keys, tried: Sequence[str]) -> UnreachableError:
+    labels = ", ".join(tried)
+    summary = f"none of these keys was accepted: {labels}" if tried else "there is no key to log in with"
+    notes = "; ".join([summary, *keys.notes])
     if keys.encrypted:
-        raise _denied(target, notes, f"ssh-add {keys.encrypted[0]}")
+        return _denied(target, notes, f"ssh-add {keys.encrypted[0]}")
     remedy = (
         f"add the public key to ~{target.user}/.ssh/authorized_keys there, or name another key or user in the inventory"
     )
-    raise _denied(target, notes, remedy)
+    return _denied(target, notes, remedy)
 
 
-def _keys(target: SshTarget, agent: Sequence[paramiko.AgentKey] | None) -> _Keys:
-    found = _Keys([], [], [])
-    held = {key.blob: key for key in agent or ()}
+def _collect_keys(target: SshTarget, agent: Sequence[paramiko.AgentKey] | None) -> _Keys:
+    keys = _Keys(offered=[], notes=[], encrypted=[])
+    in_agent = {key.blob: key for key in agent or ()}
     if agent is None and target.agent:
-        found.notes.append(f"no ssh agent answers at {target.agent}")
-    files: list[tuple[str, paramiko.PKey]] = []
+        keys.notes.append(f"no ssh agent answers at {target.agent}")
+    from_files: list[tuple[str, paramiko.PKey]] = []
     for file in target.identity_files:
         public = _public_half(file)
-        key = held.pop(public, None) if public is not None else None
+        key = in_agent.pop(public, None) if public is not None else None
         if key is not None:
-            found.offered.append((f"{file} (agent)", key))
+            keys.offered.append((f"{file} (agent)", key))
         elif Path(file).exists():
-            loaded = _load(file, found)
+            loaded = _load_key(file, keys)
             if loaded is not None:
-                files.append((file, loaded))
-        elif Path(file).name not in _DEFAULTS:
-            found.notes.append(f"{file} does not exist")
+                from_files.append((file, loaded))
+        elif Path(file).name not in _DEFAULT_FILES:
+            keys.notes.append(f"{file} does not exist")
     if not target.identities_only:
-        found.offered.extend((key.comment or key.get_name(), key) for key in held.values())
-    found.offered.extend(files)
-    return found
+        keys.offered.extend((key.comment or key.get_name(), key) for key in in_agent.values())
+    keys.offered.extend(from_files)
+    return keys
 
 
-def _load(file: str, found: _Keys) -> paramiko.PKey | None:
+def _load_key(file: str, keys: _Keys) -> paramiko.PKey | None:
+    """The private key in `file`. If it is not usable, the reason is added to `keys`, and the result is None."""
     import paramiko
     from paramiko.pkey import UnknownKeyType
 
     try:
         status = Path(file).stat()
         if status.st_mode & 0o077 and status.st_uid == os.getuid():
-            found.notes.append(f"{file} can be read by others, so it is not used (chmod 600)")
+            keys.notes.append(f"{file} can be read by others, so it is not used (chmod 600)")
             return None
         check_file(file, KEY_FILE)
         key: paramiko.PKey = paramiko.PKey.from_path(file)
         return key
     except TooLarge as error:
-        found.notes.append(str(error))
+        keys.notes.append(str(error))
         return None
     except (paramiko.PasswordRequiredException, TypeError):
-        encrypted = True
+        pass  # the key has a passphrase
     except OSError as error:
-        found.notes.append(f"{file}: {error.strerror}")
+        keys.notes.append(f"{file}: {error.strerror}")
         return None
     except (ValueError, paramiko.SSHException, UnknownKeyType) as error:
         encrypted = "password" in str(error) or "encrypted" in str(error)
         if not encrypted:
-            found.notes.append(f"{file} is not a usable private key")
+            keys.notes.append(f"{file} is not a usable private key")
             return None
-    found.encrypted.append(file)
-    found.notes.append(f"{file} has a passphrase, and no ssh agent has the key")
+    keys.encrypted.append(file)
+    keys.notes.append(f"{file} has a passphrase, and no ssh agent has the key")
     return None
 
 
@@ -164,7 +170,7 @@ def _public_half(file: str) -> bytes | None:
 
 
 @contextlib.contextmanager
-def _agent_keys(target: SshTarget, deadline: float) -> Iterator[Sequence[paramiko.AgentKey] | None]:
+def _agent_keys(target: SshTarget, deadline: Deadline) -> Iterator[Sequence[paramiko.AgentKey] | None]:
     """The keys of the running agent, which sign over this connection; None if no agent answers."""
     import paramiko
     from paramiko.agent import AgentSSH
@@ -174,7 +180,7 @@ def _agent_keys(target: SshTarget, deadline: float) -> Iterator[Sequence[paramik
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
         if target.agent:
             with contextlib.suppress(OSError, EOFError, ValueError, IndexError, paramiko.SSHException):
-                sock.settimeout(max(0.01, deadline - time.monotonic()))
+                sock.settimeout(max(0.01, deadline.left_s))
                 sock.connect(target.agent)
                 agent._connect(sock)  # type: ignore[attr-defined]  # the stubs leave it out
                 answers = True

@@ -61,7 +61,8 @@ def target_of_access(access: Access, config: str | None = None) -> SshTarget:
     """How to reach a host. `config`: a file, as with `ssh -F`. Raises `ConfigRefused`."""
     # The order of Ansible's own command line. Of several values the first one counts, of several files the last one.
     arguments = _arguments(access.first_options)
-    arguments += [] if access.port is None else ["-o", f"Port={access.port}"]
+    if access.port is not None:
+        arguments += ["-o", f"Port={access.port}"]
     if access.key_file is not None:
         arguments += ["-o", _option("IdentityFile", access.key_file)]
     if access.user is not None:
@@ -69,26 +70,31 @@ def target_of_access(access: Access, config: str | None = None) -> SshTarget:
     arguments += _arguments(access.options)
     files = [value for word, value in (*access.first_options, *access.options) if word == CONFIG_FILE]
     file = files[-1] if files else config
-    return _resolve_target(access.host, arguments, [access.ssh, *(["-F", file] if file else [])], MAX_JUMPS)
+    client = [access.ssh, "-F", file] if file else [access.ssh]
+    return _resolve_target(access.host, arguments, client, MAX_JUMPS)
 
 
 def _arguments(options: Sequence[tuple[str, str]]) -> list[str]:
-    return [text for word, value in options if word != CONFIG_FILE for text in ("-o", _option(word, value))]
+    arguments = []
+    for word, value in options:
+        if word != CONFIG_FILE:
+            arguments += ["-o", _option(word, value)]
+    return arguments
 
 
-def target_from_options(name: str, said: Mapping[str, Sequence[str]], via: SshTarget | None = None) -> SshTarget:
-    """`said`: the answer of `ssh -G name`, as keywords in lower case, each with its values."""
+def target_from_options(name: str, options: Mapping[str, Sequence[str]], via: SshTarget | None = None) -> SshTarget:
+    """`options`: the answer of `ssh -G name`, as keywords in lower case, each with its values."""
 
     def one(word: str) -> str:
-        return said[word][0] if said.get(word) else ""
+        return options[word][0] if options.get(word) else ""
 
     host = one("hostname") or name
     port = int(one("port") or 22)
-    user = one("user") or _me().pw_name
+    user = one("user") or _own_account().pw_name
     alias = _unless_none(one("hostkeyalias"))
     tokens = {
         "%": "%",
-        "d": _me().pw_dir,
+        "d": _own_account().pw_dir,
         "h": host,
         "i": str(os.getuid()),
         "k": alias or name,
@@ -96,20 +102,20 @@ def target_from_options(name: str, said: Mapping[str, Sequence[str]], via: SshTa
         "n": name,
         "p": str(port),
         "r": user,
-        "u": _me().pw_name,
+        "u": _own_account().pw_name,
     }
     timeout = one("connecttimeout")
     families = {"inet": socket.AF_INET, "inet6": socket.AF_INET6}
-    files = [*_paths(one("userknownhostsfile")), *_paths(one("globalknownhostsfile"))]
+    files = [*_split_paths(one("userknownhostsfile")), *_split_paths(one("globalknownhostsfile"))]
     return SshTarget(
-        name,
-        host,
-        port,
-        user,
-        identity_files=tuple(dict.fromkeys(_path(f, tokens) for f in said.get("identityfile", ()) if f != "none")),
+        name=name,
+        host=host,
+        port=port,
+        user=user,
+        identity_files=_distinct_paths(options.get("identityfile", ()), tokens),
         identities_only=one("identitiesonly") == "yes",
-        agent=_agent(one("identityagent"), tokens),
-        known_hosts=tuple(dict.fromkeys(_path(f, tokens) for f in files if f != "none")),
+        agent=_agent_socket(one("identityagent"), tokens),
+        known_hosts=_distinct_paths(files, tokens),
         alias=alias,
         connect_timeout_s=float(timeout) if timeout.isdigit() and int(timeout) > 0 else None,
         family=families.get(one("addressfamily"), socket.AF_UNSPEC),
@@ -123,32 +129,40 @@ def expanded(text: str, tokens: Mapping[str, str]) -> str:
     return re.sub(r"%(.)", lambda m: tokens.get(m[1], m[0]), text)
 
 
-def _resolve_target(name: str, arguments: Sequence[str], client: Sequence[str], jumps: int) -> SshTarget:
+def _resolve_target(name: str, arguments: Sequence[str], client: Sequence[str], jumps_left: int) -> SshTarget:
     """`client`: the `ssh` program to ask, and its options."""
-    said = _ask(name, arguments, client)
-    jump = _unless_none(said["proxyjump"][0]) if "proxyjump" in said else ""
+    options = _ask_ssh(name, arguments, client)
+    jump = _unless_none(options["proxyjump"][0]) if "proxyjump" in options else ""
     if not jump:
-        return target_from_options(name, said)
-    if jumps <= 0:
+        return target_from_options(name, options)
+    if jumps_left <= 0:
         raise ConfigRefused(f"more than {MAX_JUMPS} jump hosts, or a loop: {name} by {jump}")
-    direct = target_from_options(name, said)
+
+    direct = target_from_options(name, options)
     tokens = {"%": "%", "h": direct.host, "n": name, "p": str(direct.port), "r": direct.user}
     *before, last = expanded(jump, tokens).split(",")
     match = re.fullmatch(r"(?:ssh://)?(?:(.+)@)?(\[[^\]]+\]|[^:@]+)(?::(\d+))?/?", last.strip())
     if not match:
         raise ConfigRefused(f"not a ProxyJump: {jump!r:.100}")
     user, host, port = match.groups()
+
     # As ssh calls itself for a jump host: options for the target do not apply to it.
-    onward = [*(["-l", user] if user else []), *(["-p", port] if port else [])]
-    onward += ["-J", ",".join(before)] if before else []
-    return target_from_options(name, said, _resolve_target(host.strip("[]"), onward, client, jumps - 1))
+    jump_arguments = []
+    if user:
+        jump_arguments += ["-l", user]
+    if port:
+        jump_arguments += ["-p", port]
+    if before:
+        jump_arguments += ["-J", ",".join(before)]
+    jump_host = _resolve_target(host.strip("[]"), jump_arguments, client, jumps_left - 1)
+    return target_from_options(name, options, via=jump_host)
 
 
-def _ask(name: str, arguments: Sequence[str], client: Sequence[str]) -> dict[str, list[str]]:
+def _ask_ssh(name: str, arguments: Sequence[str], client: Sequence[str]) -> dict[str, list[str]]:
     command = [*client, "-G", "-T", *arguments, "--", name]
     try:
         with Exchange(name, "run ssh -G") as logged:
-            done = subprocess.run(
+            process = subprocess.run(
                 command,
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
@@ -157,21 +171,21 @@ def _ask(name: str, arguments: Sequence[str], client: Sequence[str]) -> dict[str
                 text=True,
                 env=for_others(os.environ),
             )
-            logged.answer(debug_log.exit_text(done.returncode))
+            logged.answer(debug_log.exit_text(process.returncode))
     except FileNotFoundError:
         raise ConfigRefused(f"this machine has no `{client[0]}`, which reads ~/.ssh/config", _INSTALL) from None
     except (OSError, ValueError) as error:
         raise ConfigRefused(f"ssh -G: {error}") from None
     except subprocess.TimeoutExpired:
         raise ConfigRefused(f"`ssh -G {name}` takes more than {_TIMEOUT_S:.0f} s") from None
-    if done.returncode != 0:
-        lines = [line.strip() for line in done.stderr.splitlines() if line.strip()]
+    if process.returncode != 0:
+        lines = [line.strip() for line in process.stderr.splitlines() if line.strip()]
         raise ConfigRefused("; ".join(lines[:2])[:300] or f"`ssh -G {name}` fails")
-    said: dict[str, list[str]] = {}
-    for line in done.stdout.splitlines():
+    options: dict[str, list[str]] = {}
+    for line in process.stdout.splitlines():
         word, _, value = line.partition(" ")
-        said.setdefault(word.lower(), []).append(value)
-    return said
+        options.setdefault(word.lower(), []).append(value)
+    return options
 
 
 def _option(word: str, value: str) -> str:
@@ -179,7 +193,7 @@ def _option(word: str, value: str) -> str:
     return f'{word}="{value}"' if needs_quotes else f"{word}={value}"
 
 
-def _me() -> pwd.struct_passwd:
+def _own_account() -> pwd.struct_passwd:
     return pwd.getpwuid(os.getuid())
 
 
@@ -187,20 +201,25 @@ def _unless_none(text: str) -> str:
     return "" if text.lower() == "none" else text
 
 
-def _paths(text: str) -> list[str]:
+def _split_paths(text: str) -> list[str]:
     """The paths in a line of `ssh -G`, without quotes. A blank separates two absolute ones only before `/` or `~`."""
     return re.split(r" (?=[/~])", text) if text.startswith(("/", "~")) else text.split()
 
 
-def _path(text: str, tokens: Mapping[str, str]) -> str:
+def _distinct_paths(files: Sequence[str], tokens: Mapping[str, str]) -> tuple[str, ...]:
+    paths = [_expand_path(file, tokens) for file in files if file != "none"]
+    return tuple(dict.fromkeys(paths))
+
+
+def _expand_path(text: str, tokens: Mapping[str, str]) -> str:
     text = re.sub(r"\$\{(\w+)\}", lambda m: os.environ.get(m[1], m[0]), expanded(text, tokens))
     # ~ is the home folder of the account, whatever HOME says
-    return f"{_me().pw_dir}{text[1:]}" if text == "~" or text.startswith("~/") else text
+    return f"{_own_account().pw_dir}{text[1:]}" if text == "~" or text.startswith("~/") else text
 
 
-def _agent(text: str, tokens: Mapping[str, str]) -> str:
+def _agent_socket(text: str, tokens: Mapping[str, str]) -> str:
     if text in ("", "SSH_AUTH_SOCK"):
         return os.environ.get("SSH_AUTH_SOCK", "")
     if text.startswith("$") and not text.startswith("${"):
         return os.environ.get(text[1:], "")
-    return _path(_unless_none(text), tokens)
+    return _expand_path(_unless_none(text), tokens)

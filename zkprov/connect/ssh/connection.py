@@ -11,7 +11,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 from typing import IO, TYPE_CHECKING
 
 from zkprov.connect.ssh.auth import log_in
@@ -23,6 +22,7 @@ from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import TooLarge
 from zkprov.model.survey.facts import Outcome
 from zkprov.system.environment import for_others
+from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     import paramiko
@@ -41,28 +41,28 @@ def import_paramiko() -> None:
             log.addHandler(logging.NullHandler())
         if "paramiko" in sys.modules:
             return
-        spared = "invoke" not in sys.modules
-        if spared:
+        hides_invoke = "invoke" not in sys.modules
+        if hides_invoke:
             sys.modules["invoke"] = None  # type: ignore[assignment]
         try:
             import paramiko  # noqa: F401
         finally:
-            if spared:
+            if hides_invoke:
                 del sys.modules["invoke"]
 
 
 class SshConnection:
     """An open, authenticated connection.
 
-    `users`: how many use it, including connections `via` it. Once it is given up, its last user closes it.
+    `users`: the number of questions, tunnels and connections `via` it that use it. Once it is given up, its last user closes it.
     """
 
     def __init__(
-        self, target: SshTarget, transport: paramiko.Transport, way: SshTransport, via: SshConnection | None
+        self, target: SshTarget, transport: paramiko.Transport, carrier: Carrier, via: SshConnection | None
     ) -> None:
         self.target = target
         self.transport = transport
-        self._way = way
+        self._carrier = carrier
         self.via = via
         self.users = 0
         self.given_up = False
@@ -72,20 +72,20 @@ class SshConnection:
     def alive(self) -> bool:
         return not self.given_up and self.transport.is_active()
 
-    def channel(self, to: HostPort | None, deadline: float) -> paramiko.Channel:
+    def channel(self, to: HostPort | None, deadline: Deadline) -> paramiko.Channel:
         """A channel for a command, or to the endpoint `to`. Raises `ChannelException` if the sshd refuses.
 
         Only one is opened at a time, because paramiko keeps a single failure reason for all of them.
         """
         import paramiko
 
-        if not self._opening.acquire(timeout=max(0.01, deadline - time.monotonic())):
+        if not self._opening.acquire(timeout=max(0.01, deadline.left_s)):
             raise paramiko.SSHException("Timeout opening channel.")
         try:
-            left = max(0.01, deadline - time.monotonic())
+            left_s = max(0.01, deadline.left_s)
             if to is None:
-                return self.transport.open_session(timeout=left)
-            return self.transport.open_channel("direct-tcpip", (to.host, to.port), ("127.0.0.1", 0), timeout=left)
+                return self.transport.open_session(timeout=left_s)
+            return self.transport.open_channel("direct-tcpip", (to.host, to.port), ("127.0.0.1", 0), timeout=left_s)
         finally:
             self._opening.release()
 
@@ -103,22 +103,22 @@ class SshConnection:
 
     def close(self) -> None:
         self.given_up = True
-        self._way.close()
+        self._carrier.close()
         self.transport.close()
 
 
-class SshTransport:
+class Carrier:
     """Carries the bytes of a connection: a TCP socket, a channel of a jump host, or a command."""
 
     def __init__(
         self,
         sock: socket.socket | paramiko.Channel,
         command: subprocess.Popen[bytes] | None = None,
-        said: IO[bytes] | None = None,
+        stderr: IO[bytes] | None = None,
     ) -> None:
         self.sock = sock
         self._command = command
-        self._said = said
+        self._stderr = stderr
 
     def close(self) -> None:
         # after a close alone, the thread that reads it would notice only 0.1 s later
@@ -134,25 +134,25 @@ class SshTransport:
             except subprocess.TimeoutExpired:
                 self._command.kill()
                 self._command.wait()
-        if self._said is not None:
-            self._said.close()
+        if self._stderr is not None:
+            self._stderr.close()
 
-    def last_words(self) -> str:
+    def last_error_line(self) -> str:
         """The last line that the command wrote to stderr."""
-        if self._said is None:
+        if self._stderr is None:
             return ""
         with contextlib.suppress(subprocess.TimeoutExpired):
             if self._command is not None:
                 self._command.wait(0.2)
         with contextlib.suppress(OSError, ValueError):
-            self._said.seek(0)
-            lines = self._said.read(10_000).decode(errors="replace").strip().splitlines()
+            self._stderr.seek(0)
+            lines = self._stderr.read(10_000).decode(errors="replace").strip().splitlines()
             return printable(lines[-1]) if lines else ""
         return ""
 
 
 def open_connection(
-    target: SshTarget, via: SshConnection | None, deadline: float, greeting: list[paramiko.Transport]
+    target: SshTarget, via: SshConnection | None, deadline: Deadline, greeting: list[paramiko.Transport]
 ) -> SshConnection:
     """Connect and log in. Raises `UnreachableError`.
 
@@ -161,36 +161,36 @@ def open_connection(
     import_paramiko()
     import paramiko
 
-    way = _open_transport(target, via, deadline)
+    carrier = _open_carrier(target, via, deadline)
     transport = None
     try:
-        transport = paramiko.Transport(way.sock)
+        transport = paramiko.Transport(carrier.sock)
         greeting.append(transport)
-        _check_host_key(target, way, transport, deadline)
+        _check_host_key(target, carrier, transport, deadline)
         log_in(transport, target, deadline)
         transport.set_keepalive(KEEPALIVE_S)
-        return SshConnection(target, transport, way, via)
+        return SshConnection(target, transport, carrier, via)
     except BaseException:
         if transport is not None:
             transport.close()
-        way.close()
+        carrier.close()
         raise
     finally:
         if transport is not None:
             greeting.remove(transport)
 
 
-def _open_transport(target: SshTarget, via: SshConnection | None, deadline: float) -> SshTransport:
+def _open_carrier(target: SshTarget, via: SshConnection | None, deadline: Deadline) -> Carrier:
     if via is not None:
-        return _through(target, via, deadline)
+        return _connect_through(target, via, deadline)
     if target.proxy_command:
-        return _by_command(target)
-    return _directly(target, deadline)
+        return _connect_by_command(target)
+    return _connect_directly(target, deadline)
 
 
-def _directly(target: SshTarget, deadline: float) -> SshTransport:
+def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
     try:
-        found = socket.getaddrinfo(target.host, target.port, target.family, socket.SOCK_STREAM)
+        entries = socket.getaddrinfo(target.host, target.port, target.family, socket.SOCK_STREAM)
     except (socket.gaierror, UnicodeError) as error:
         why = error.strerror if isinstance(error, socket.gaierror) else error
         raise unreachable(
@@ -199,20 +199,21 @@ def _directly(target: SshTarget, deadline: float) -> SshTransport:
             f"the name {target.host} does not resolve: {why}",
             "correct ansible_host, or HostName in ~/.ssh/config",
         ) from None
-    late: UnreachableError | None = None
+    timed_out: UnreachableError | None = None
     refused: UnreachableError | None = None
-    for number, (family, kind, protocol, _, address) in enumerate(found):
+    for number, (family, kind, protocol, _, address) in enumerate(entries):
         sock = socket.socket(family, kind, protocol)
         try:
             # an address that does not answer must leave time for the next one
-            sock.settimeout(max(0.01, (deadline - time.monotonic()) / (len(found) - number)))
+            remaining = len(entries) - number
+            sock.settimeout(max(0.01, deadline.left_s / remaining))
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT_MS)
             sock.connect(address)
-            return SshTransport(sock)
+            return Carrier(sock)
         except TimeoutError:
             sock.close()
-            late = unreachable(
+            timed_out = unreachable(
                 target,
                 Outcome.TIMEOUT,
                 f"no answer from {address[0]} port {target.port}",
@@ -224,19 +225,20 @@ def _directly(target: SshTarget, deadline: float) -> SshTransport:
             refused = unreachable(
                 target, Outcome.REFUSED, f"{address[0]} port {target.port}: {error.strerror or error}", remedy
             )
-    raise late or refused or unreachable(target, Outcome.REFUSED, f"{target.host} has no address")
+    raise timed_out or refused or unreachable(target, Outcome.REFUSED, f"{target.host} has no address")
 
 
-def _through(target: SshTarget, via: SshConnection, deadline: float) -> SshTransport:
+def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) -> Carrier:
     import paramiko
+    from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
     jump = f"jump host {via.target}"
     try:
         channel = via.transport.open_channel(
-            "direct-tcpip", (target.host, target.port), ("127.0.0.1", 0), timeout=max(0.01, deadline - time.monotonic())
+            "direct-tcpip", (target.host, target.port), ("127.0.0.1", 0), timeout=max(0.01, deadline.left_s)
         )
     except paramiko.ChannelException as error:
-        if error.code == 1:
+        if error.code == OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED:
             raise unreachable(
                 target,
                 Outcome.REFUSED,
@@ -245,18 +247,18 @@ def _through(target: SshTarget, via: SshConnection, deadline: float) -> SshTrans
             ) from None
         raise unreachable(target, Outcome.REFUSED, f"{jump} does not reach it: {printable(error.text)}") from None
     except (paramiko.SSHException, EOFError, OSError) as error:
-        if time.monotonic() >= deadline:
+        if deadline.is_over:
             raise unreachable(target, Outcome.TIMEOUT, f"{jump} did not reach it in time") from None
         if isinstance(error, paramiko.SSHException) and via.transport.is_active():
             # if two channels fail at once, paramiko gives only one of them the reason
             raise unreachable(target, Outcome.REFUSED, f"{jump} does not reach it") from None
         raise unreachable(target, Outcome.TRUNCATED, f"{jump} was lost: {printable(str(error)) or 'closed'}") from None
-    return SshTransport(channel)
+    return Carrier(channel)
 
 
-def _by_command(target: SshTarget) -> SshTransport:
+def _connect_by_command(target: SshTarget) -> Carrier:
     ours, theirs = socket.socketpair()
-    said = tempfile.TemporaryFile()  # noqa: SIM115  closed with the connection
+    stderr = tempfile.TemporaryFile()  # noqa: SIM115  closed with the connection
     shell = os.environ.get("SHELL") or "/bin/sh"
     try:
         # run by the user's shell, as ssh does; a socket, unlike paramiko's own pipes, shows when the command has ended
@@ -264,65 +266,73 @@ def _by_command(target: SshTarget) -> SshTransport:
             [shell, "-c", f"exec {target.proxy_command}"],
             stdin=theirs.fileno(),
             stdout=theirs.fileno(),
-            stderr=said,
+            stderr=stderr,
             start_new_session=True,
             env=for_others(os.environ),
         )
     except OSError as error:
         ours.close()
-        said.close()
+        stderr.close()
         raise unreachable(target, Outcome.REFUSED, f"ProxyCommand: {shell}: {error.strerror}") from None
     finally:
         theirs.close()
-    return SshTransport(ours, command, said)
+    return Carrier(ours, command, stderr)
 
 
-def _check_host_key(target: SshTarget, way: SshTransport, transport: paramiko.Transport, deadline: float) -> None:
+def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Transport, deadline: Deadline) -> None:
     try:
         known = known_host(target.alias or target.host, target.port, target.known_hosts, alias=bool(target.alias))
     except TooLarge as error:
         raise unreachable(target, Outcome.DENIED, str(error), error.remedy) from None
-    options = transport.get_security_options()
-    # prefer the types of known keys, so that the host shows a key that can be checked
-    kinds = {k.kind for k in known.keys}
-    options.key_types = sorted(
-        options.key_types, key=lambda a: not ({a, "ssh-rsa" if a.startswith("rsa-") else a} & kinds)
-    )
-    left = max(0.01, deadline - time.monotonic())
-    transport.banner_timeout = transport.handshake_timeout = transport.auth_timeout = left
+    _prefer_key_types(transport, {key.kind for key in known.keys})
+
+    left_s = max(0.01, deadline.left_s)
+    transport.banner_timeout = transport.handshake_timeout = transport.auth_timeout = left_s
     done = threading.Event()
     transport.start_client(event=done)
-    done.wait(left)
+    done.wait(left_s)
     if not done.is_set() or not transport.is_active() or transport.host_key is None:
-        raise _greeting_failed(target, way, transport, deadline)
+        raise _greeting_failed(target, carrier, transport, deadline)
+
     key = transport.host_key
     refusal = known.refusal(key.get_name(), key.asbytes(), str(target))
     if refusal is not None:
-        raise unreachable(target, Outcome.DENIED, *refusal)
+        raise unreachable(target, Outcome.DENIED, refusal.problem, refusal.remedy)
+
+
+def _prefer_key_types(transport: paramiko.Transport, kinds: set[str]) -> None:
+    """Ask for these types first, so that the host shows a key that can be checked."""
+
+    def is_other_type(algorithm: str) -> bool:
+        is_known_rsa = algorithm.startswith("rsa-") and "ssh-rsa" in kinds
+        return algorithm not in kinds and not is_known_rsa
+
+    options = transport.get_security_options()
+    options.key_types = sorted(options.key_types, key=is_other_type)
 
 
 def _greeting_failed(
-    target: SshTarget, way: SshTransport, transport: paramiko.Transport, deadline: float
+    target: SshTarget, carrier: Carrier, transport: paramiko.Transport, deadline: Deadline
 ) -> UnreachableError:
     from paramiko.ssh_exception import IncompatiblePeer
 
     error = transport.get_exception()
-    via = f" (ProxyCommand: {words})" if (words := way.last_words()) else ""
-    if time.monotonic() >= deadline:
-        what = f"it accepted the connection, but sent no SSH greeting in time{via}"
-        return unreachable(target, Outcome.TIMEOUT, what)
+    proxy_message = carrier.last_error_line()
+    proxy_note = f" (ProxyCommand: {proxy_message})" if proxy_message else ""
+
+    if deadline.is_over:
+        problem = f"it accepted the connection, but sent no SSH greeting in time{proxy_note}"
+        return unreachable(target, Outcome.TIMEOUT, problem)
     if isinstance(error, IncompatiblePeer):
         return unreachable(target, Outcome.JUNK, f"no common algorithm: {printable(str(error))}", "update its sshd")
     if transport.remote_version or "Indecipherable" in str(error):
-        what = printable(str(error)) if error and not isinstance(error, EOFError) else "the connection was closed"
-        outcome = Outcome.JUNK if "Indecipherable" in what else Outcome.TRUNCATED
-        return unreachable(target, outcome, f"{'not an SSH server: ' if outcome is Outcome.JUNK else ''}{what}{via}")
-    remedy = "check that it is an sshd, and that MaxStartups allows more connections"
+        problem = printable(str(error)) if error and not isinstance(error, EOFError) else "the connection was closed"
+        if "Indecipherable" in problem:  # paramiko has no exception class for this
+            return unreachable(target, Outcome.JUNK, f"not an SSH server: {problem}{proxy_note}")
+        return unreachable(target, Outcome.TRUNCATED, f"{problem}{proxy_note}")
     if target.proxy_command:
-        return unreachable(
-            target,
-            Outcome.REFUSED,
-            f"`{shlex.split(target.proxy_command)[0]}` of ProxyCommand ended{via}",
-            "run the command manually",
-        )
+        program = shlex.split(target.proxy_command)[0]
+        problem = f"`{program}` of ProxyCommand ended{proxy_note}"
+        return unreachable(target, Outcome.REFUSED, problem, "run the command manually")
+    remedy = "check that it is an sshd, and that MaxStartups allows more connections"
     return unreachable(target, Outcome.TRUNCATED, "it closed the connection without an SSH greeting", remedy)

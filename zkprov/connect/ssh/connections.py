@@ -35,6 +35,7 @@ from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_k
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.survey.facts import Outcome
 from zkprov.resources import program_name
+from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     import paramiko
@@ -54,10 +55,10 @@ class Connections:
         self.timeout_s = timeout_s
         self._config = config
         self._lock = threading.Lock()
-        self._places: dict[SshTarget, _Place] = {}
-        self._links: set[SshConnection] = set()
-        self._hops: dict[Access, SshTarget] = {}
-        self._searched: set[Access | None] = set()  # hosts without `python3`
+        self._slots: dict[SshTarget, _Slot] = {}
+        self._connections: set[SshConnection] = set()
+        self._targets: dict[Access, SshTarget] = {}
+        self._without_python3: set[Access | None] = set()
         self._sudo = SudoLogins(sudo_password)
         self._closed = False
         self._greeting: list[paramiko.Transport] = []
@@ -69,7 +70,8 @@ class Connections:
 
         While a host has answered, but the login or the check of sudo's password has not ended, that is the present time.
         """
-        being_opened = self._sudo.in_progress or any(transport.remote_version for transport in tuple(self._greeting))
+        is_logging_in = any(transport.remote_version for transport in tuple(self._greeting))
+        being_opened = is_logging_in or self._sudo.in_progress
         return (time.monotonic(), 0.0) if being_opened else self._last_opened
 
     def __enter__(self) -> Connections:
@@ -82,9 +84,9 @@ class Connections:
         """Close all connections, which ends the questions in progress."""
         with self._lock:
             self._closed = True
-            links = list(self._links)
+            connections = list(self._connections)
         # connections through a jump host first, then the jump host's own
-        for connection in sorted(links, key=lambda one: -_depth(one.target)):
+        for connection in sorted(connections, key=lambda connection: -_depth(connection.target)):
             self._close(connection)
 
     def run(
@@ -104,7 +106,7 @@ class Connections:
         Raises `UnreachableError` with TIMEOUT, REFUSED, DENIED, TRUNCATED (connection lost, the program may have run),
         TOO_LARGE, JUNK or NOT_ASKED.
         """
-        deadline = time.monotonic() + (self.timeout_s if timeout_s is None else timeout_s)
+        deadline = Deadline(self.timeout_s if timeout_s is None else timeout_s)
         marker = secrets.token_hex(8)
         script = script_of(program, arguments, marker).encode()
         sign = ReadySign(f"{marker}\n\n".encode(), ready) if ready else None
@@ -114,7 +116,7 @@ class Connections:
             try:
                 answer = self._run_script(host, script, marker, deadline, sign)
                 if lacks_python3(host, answer, marker):
-                    self._searched.add(host.access)
+                    self._without_python3.add(host.access)
                     answer = self._run_script(host, script, marker, deadline, sign)
             except UnreachableError as problem:
                 self._sudo.forget(host)
@@ -124,7 +126,7 @@ class Connections:
         return document
 
     def _run_script(
-        self, host: InventoryHost, script: bytes, marker: str, deadline: float, ready: ReadySign | None
+        self, host: InventoryHost, script: bytes, marker: str, deadline: Deadline, ready: ReadySign | None
     ) -> Answer:
         """Run the script. If sudo refuses it, run it again with the password, if there is one."""
         answer = self._answer(host, script, deadline, ready, self._sudo.accepted(host))
@@ -137,22 +139,23 @@ class Connections:
         password = self._sudo.log_in(host, partial(self._try_password, host))
         if password is None:
             return answer
-        return self._answer(host, script, deadline + time.monotonic() - began, ready, password)
+        login_s = time.monotonic() - began
+        return self._answer(host, script, Deadline.at(deadline.instant + login_s), ready, password)
 
     def _try_password(self, host: InventoryHost, password: str) -> Answer:
         with Exchange(host.name, "log in to sudo") as logged:
-            answer = self._answer(host, b"", time.monotonic() + self.timeout_s, None, password)
+            answer = self._answer(host, b"", Deadline(self.timeout_s), ready=None, password=password)
             logged.answer("refused" if answer.is_refused_by_sudo else "accepted")
         self._last_opened = time.monotonic(), 0.0
         return answer
 
     def _answer(
-        self, host: InventoryHost, script: bytes, deadline: float, ready: ReadySign | None, password: str | None
+        self, host: InventoryHost, script: bytes, deadline: Deadline, ready: ReadySign | None, password: str | None
     ) -> Answer:
-        command = command_of(host, search=host.access in self._searched, with_password=password is not None)
+        command = command_of(host, search=host.access in self._without_python3, with_password=password is not None)
         connection, channel = self._session(self._target(host), deadline)
         try:
-            return Answer(channel, host.name, deadline, ready).of(command, script, password)
+            return Answer(channel, host.name, deadline, ready).collect(command, script, password)
         except UnreachableError as problem:
             if problem.outcome != Outcome.DENIED:
                 # either the host or the network may be slow, so the next question uses a new connection
@@ -165,7 +168,7 @@ class Connections:
             self._release(connection)
 
     def has_refused_password(self, host: InventoryHost) -> bool:
-        """Whether sudo on the host has got a password, and has run nothing."""
+        """Whether sudo on the host has refused the password that it asked for."""
         return self._sudo.has_refused(host)
 
     def forward(self, host: InventoryHost, to: HostPort, *, timeout_s: float | None = None) -> socket.socket:
@@ -173,7 +176,7 @@ class Connections:
         import_paramiko()
         import paramiko
 
-        deadline = time.monotonic() + (self.timeout_s if timeout_s is None else timeout_s)
+        deadline = Deadline(self.timeout_s if timeout_s is None else timeout_s)
         try:
             connection, channel = self._channel(self._target(host), deadline, to)
         except paramiko.ChannelException as error:
@@ -188,14 +191,14 @@ class Connections:
                 host.name, Outcome.NOT_ASKED, f"ansible_connection {host.connection} is not ssh", "use ssh or local"
             )
         with self._lock:
-            target = self._hops.get(host.access)
+            target = self._targets.get(host.access)
         if target is None:
             try:
                 target = target_of_access(host.access, self._config)
             except ConfigRefused as error:
                 raise unreachable(host.name, Outcome.REFUSED, printable(str(error)), error.remedy) from None
             with self._lock:
-                self._hops[host.access] = target
+                self._targets[host.access] = target
         return target
 
     def _with_host(self, problem: UnreachableError, host: InventoryHost) -> UnreachableError:
@@ -203,7 +206,7 @@ class Connections:
         where = "" if problem.place in ("", host.name) else f"{problem.place}: "
         return changed(problem, text=f"{where}{problem.problem}", place=host.name)
 
-    def _session(self, target: SshTarget, deadline: float) -> tuple[SshConnection, paramiko.Channel]:
+    def _session(self, target: SshTarget, deadline: Deadline) -> tuple[SshConnection, paramiko.Channel]:
         import_paramiko()
         import paramiko
 
@@ -214,7 +217,7 @@ class Connections:
             raise unreachable(target, Outcome.REFUSED, what, "raise MaxSessions in its sshd_config") from None
 
     def _channel(
-        self, target: SshTarget, deadline: float, to: HostPort | None = None
+        self, target: SshTarget, deadline: Deadline, to: HostPort | None = None
     ) -> tuple[SshConnection, paramiko.Channel]:
         """See `SshConnection.channel`. Raises `UnreachableError` too.
 
@@ -223,90 +226,96 @@ class Connections:
         import paramiko
 
         while True:
-            connection, fresh = self._acquire(target, deadline)
-            left = max(0.01, deadline - time.monotonic())
+            connection, is_new = self._acquire(target, deadline)
+            left_s = max(0.01, deadline.left_s)
             try:
                 # a firewall may have dropped an idle connection silently; leave time for a new one
-                return connection, connection.channel(to, time.monotonic() + (left if fresh else left / 2))
+                return connection, connection.channel(to, Deadline(left_s if is_new else left_s / 2))
             except paramiko.ChannelException:
                 self._release(connection)
                 raise
             except (paramiko.SSHException, EOFError, OSError):
                 self._give_up(connection)
                 self._release(connection)
-                if time.monotonic() >= deadline:
+                if deadline.is_over:
                     raise unreachable(target, Outcome.TIMEOUT, "no answer in time") from None
-                if fresh:
+                if is_new:
                     raise unreachable(
                         target, Outcome.TRUNCATED, "the connection was lost right after the login", "try again"
                     ) from None
 
-    def _acquire(self, target: SshTarget, deadline: float) -> tuple[SshConnection, bool]:
+    def _acquire(self, target: SshTarget, deadline: Deadline) -> tuple[SshConnection, bool]:
         """The connection of `target`, with one more user, and whether it was opened for this one."""
         import_paramiko()
         with self._lock:
-            place = self._places.setdefault(target, _Place())
+            slot = self._slots.setdefault(target, _Slot())
         began = time.monotonic()
-        if not place.opening.acquire(timeout=max(0.01, deadline - began)):
+        if not slot.opening.acquire(timeout=max(0.01, deadline.left_s)):
             raise unreachable(target, Outcome.TIMEOUT, "the connection was not ready in time")
         try:
-            if place.failed is not None and place.failed_at >= began:
-                raise changed(place.failed)  # it failed while this thread waited
+            if slot.failed is not None and slot.failed_at >= began:
+                raise changed(slot.failed)  # it failed while this thread waited
             with self._lock:
                 if self._closed:
                     raise unreachable(target, Outcome.REFUSED, "the connections were closed")
-                connection = place.connection
+                connection = slot.connection
                 if connection is not None and connection.alive:
                     connection.users += 1
                     return connection, False
             if connection is not None and not connection.transport.is_active():
                 self._close(connection)
-            opening_at = time.monotonic()
-            try:
-                with Exchange(target, _login_text(target)):
-                    connection = self._open(target, deadline)
-            except UnreachableError as problem:
-                place.failed, place.failed_at = problem, time.monotonic()
-                raise
-            stood_at = time.monotonic()
-            self._last_opened = stood_at, stood_at - opening_at
-            with self._lock:
-                place.connection = connection
-                connection.users += 1
-                self._links.add(connection)
-                closed = self._closed
-            if closed:
-                self._close(connection)
-            return connection, True
+            return self._open_in(slot, target, deadline), True
         finally:
-            place.opening.release()
+            slot.opening.release()
 
-    def _open(self, target: SshTarget, deadline: float) -> SshConnection:
+    def _open_in(self, slot: _Slot, target: SshTarget, deadline: Deadline) -> SshConnection:
+        """Open a connection with one user. `slot` keeps it, or the failure."""
+        began = time.monotonic()
+        try:
+            with Exchange(target, _login_text(target)):
+                connection = self._open(target, deadline)
+        except UnreachableError as problem:
+            slot.failed = problem
+            slot.failed_at = time.monotonic()
+            raise
+        opened_at = time.monotonic()
+        self._last_opened = opened_at, opened_at - began
+
+        with self._lock:
+            slot.connection = connection
+            connection.users += 1
+            self._connections.add(connection)
+            closed = self._closed
+        if closed:
+            self._close(connection)
+        return connection
+
+    def _open(self, target: SshTarget, deadline: Deadline) -> SshConnection:
         if target.via is None:
-            return open_connection(target, None, self._limit(target, deadline), self._greeting)
+            return open_connection(target, None, self._connect_deadline(target, deadline), self._greeting)
         while True:
             try:
-                via, fresh = self._acquire(target.via, deadline)
+                via, is_new = self._acquire(target.via, deadline)
             except UnreachableError as problem:
-                where = f"{problem.place}: " if problem.place else ""
-                at_jump_host = problem.problem.startswith("jump host")
-                what = problem.problem if at_jump_host else f"jump host {where}{problem.problem}"
-                raise unreachable("", Outcome(problem.outcome), what, problem.remedy) from None
+                raise _at_jump_host(problem) from None
             try:
-                return open_connection(target, via, self._limit(target, deadline), self._greeting)
+                return open_connection(target, via, self._connect_deadline(target, deadline), self._greeting)
             except BaseException as problem:
                 outcome = problem.outcome if isinstance(problem, UnreachableError) else None
-                gone = outcome in (Outcome.TIMEOUT, Outcome.TRUNCATED) and not fresh and not via.answers()
+                gone = outcome in (Outcome.TIMEOUT, Outcome.TRUNCATED) and not is_new and not via.answers()
                 if gone:
                     # the jump host's connection was lost without a sign
                     self._give_up(via)
                 self._release(via)
                 # a kept connection that ended between two questions is opened again, like the host's own
-                if not (gone and outcome == Outcome.TRUNCATED and time.monotonic() < deadline):
+                try_again = gone and outcome == Outcome.TRUNCATED and not deadline.is_over
+                if not try_again:
                     raise
 
-    def _limit(self, target: SshTarget, deadline: float) -> float:
-        return min(deadline, time.monotonic() + min(self.timeout_s, target.connect_timeout_s or self.timeout_s))
+    def _connect_deadline(self, target: SshTarget, deadline: Deadline) -> Deadline:
+        """The deadline for opening one connection, which ConnectTimeout may shorten."""
+        connect_timeout_s = target.connect_timeout_s or self.timeout_s
+        return Deadline(min(deadline.left_s, self.timeout_s, connect_timeout_s))
 
     def _release(self, connection: SshConnection) -> None:
         with self._lock:
@@ -324,15 +333,15 @@ class Connections:
     def _close(self, connection: SshConnection) -> None:
         """Close the connection, once. That of the jump host then has one user less."""
         with self._lock:
-            if connection not in self._links:
+            if connection not in self._connections:
                 return
-            self._links.remove(connection)
+            self._connections.remove(connection)
         connection.close()
         if connection.via is not None:
             self._release(connection.via)
 
 
-class _Place:
+class _Slot:
     """Keeps the connection to one sshd, and the result of the last attempt to open it."""
 
     def __init__(self) -> None:
@@ -340,6 +349,15 @@ class _Place:
         self.connection: SshConnection | None = None
         self.failed: UnreachableError | None = None
         self.failed_at = 0.0
+
+
+def _at_jump_host(problem: UnreachableError) -> UnreachableError:
+    """The problem of a jump host, as that of the host behind it. In a chain, only one jump host is named."""
+    text = problem.problem
+    if not text.startswith("jump host"):
+        where = f"{problem.place}: " if problem.place else ""
+        text = f"jump host {where}{text}"
+    return changed(problem, text=text, place="")
 
 
 def _login_text(target: SshTarget) -> str:

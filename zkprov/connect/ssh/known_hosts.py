@@ -10,9 +10,9 @@ import binascii
 import hashlib
 import hmac
 import re
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
+from typing import NamedTuple
 
 import msgspec
 
@@ -31,6 +31,19 @@ class KnownKey(msgspec.Struct, frozen=True):
     place: str
 
 
+class KeyRefusal(NamedTuple):
+    problem: str
+    remedy: str
+
+
+class _Line(NamedTuple):
+    """A line of a known_hosts file. `marker`: `@revoked`, `@cert-authority` or empty."""
+
+    marker: str
+    patterns: str
+    key: KnownKey
+
+
 class KnownHost(msgspec.Struct, frozen=True):
     """`authorities`: `@cert-authority` lines that would apply, but that zkprov does not follow."""
 
@@ -40,50 +53,72 @@ class KnownHost(msgspec.Struct, frozen=True):
     revoked: tuple[KnownKey, ...] = ()
     authorities: tuple[KnownKey, ...] = ()
 
-    def refusal(self, kind: str, key: bytes, at: str) -> tuple[str, str] | None:
+    def refusal(self, kind: str, key: bytes, at: str) -> KeyRefusal | None:
         """Why a host that shows this key is refused, and what to do; None if the key is known."""
         shown = f"{kind} {fingerprint(key)}"
-        revoked = next((k for k in self.revoked if k.key == key), None)
-        if revoked is not None:
-            return f"its host key ({shown}) is revoked: {revoked.place}", "do not log in; give the host a new key"
-        if any(k.key == key for k in self.keys):
+        for revoked in self.revoked:
+            if revoked.key == key:
+                problem = f"its host key ({shown}) is revoked: {revoked.place}"
+                return KeyRefusal(problem, "do not log in; give the host a new key")
+        if any(known.key == key for known in self.keys):
             return None
-        file = next((f for f in self.files if f != "/dev/null"), "~/.ssh/known_hosts")
+
+        file = next((file for file in self.files if file != "/dev/null"), "~/.ssh/known_hosts")
         show = shell_command("ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub", short(kind))
         compare = f"compare it with `{show}` on the host"
         add = f"then add what `{_scan_command(self.names[0])}` prints to {file}"
-        other = next((k for k in self.keys if k.kind == kind), None)
-        if other is not None:
-            what = f"its host key has changed: it is {shown}, and {other.place} has {fingerprint(other.key)}"
-            remove = shell_command("ssh-keygen -f {} -R {}", other.place.rpartition(":")[0], self.names[0])
-            return what, f"another machine may answer at {at}; {compare}; if it is the same, `{remove}`, {add}"
+
+        former = next((known for known in self.keys if known.kind == kind), None)
+        if former is None:
+            return KeyRefusal(self._why_unknown(shown), f"{compare}; {add}")
+        problem = f"its host key has changed: it is {shown}, and {former.place} has {fingerprint(former.key)}"
+        former_file, _, _ = former.place.rpartition(":")
+        remove = shell_command("ssh-keygen -f {} -R {}", former_file, self.names[0])
+        return KeyRefusal(
+            problem, f"another machine may answer at {at}; {compare}; if it is the same, `{remove}`, {add}"
+        )
+
+    def _why_unknown(self, shown: str) -> str:
         if self.keys:
-            kinds = ", ".join(dict.fromkeys(k.kind for k in self.keys))
-            what = f"its host key ({shown}) is unknown: {self.keys[0].place} has only keys of another type ({kinds})"
-        elif self.authorities:
+            kinds = ", ".join(dict.fromkeys(known.kind for known in self.keys))
+            return f"its host key ({shown}) is unknown: {self.keys[0].place} has only keys of another type ({kinds})"
+        if self.authorities:
             line = self.authorities[0].place
-            what = f"its host key ({shown}) is unknown, and zkprov does not support @cert-authority ({line})"
-        else:
-            what = f"its host key ({shown}) is unknown for {self.names[0]} in {' and '.join(self.files) or 'all files'}"
-        return what, f"{compare}; {add}"
+            return f"its host key ({shown}) is unknown, and zkprov does not support @cert-authority ({line})"
+        files = " and ".join(self.files) or "all files"
+        return f"its host key ({shown}) is unknown for {self.names[0]} in {files}"
 
 
 def known_host(name: str, port: int, files: Sequence[str], *, alias: bool = False) -> KnownHost:
     """What `files` say about a host. Files that cannot be read are skipped. `alias`: `name` is a HostKeyAlias."""
     plain = name.lower()
     names = (plain,) if alias or port == 22 else (f"[{plain}]:{port}", plain)
-    found = defaultdict[str, list[KnownKey]](list)
+
+    exact = []
+    without_port = []
+    revoked = []
+    authorities = []
     for file in files:
-        for marker, patterns, key in _lines(file):
-            first = _matches(patterns, names[0])
-            if first or _matches(patterns, names[-1]):
-                special = marker in ("@revoked", "@cert-authority")
-                found[marker if special else "" if first else "without port"].append(key)
-    keys = found[""]
-    authorities = found["@cert-authority"]
-    # like ssh, use a key without the port only if no key is known with it
-    usable = tuple(keys or found["without port"])
-    return KnownHost(names, tuple(files), usable, tuple(found["@revoked"]), () if keys else tuple(authorities))
+        for line in _lines(file):
+            is_exact = _matches(line.patterns, names[0])
+            if not is_exact and not _matches(line.patterns, plain):
+                continue
+            if line.marker == "@revoked":
+                revoked.append(line.key)
+            elif line.marker == "@cert-authority":
+                authorities.append(line.key)
+            elif is_exact:
+                exact.append(line.key)
+            else:
+                without_port.append(line.key)
+
+    return KnownHost(
+        names=names,
+        files=tuple(files),
+        keys=tuple(exact or without_port),  # like ssh, use a key without the port only if none is known with it
+        revoked=tuple(revoked),
+        authorities=() if exact else tuple(authorities),
+    )
 
 
 def fingerprint(key: bytes) -> str:
@@ -93,7 +128,11 @@ def fingerprint(key: bytes) -> str:
 
 def short(kind: str) -> str:
     """`ed25519` from `ssh-ed25519`, as in the names of sshd's key files."""
-    return "ecdsa" if kind.startswith("ecdsa") else "rsa" if "rsa" in kind else kind.removeprefix("ssh-")
+    if kind.startswith("ecdsa"):
+        return "ecdsa"
+    if "rsa" in kind:
+        return "rsa"
+    return kind.removeprefix("ssh-")
 
 
 def _scan_command(name: str) -> str:
@@ -103,7 +142,7 @@ def _scan_command(name: str) -> str:
     return shell_command("ssh-keyscan {}", name)
 
 
-def _lines(file: str) -> Iterator[tuple[str, str, KnownKey]]:
+def _lines(file: str) -> Iterator[_Line]:
     try:
         text = read_text(file, KNOWN_HOSTS, pipe=True, errors="replace")
     except (OSError, ValueError):
@@ -113,27 +152,28 @@ def _lines(file: str) -> Iterator[tuple[str, str, KnownKey]]:
         marker = words.pop(0) if words and words[0].startswith("@") else ""
         if len(words) < 3 or words[0].startswith("#"):
             continue
+        patterns, kind, encoded = words[:3]
         try:
-            blob = base64.b64decode(words[2], validate=True)
+            blob = base64.b64decode(encoded, validate=True)
         except (binascii.Error, ValueError):
             continue
-        yield marker, words[0], KnownKey(words[1], blob, f"{file}:{number}")
+        yield _Line(marker, patterns, KnownKey(kind, blob, f"{file}:{number}"))
 
 
 def _matches(patterns: str, name: str) -> bool:
-    found = False
+    matches = False
     for pattern in patterns.split(","):
         if pattern.startswith(_HASHED):
-            found = found or _is_hash_of(pattern, name)
+            matches = matches or _is_hash_of(pattern, name)
         elif pattern.startswith("!"):
-            if _wild(pattern[1:], name):
+            if _matches_wildcard(pattern[1:], name):
                 return False
         else:
-            found = found or _wild(pattern, name)
-    return found
+            matches = matches or _matches_wildcard(pattern, name)
+    return matches
 
 
-def _wild(pattern: str, name: str) -> bool:
+def _matches_wildcard(pattern: str, name: str) -> bool:
     pattern = pattern.lower()
     if "*" not in pattern and "?" not in pattern:
         return pattern == name
@@ -144,7 +184,7 @@ def _wild(pattern: str, name: str) -> bool:
 def _is_hash_of(hashed: str, name: str) -> bool:
     salt, _, digest = hashed.removeprefix(_HASHED).partition("|")
     try:
-        given = base64.b64decode(digest)
-        return hmac.compare_digest(hmac.digest(base64.b64decode(salt), name.encode(), "sha1"), given)
+        expected = base64.b64decode(digest)
+        return hmac.compare_digest(hmac.digest(base64.b64decode(salt), name.encode(), "sha1"), expected)
     except (binascii.Error, ValueError):
         return False

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import json
 import threading
-import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from zkprov.connect.dial import MAX_ANSWER
+from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import PYTHON, InventoryHost
 from zkprov.model.survey.facts import Outcome
+from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     import paramiko
@@ -69,9 +69,14 @@ class ReadySign(NamedTuple):
 
 
 class Answer:
-    """`status`: −1 if a signal ended the command. `out`: longer than `MAX_ANSWER` if that was too much."""
+    """The output and the exit status of one command, once `collect` has run it.
 
-    def __init__(self, channel: paramiko.Channel, place: str, deadline: float, ready: ReadySign | None = None) -> None:
+    `status`: −1 if a signal ended the command. `out`: longer than `MAX_ANSWER` if that was too much.
+    """
+
+    def __init__(
+        self, channel: paramiko.Channel, place: str, deadline: Deadline, ready: ReadySign | None = None
+    ) -> None:
         self._channel = channel
         self._place = place
         self._deadline = deadline
@@ -90,7 +95,7 @@ class Answer:
         """Whether a command with sudo ended as it does when sudo runs nothing. Only valid if the program did not start."""
         return self.status == 1
 
-    def of(self, command: str, script: bytes, password: str | None = None) -> Answer:
+    def collect(self, command: str, script: bytes, password: str | None = None) -> Answer:
         """Run `command` with `script` as its stdin. Raises `UnreachableError`, with DENIED if it was not run.
 
         `password`: is sent before the script, and only if sudo asks for it.
@@ -108,17 +113,19 @@ class Answer:
         except TimeoutError:
             outcome = Outcome.TIMEOUT
         except (paramiko.SSHException, EOFError, OSError):
-            late = self._left() <= 0
-            outcome = Outcome.TIMEOUT if late else Outcome.TRUNCATED if self._lost() else Outcome.DENIED
-        raise unreachable(self._place, outcome, *_UNANSWERED[outcome])
+            outcome = self._outcome_of_failure()
+        problem, remedy = _UNANSWERED[outcome]
+        raise unreachable(self._place, outcome, problem, remedy)
 
-    def _left(self) -> float:
-        return self._deadline - time.monotonic()
+    def _outcome_of_failure(self) -> Outcome:
+        if self._deadline.is_over:
+            return Outcome.TIMEOUT
+        return Outcome.TRUNCATED if self._is_connection_lost() else Outcome.DENIED
 
     def _start(self, command: str) -> None:
         channel = self._channel
         # exec_command itself has no time limit
-        guard = threading.Timer(max(0.01, self._left()), channel.close)
+        guard = threading.Timer(max(0.01, self._deadline.left_s), channel.close)
         guard.daemon = True
         guard.start()
         try:
@@ -128,7 +135,7 @@ class Answer:
 
     def _send(self, script: bytes) -> None:
         channel = self._channel
-        channel.settimeout(max(0.01, self._left()))
+        channel.settimeout(max(0.01, self._deadline.left_s))
         try:
             channel.sendall(script)
             channel.shutdown_write()
@@ -136,43 +143,43 @@ class Answer:
             raise
         except OSError:
             # the command ended before it had read everything; its output says why
-            if self._lost():
+            if self._is_connection_lost():
                 raise
 
     def _watch(self) -> _DataArrived:
-        news = _DataArrived()
-        self._channel.in_buffer.set_event(news)
-        self._channel.in_stderr_buffer.set_event(news)
-        return news
+        arrival = _DataArrived()
+        self._channel.in_buffer.set_event(arrival)
+        self._channel.in_stderr_buffer.set_event(arrival)
+        return arrival
 
     def _await_prompt(self) -> bool:
         """Wait until sudo asks for the password. Returns False if the command ends without that."""
         channel = self._channel
-        news = self._watch()
-        while self._take() and not self.prompts:
+        arrival = self._watch()
+        while self._receive() and not self.prompts:
             if channel.eof_received or channel.closed:
                 break
-            if not news.wait_for_data(max(0.0, self._left())):
+            if not arrival.wait_for_data(self._deadline.left_s):
                 raise TimeoutError
         return self.prompts > 0
 
     def _read(self) -> None:
         channel = self._channel
-        news = self._watch()
-        while self._take():
+        arrival = self._watch()
+        while self._receive():
             if channel.eof_received or channel.closed:
                 # there is no more data, and the exit status follows
-                if not channel.status_event.wait(max(0.0, self._left())):
+                if not channel.status_event.wait(self._deadline.left_s):
                     raise TimeoutError
                 break
-            if not news.wait_for_data(max(0.0, self._left())):
+            if not arrival.wait_for_data(self._deadline.left_s):
                 raise TimeoutError
-        if self._take():
+        if self._receive():
             self.status = channel.exit_status
-            if self.status == -1 and self._lost():
+            if self.status == -1 and self._is_connection_lost():
                 raise EOFError
 
-    def _take(self) -> bool:
+    def _receive(self) -> bool:
         """Take the data that has arrived. Returns False if it is too much."""
         channel = self._channel
         while len(self.out) <= MAX_ANSWER and channel.recv_ready():
@@ -184,7 +191,7 @@ class Answer:
             self.error += piece[: max(0, _MAX_STDERR - len(self.error))]
         return len(self.out) <= MAX_ANSWER
 
-    def _lost(self) -> bool:
+    def _is_connection_lost(self) -> bool:
         """Whether the connection has ended. Its thread closes the channels first, and ends right after that."""
         transport = self._channel.get_transport()
         transport.join(0.3)
@@ -205,7 +212,8 @@ def command_of(host: InventoryHost, *, search: bool = False, with_password: bool
     sudo = f"sudo {flags} -- " if access and access.sudo else ""
     if not sudo and not search:
         return f"env LC_ALL=C {python}"
-    return f"env LC_ALL=C {sudo}sh -c '{_ANY_PYTHON if search else f'exec {python}'}'"
+    start = _ANY_PYTHON if search else f"exec {python}"
+    return f"env LC_ALL=C {sudo}sh -c '{start}'"
 
 
 def sudo_refused(host: InventoryHost, answer: Answer, marker: str) -> bool:
@@ -227,21 +235,22 @@ def document_of(host: InventoryHost, answer: Answer, marker: str) -> Any:
         raise unreachable(host.name, Outcome.TOO_LARGE, what, "look for very many files in the server's folders")
     # start-up files of the shell may print text before the marker
     before, ran, document = bytes(answer.out).partition(f"{marker}\n".encode())
-    words = last_line(answer.error.replace(PROMPT.encode(), b"")) or (last_line(before) if not ran else "")
+    message = last_line(answer.error.replace(PROMPT.encode(), b""))
     if not ran:
-        raise _not_run(host, answer.status, words)
+        raise _not_run(host, answer.status, message or last_line(before))
     if answer.status != 0:
         how = "was ended by a signal" if answer.status < 0 else f"ended with exit code {answer.status}"
-        raise unreachable(host.name, Outcome.JUNK, f"zkprov's program on the host {how}{': ' + words if words else ''}")
+        why = f": {message}" if message else ""
+        raise unreachable(host.name, Outcome.JUNK, f"zkprov's program on the host {how}{why}")
     try:
         return json.loads(document)
     except (ValueError, RecursionError):
         raise unreachable(host.name, Outcome.JUNK, "the answer is not JSON") from None
 
 
-def _not_run(host: InventoryHost, status: int, words: str) -> UnreachableError:
+def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError:
     access = host.access
-    why = f": {words}" if words else ""
+    why = f": {message}" if message else ""
     if access and access.sudo and status == 1:
         shell = f"sh -c exec {access.python} -I -S -"
         line = f"{access.user or 'USER'} ALL=(root) NOPASSWD: /bin/{shell}, /usr/bin/{shell}"
@@ -250,14 +259,12 @@ def _not_run(host: InventoryHost, status: int, words: str) -> UnreachableError:
             f"{line} (for status and plans; for changes see docs/security.md)"
         )
         return unreachable(host.name, Outcome.DENIED, f"sudo requires a password, or refuses{why}", remedy)
-    if status == 127 or "not found" in words or "No such file" in words:
-        missing = "sudo" if "sudo" in words else access.python if access else "python3"
-        remedy = (
-            f"install {missing} there"
-            if missing == "sudo"
-            else "install python3 there, or name one with ansible_python_interpreter"
-        )
-        return unreachable(host.name, Outcome.JUNK, f"the host has no {missing}{why}", remedy)
+    if status == 127 or "not found" in message or "No such file" in message:
+        python = access.python if access else "python3"
+        if "sudo" in message:
+            return unreachable(host.name, Outcome.JUNK, f"the host has no sudo{why}", "install sudo there")
+        remedy = "install python3 there, or name one with ansible_python_interpreter"
+        return unreachable(host.name, Outcome.JUNK, f"the host has no {python}{why}", remedy)
     remedy = "name Python 3.6 or later with ansible_python_interpreter, and give the user a shell"
     return unreachable(host.name, Outcome.JUNK, f"Python did not start on the host (exit code {status}){why}", remedy)
 

@@ -71,15 +71,15 @@ class SudoLogins:
     def _password_of(self, host: InventoryHost) -> SudoPassword | None:
         try:
             return self._find(host) if self._find else None
-        except BadInput as bad:
-            what = f"sudo requires a password, which cannot be read: {bad.problem}"
-            raise unreachable(host.name, Outcome.DENIED, what, bad.remedy) from None
+        except BadInput as error:
+            problem = f"sudo requires a password, which cannot be read: {error.problem}"
+            raise unreachable(host.name, Outcome.DENIED, problem, error.remedy) from None
 
 
 def _refusal(host: InventoryHost, answer: Answer, password: SudoPassword) -> UnreachableError:
     if answer.prompts > 1:
-        what = f"sudo rejects the password from {password.source}"
-        return unreachable(host.name, Outcome.DENIED, what, "correct the password")
-    said = last_line(answer.error.replace(PROMPT.encode(), b""))
+        problem = f"sudo rejects the password from {password.source}"
+        return unreachable(host.name, Outcome.DENIED, problem, "correct the password")
+    message = last_line(answer.error.replace(PROMPT.encode(), b""))
     remedy = "check the password, and allow the user in sudoers there; see docs/security.md"
-    return unreachable(host.name, Outcome.DENIED, f"sudo refuses: {said or 'it gave no reason'}", remedy)
+    return unreachable(host.name, Outcome.DENIED, f"sudo refuses: {message or 'it gave no reason'}", remedy)

@@ -1,5 +1,4 @@
-"""Tells whose AdminServer answered: with a wrong `zkprov_admin_port`, it may be
-that of another server.
+"""Tells whose AdminServer answered: with a wrong `zkprov_admin_port`, it may be that of another server.
 
 The ids that both ends report are compared. Two ensembles on the same hosts have the same ids, so
 their client ports are compared too.
@@ -14,6 +13,7 @@ import msgspec
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import session_byte
 from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.observe.aliases import own_configuration
 
 ANSWERS = ("zabstate", "leader", "voting_view", "hash")
 
@@ -28,16 +28,17 @@ def own_answers(servers: Sequence[ServerFacts]) -> list[ServerFacts]:
     If the AdminServer's own server was reached at another client port than the inventory names, the
     answers move to that server. Otherwise one leader would count as two.
     """
-    own = [_without_foreign_answers(f) if _is_anothers(f, servers) else f for f in servers]
+    own = [_without_foreign_answers(facts) if _is_anothers(facts, servers) else facts for facts in servers]
     for number, facts in enumerate(own):
-        found = next((n for n, other in enumerate(own) if _serves_for(other, facts)), None)
-        if found is not None:
-            answers = {name: getattr(facts, name) for name in ANSWERS}
-            own[found] = msgspec.structs.replace(own[found], admin=facts.admin, **answers)
-            detail = (
-                f"AdminServer at {facts.admin} belongs to the server at {own[found].client}: correct zkprov_client_port"
-            )
-            own[number] = _unread(facts, detail)
+        owner = next((position for position, other in enumerate(own) if _serves_for(other, facts)), None)
+        if owner is None:
+            continue
+        answers = {name: getattr(facts, name) for name in ANSWERS}
+        own[owner] = msgspec.structs.replace(own[owner], admin=facts.admin, **answers)
+        detail = (
+            f"AdminServer at {facts.admin} belongs to the server at {own[owner].client}: correct zkprov_client_port"
+        )
+        own[number] = _drop_admin_answers(facts, detail)
     return own
 
 
@@ -56,27 +57,40 @@ def _serves_for(server: ServerFacts, facts: ServerFacts) -> bool:
 
 
 def _is_anothers(facts: ServerFacts, servers: Sequence[ServerFacts]) -> bool:
-    owner = _owner(facts)
+    owner = _owner_id(facts)
     if owner is None:
         return False
     if _own_ids(facts):
         return not _may_be(facts, owner) or _serves_elsewhere(facts)
-    known = [o for o in servers if o is not facts and o.admin == facts.admin]
-    return any(owner in _own_ids(o) or (o.expected_id == owner and not _own_ids(o)) for o in known)
+    sharing = [other for other in servers if other is not facts and other.admin == facts.admin]
+    return any(_has_id(other, owner) for other in sharing)
 
 
-def _owner(facts: ServerFacts) -> int | None:
+def _has_id(facts: ServerFacts, server_id: int) -> bool:
+    """Whether the server reports this id, or is expected to have it if it reports none."""
+    reported = _own_ids(facts)
+    return server_id in reported if reported else facts.expected_id == server_id
+
+
+def _owner_id(facts: ServerFacts) -> int | None:
     """The id of the server that the AdminServer belongs to, if it reports one."""
     if facts.zabstate.value:
         return facts.zabstate.value.server_id
-    return facts.leader.value.leader_id if facts.leader.value and facts.leader.value.is_leading else None
+    leader = facts.leader.value
+    return leader.leader_id if leader and leader.is_leading else None
 
 
 def _own_ids(facts: ServerFacts) -> set[int]:
     """The ids that the server at the client port reports by `conf`, `mntr` and the id of a session."""
-    mntr = (facts.mntr.value or {}).get("zk_server_id", "")
-    reported = {facts.conf.value.server_id if facts.conf.value else None, facts.session.value}
-    return {i for i in reported if i is not None} | ({int(mntr)} if mntr.isdecimal() else set())
+    ids = set()
+    if facts.conf.value and facts.conf.value.server_id is not None:
+        ids.add(facts.conf.value.server_id)
+    if facts.session.value is not None:
+        ids.add(facts.session.value)
+    in_mntr = (facts.mntr.value or {}).get("zk_server_id", "")
+    if in_mntr.isdecimal():
+        ids.add(int(in_mntr))
+    return ids
 
 
 def _may_be(facts: ServerFacts, server_id: int) -> bool:
@@ -88,31 +102,35 @@ def _may_be(facts: ServerFacts, server_id: int) -> bool:
 
 
 def _serves_elsewhere(facts: ServerFacts) -> bool:
-    """Whether the AdminServer names another client port than the asked server's
-    configuration has for the same id.
-    """
-    own = facts.config.value or (facts.conf.value.members if facts.conf.value else None)
-    line = own.get(facts.zabstate.value.server_id) if own and facts.zabstate.value else None
-    if facts.client is None or facts.zabstate.value is None or line is None or line.client is None:
+    """Whether the AdminServer names another client port than the asked server's configuration has for the same id."""
+    zab = facts.zabstate.value
+    members = own_configuration(facts)
+    if facts.client is None or zab is None or not members:
         return False
-    return line.client.port == facts.client.port and facts.zabstate.value.client_port not in (None, facts.client.port)
+    line = members.get(zab.server_id)
+    if line is None or line.client is None:
+        return False
+    return line.client.port == facts.client.port and zab.client_port not in (None, facts.client.port)
 
 
 def _without_foreign_answers(facts: ServerFacts) -> ServerFacts:
-    port = facts.zabstate.value.client_port if facts.zabstate.value and _serves_elsewhere(facts) else None
-    ident = f"id {_owner(facts)}" + (f", client port {port}" if port is not None else "")
+    owner = f"id {_owner_id(facts)}"
+    if facts.zabstate.value and _serves_elsewhere(facts):
+        owner += f", client port {facts.zabstate.value.client_port}"
     detail = (
-        f"AdminServer at {facts.admin} belongs to another server ({ident}): correct zkprov_admin_port of {facts.name}"
+        f"AdminServer at {facts.admin} belongs to another server ({owner}): correct zkprov_admin_port of {facts.name}"
     )
-    return _unread(facts, detail)
+    return _drop_admin_answers(facts, detail)
 
 
-def _unread(facts: ServerFacts, detail: str) -> ServerFacts:
-    first = next(f for f in (facts.zabstate, facts.leader) if f.value)
+def _drop_admin_answers(facts: ServerFacts, detail: str) -> ServerFacts:
+    """`facts` without the answers of the AdminServer. Only the first of them gets `detail`."""
+    first = facts.zabstate if facts.zabstate.value else facts.leader
 
     def unread(fact: Fact[object]) -> Fact[object]:
         if fact.outcome is not Outcome.OK:
             return fact
-        return Fact(fact.source, Outcome.ANOTHERS, None, fact.at, detail if fact is first else "", fact.asked)
+        reason = detail if fact is first else ""
+        return Fact(fact.source, Outcome.ANOTHERS, at=fact.at, detail=reason, asked=fact.asked)
 
     return msgspec.structs.replace(facts, **{name: unread(getattr(facts, name)) for name in ANSWERS})

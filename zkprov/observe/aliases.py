@@ -34,44 +34,59 @@ def server_id_of(session: int, members: Members) -> int | None:
     return candidates[0] if len(candidates) == 1 else None
 
 
-def merge_aliases(servers: Sequence[ServerFacts], sessions: Mapping[str, int]) -> tuple[ServerFacts, ...]:
+def merge_aliases(servers: Sequence[ServerFacts], sessions: Mapping[str, int | None]) -> tuple[ServerFacts, ...]:
     """Each server once, under its first name, with the facts from all its names.
 
-    `sessions`: server name → id of zkprov's session there. Hosts of the inventory are never merged
+    `sessions`: server name → id of zkprov's session there, if any. Hosts of the inventory are never merged
     into others, because a plan looks them up by name.
     """
     kept: list[ServerFacts] = []
     for facts in servers:
-        if "inventory" not in facts.known_as:
-            twin = next((n for n, k in enumerate(kept) if _same(sessions.get(k.name), sessions.get(facts.name))), None)
-            if twin is not None:
-                kept[twin] = _merge_facts(kept[twin], facts)
-                continue
-            if _never_asked(facts) and any(_is_named(facts, other) for other in servers):
-                continue
-            silent = not facts.up and facts.srvr.outcome in (Outcome.REFUSED, Outcome.TIMEOUT)
-            home = next((n for n, k in enumerate(kept) if silent and _has_moved(k, facts)), None)
-            if home is not None:
-                # whether the member is down is told by the address at which the others expect it
-                kept[home] = msgspec.structs.replace(kept[home], srvr=facts.srvr)
-                continue
-        kept.append(facts)
+        if "inventory" in facts.known_as:
+            kept.append(facts)
+            continue
+
+        session = sessions.get(facts.name)
+        twin = _position_of([_is_same_process(sessions.get(other.name), session) for other in kept])
+        if twin is not None:
+            kept[twin] = _merge_facts(kept[twin], facts)
+            continue
+        if _never_asked(facts) and any(_is_named(facts, other) for other in servers):
+            continue
+
+        is_silent = not facts.up and facts.srvr.outcome in (Outcome.REFUSED, Outcome.TIMEOUT)
+        home = _position_of([is_silent and _has_moved(host, facts) for host in kept])
+        if home is None:
+            kept.append(facts)
+        else:
+            # the address at which the others expect the member shows whether it is down
+            kept[home] = msgspec.structs.replace(kept[home], srvr=facts.srvr)
     return tuple(kept)
 
 
-def _same(one: int | None, other: int | None) -> bool:
-    return one is not None and other is not None and abs(one - other) < NEAR
+def own_configuration(facts: ServerFacts) -> Members | None:
+    """The configuration that the server itself has answered, through a session or by `conf`."""
+    if facts.config.value:
+        return facts.config.value
+    return facts.conf.value.members if facts.conf.value else None
+
+
+def _position_of(matches: list[bool]) -> int | None:
+    return matches.index(True) if True in matches else None
+
+
+def _is_same_process(session: int | None, other: int | None) -> bool:
+    return session is not None and other is not None and abs(session - other) < NEAR
 
 
 def _merge_facts(facts: ServerFacts, other: ServerFacts) -> ServerFacts:
     """`facts`, completed with the answers that only `other` has."""
-    merged = {
-        name: theirs
-        for name in ServerFacts.__struct_fields__
-        if isinstance(theirs := getattr(other, name), Fact)
-        and theirs.outcome is Outcome.OK
-        and getattr(facts, name).outcome is not Outcome.OK
-    }
+    merged = {}
+    for name in ServerFacts.__struct_fields__:
+        ours = getattr(facts, name)
+        theirs = getattr(other, name)
+        if isinstance(theirs, Fact) and theirs.outcome is Outcome.OK and ours.outcome is not Outcome.OK:
+            merged[name] = theirs
     known_as = tuple(dict.fromkeys((*facts.known_as, *other.known_as)))
     return msgspec.structs.replace(facts, known_as=known_as, **merged)
 
@@ -106,7 +121,7 @@ def _is_named(named: ServerFacts, other: ServerFacts) -> bool:
     """
     if other.client is None or other.id is None or other.id != named.expected_id or _never_asked(other):
         return False
-    own = other.config.value or (other.conf.value.members if other.conf.value else None)
+    own = own_configuration(other)
     disk = other.disk.value
     if own is None and disk is not None and disk.my_id == other.id and disk.acting is not None:
         own = disk.acting.members
@@ -114,5 +129,6 @@ def _is_named(named: ServerFacts, other: ServerFacts) -> bool:
     if line is None:
         return False
     if named.client:
-        return named.client == client_of(line)[0]
+        client, _ = client_of(line)
+        return named.client == client
     return f"{line.address.host}:{line.address.quorum_port}" == named.name

@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.connect.dial import CUT, Dialer
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import HostPort, ServerAddress
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import BY_ADMIN_SERVER, Fact, Outcome, ServerFacts
 from zkprov.model.survey.server_settings import may_lead_unseen
 from zkprov.observe import znodes
@@ -38,46 +38,60 @@ class Answers:
         """Each configuration that a server has answered, once."""
         seen: set[Members] = set()
         for facts in self.facts:
-            conf = facts.get("conf")
-            for members in (
-                facts["config"].value if "config" in facts else None,
-                conf.value.members if conf and conf.value else None,
-            ):
+            for members in (value_of(facts, "config"), _members_in_conf(facts)):
                 if members and members not in seen:
                     seen.add(members)
                     yield members
 
     async def with_ids(self, dialer: Dialer) -> list[ServerFacts]:
         """The facts. If nothing else gives a server's expected id, it is taken from the configurations."""
-        ids: dict[tuple[str, int] | ServerAddress, set[int]] = {}
-        for members in self.configurations():
-            for server in members.servers:
-                client, _ = client_of(server)
-                address = await dialer.endpoint(client) if client else None
-                for place in (*((address,) if address else ()), *server.addresses):
-                    ids.setdefault(place, set()).add(server.id)
+        ids = await self._ids_by_address(dialer)
         servers = []
         for target, facts in zip(self.targets, self.facts, strict=True):
             expected = target.expected_id
             if expected is None and target.client:
-                address = await dialer.endpoint(target.client)
-                candidates = (ids.get(address, set()) if address else set()) | (
-                    ids.get(target.address, set()) if target.address else set()
-                )
+                endpoint = await dialer.endpoint(target.client)
+                candidates = ids.get(endpoint, set()) | ids.get(target.address, set())
                 # configurations that disagree give no id
-                expected = next(iter(candidates)) if len(candidates) == 1 else None
+                expected = candidates.pop() if len(candidates) == 1 else None
             servers.append(server_of(target, facts, expected))
         return servers
+
+    async def _ids_by_address(self, dialer: Dialer) -> dict[object, set[int]]:
+        """The ids that the configurations have for each server address, and for each resolved client address."""
+        ids: dict[object, set[int]] = {}
+        for members in self.configurations():
+            for server in members.servers:
+                client, _ = client_of(server)
+                endpoint = await dialer.endpoint(client) if client else None
+                if endpoint:
+                    ids.setdefault(endpoint, set()).add(server.id)
+                for address in server.addresses:
+                    ids.setdefault(address, set()).add(server.id)
+        return ids
+
+
+def value_of(facts: dict[str, Any], question: str) -> Any:
+    """The answer to `question`; None if there is none yet, or if it has failed."""
+    fact = facts.get(question)
+    return fact.value if fact else None
+
+
+def _members_in_conf(facts: dict[str, Any]) -> Members | None:
+    conf = value_of(facts, "conf")
+    return conf.members if conf else None
 
 
 def why_no_client_gets_in(facts: dict[str, Any]) -> str:
     """Why a server does not answer clients, although its AdminServer says that it takes part in its
     ensemble; empty if that is not so.
     """
-    srvr, zabstate, leader = (facts.get(name) for name in ("srvr", "zabstate", "leader"))
-    if not (srvr and zabstate and zabstate.value and zabstate.value.phase == "BROADCAST"):
+    srvr = facts.get("srvr")
+    zabstate = value_of(facts, "zabstate")
+    leader = value_of(facts, "leader")
+    if not srvr or not zabstate or zabstate.phase != "BROADCAST":
         return ""
-    if srvr.outcome is Outcome.NOT_SERVING and leader and leader.value and leader.value.is_leading:
+    if srvr.outcome is Outcome.NOT_SERVING and leader and leader.is_leading:
         return "the leader accepts no clients (leaderServes=no)"
     return f"{CUT} (maxClientCnxns reached?)" if srvr.outcome is Outcome.TRUNCATED else ""
 
@@ -93,24 +107,36 @@ def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> Se
                 facts[key] = Fact(fact.source, Outcome.NOT_SERVING, at=fact.at, detail=srvr.detail)
     elif srvr and srvr.value and srvr.source.startswith(BY_ADMIN_SERVER):
         facts |= _by_admin_server(facts, target.client)
-    config = facts.get("config")
-    conf = facts.get("conf")
-    shown = conf.value.members if conf and conf.value else None
-    static = config and config.value and not config.value.version and shown and not shown.version
-    if static and config and config.value and shown and not config.value.same_servers(shown):
+
+    in_znode = value_of(facts, "config")
+    in_conf = _members_in_conf(facts)
+    if in_znode and in_conf and _are_static(in_znode, in_conf) and not in_znode.same_servers(in_conf):
         # with a static configuration, this znode holds whatever was written to it last; `conf`
         # tells what the server acts under
-        facts["config"] = msgspec.structs.replace(config, value=shown)
+        facts["config"] = msgspec.structs.replace(facts["config"], value=in_conf)
+
     if not target.client and target.unasked:
         facts = {
             "srvr": Fact("srvr", detail=target.unasked),
             "config": Fact(znodes.CONFIG, detail=target.unasked),
             **facts,
         }
-    server = ServerFacts(target.name, target.client, target.known_as, expected, target.admin, target.address, **facts)
+    server = ServerFacts(
+        name=target.name,
+        client=target.client,
+        known_as=target.known_as,
+        expected_id=expected,
+        admin=target.admin,
+        address=target.address,
+        **facts,
+    )
     if may_lead_unseen(server):
         return msgspec.structs.replace(server, srvr=msgspec.structs.replace(server.srvr, detail=MAY_LEAD))
     return server
+
+
+def _are_static(*configurations: Members) -> bool:
+    return not any(members.version for members in configurations)
 
 
 def _by_admin_server(facts: dict[str, Any], at: HostPort | None) -> dict[str, Any]:
@@ -121,13 +147,13 @@ def _by_admin_server(facts: dict[str, Any], at: HostPort | None) -> dict[str, An
     srvr = facts["srvr"]
     disk = facts.get("disk")
     zabstate = facts["zabstate"].value
-    found = {
+    changed = {
         name: msgspec.structs.replace(fact, detail=srvr.detail)
         for name, fact in facts.items()
         if isinstance(fact, Fact) and fact.source.endswith(f"@{at}") and fact.value is None
     }
-    found["srvr"] = msgspec.structs.replace(srvr, value=msgspec.structs.replace(srvr.value, zxid=zabstate.zxid))
+    changed["srvr"] = msgspec.structs.replace(srvr, value=msgspec.structs.replace(srvr.value, zxid=zabstate.zxid))
     files = disk.value if disk else None
     if disk and files and files.acting and (files.acting.members.version or files.written_since is False):
-        found["config"] = Fact(files.acting.source, Outcome.OK, files.acting.members, disk.at)
-    return found
+        changed["config"] = Fact(files.acting.source, Outcome.OK, files.acting.members, disk.at)
+    return changed

@@ -18,11 +18,11 @@ def cached(read: Callable[P, T]) -> Callable[P, T]:
 
     A result must depend on the arguments only, and must be immutable.
     """
-    kept = lru_cache(maxsize=1024)(read)
+    read_cached = lru_cache(maxsize=1024)(read)
 
     @wraps(read)
-    def call(*given: P.args, **named: P.kwargs) -> T:
-        usual = len(given[0]) <= USUAL  # type: ignore[arg-type]
-        return kept(*given, **named) if usual else read(*given, **named)  # type: ignore[arg-type]
+    def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        is_usual_size = len(args[0]) <= USUAL  # type: ignore[arg-type]
+        return read_cached(*args, **kwargs) if is_usual_size else read(*args, **kwargs)  # type: ignore[arg-type]
 
     return call

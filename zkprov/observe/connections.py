@@ -16,13 +16,13 @@ COMMAND = "connections"
 
 async def list_sessions(held: Sessions, dialer: Dialer, server: ServerFacts) -> Fact[tuple[ClientSession, ...]]:
     """The connections of a server that a survey has shown, with those of zkprov."""
-    found: Fact[tuple[ClientSession, ...]] = Fact("cons")
+    fact: Fact[tuple[ClientSession, ...]] = Fact("cons")
     if server.admin is not None and server.zabstate.value is not None:
         async with held.admin(server.admin) as connection:
-            found = await connection.ask(dialer, COMMAND, parse_connections)
-    if found.value is None and server.client is not None:
-        found = await held.long_answers.ask(dialer, server.client, "cons", parse_cons)
-    return found
+            fact = await connection.ask(dialer, COMMAND, parse_connections)
+    if fact.value is None and server.client is not None:
+        fact = await held.long_answers.ask(dialer, server.client, "cons", parse_cons)
+    return fact
 
 
 def is_of_all_ports(answer: Fact[tuple[ClientSession, ...]]) -> bool:

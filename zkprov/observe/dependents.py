@@ -23,7 +23,7 @@ _COUNTER = re.compile(rb"\s*\d{1,19}\s*")
 
 
 class Found(NamedTuple):
-    """The known systems in the tree. `gaps`: where zkprov could not look, in words."""
+    """The known systems in the tree. `gaps`: where zkprov could not search, in words."""
 
     systems: tuple[Dependent, ...] = ()
     gaps: tuple[str, ...] = ()
@@ -37,12 +37,12 @@ async def find_dependents(session: Session) -> Found:
     top.sort(key=lambda name: not any(preset in name.lower() for preset in PRESETS))
     roots = ["", *(f"/{name}" for name in top[:MOST_ROOTS])]
     possible = [Dependent(name, paths, root, watch=Watch.DETECTED) for root in roots for name, paths in PRESETS.items()]
-    there = await asyncio.gather(*(_exists(session, dependent) for dependent in possible))
+    existing = await asyncio.gather(*(_exists(session, dependent) for dependent in possible))
 
     gaps = [f"systems below {path} were not looked for: {why}" for path, why in search.unread.items()]
     if len(top) > MOST_ROOTS:
         gaps.append(f"systems were looked for below only {MOST_ROOTS} of the {len(top):,} znodes in /")
-    return Found(tuple(system for system, exists in zip(possible, there, strict=True) if exists), tuple(gaps))
+    return Found(tuple(system for system, exists in zip(possible, existing, strict=True) if exists), tuple(gaps))
 
 
 async def _exists(session: Session, dependent: Dependent) -> bool:
@@ -64,8 +64,8 @@ async def read_state(session: Session, dependent: Dependent, most: Most = MOST_I
     async def stats_of(patterns: Sequence[str]) -> dict[str, Any]:
         """Path → stat, or None if there is no such znode."""
         matches = await asyncio.gather(*(search.matching(dependent.chroot + pattern) for pattern in patterns))
-        each = [path for found in matches for path in found]
-        return dict(zip(each, await asyncio.gather(*map(search.stat, each)), strict=True))
+        every_path = [path for found in matches for path in found]
+        return dict(zip(every_path, await asyncio.gather(*map(search.stat, every_path)), strict=True))
 
     async def data_of(stats: dict[str, Any]) -> dict[str, bytes]:
         return dict(zip(stats, await asyncio.gather(*map(search.data, stats, stats.values())), strict=True))
@@ -77,6 +77,9 @@ async def read_state(session: Session, dependent: Dependent, most: Most = MOST_I
     # the folder names a member of a roster, so its data is not needed
     data = {} if paths.roster else await data_of(registered)
     numbers = await data_of({path: stat for path, stat in counters.items() if stat})
+    expected = members | single if paths.roster else single
+    vacant = [path for path, stat in expected.items() if stat is None and path not in search.unread]
+
     return DependentState(
         members={inside(path): addresses_in(path, data.get(path, b"")) for path in registered},
         single={inside(path): stat.ephemeralOwner for path, stat in single.items() if stat and stat.ephemeralOwner},
@@ -84,11 +87,7 @@ async def read_state(session: Session, dependent: Dependent, most: Most = MOST_I
         lasting={inside(path): (stat.czxid, stat.ctime) for path, stat in lasting.items() if stat},
         registered={inside(path): (stat.ephemeralOwner, stat.czxid, stat.ctime) for path, stat in registered.items()},
         folders=frozenset(map(inside, search.folders)),
-        vacant=frozenset(
-            inside(path)
-            for path, stat in ((members if paths.roster else {}) | single).items()
-            if stat is None and path not in search.unread
-        ),
+        vacant=frozenset(map(inside, vacant)),
         unread={inside(path): why for path, why in search.unread.items()},
         is_sample=search.is_sample,
         is_moving_out=any(moving.values()),
@@ -97,5 +96,7 @@ async def read_state(session: Session, dependent: Dependent, most: Most = MOST_I
 
 def addresses_in(path: str, data: bytes) -> tuple[str, ...]:
     """The addresses in the name and the data of a member's znode, as `host:port`."""
-    text = f"{path.rsplit('/', 1)[-1][:256]} {data[:4096].decode(errors='replace')}"
-    return tuple(dict.fromkeys(f"{host}:{port}" for host, port in _ADDRESS.findall(text)))[:8]
+    name = path.rsplit("/", 1)[-1][:256]
+    content = data[:4096].decode(errors="replace")
+    addresses = [f"{host}:{port}" for host, port in _ADDRESS.findall(f"{name} {content}")]
+    return tuple(dict.fromkeys(addresses))[:8]

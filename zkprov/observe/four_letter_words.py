@@ -40,9 +40,9 @@ def parse_srvr(text: str) -> Srvr:
     head = "Zookeeper version: "
     if not text.startswith(head[: len(text)]):
         raise ValueError(f"not an answer to srvr: {excerpt(text)}")
-    whole = text.split("\n")[:-1]  # a line without its end may be truncated
+    complete_lines = text.split("\n")[:-1]  # a line without its end may be truncated
     fields: dict[str, str] = {}
-    for line in whole:
+    for line in complete_lines:
         key, colon, value = line.rstrip("\r").partition(":")
         if colon:
             fields.setdefault(key.strip(), value.strip())
@@ -83,9 +83,7 @@ def parse_mntr(text: str) -> dict[str, str]:
 
 
 def parse_conf(text: str, place: str = "conf") -> Conf:
-    """The settings, and the members unless the server is standalone. Raises
-    Incomplete or ValueError.
-    """
+    """The settings, and the members unless the server is standalone. Raises Incomplete or ValueError."""
     if not text.startswith("clientPort="[: len(text)]):
         raise ValueError(f"not an answer to conf: {excerpt(text)}")
     before, mark, membership = text.partition("membership: ")
@@ -124,12 +122,10 @@ CONNECTION = re.compile(
 
 
 def parse_cons(text: str) -> tuple[ClientSession, ...]:
-    """All connections, also those without a session, such as four-letter words.
-    Raises Incomplete or ValueError.
-    """
+    """All connections, also those without a session, such as four-letter words. Raises Incomplete or ValueError."""
     if text[:1] not in ("", " ", "\r", "\n"):
         raise ValueError(f"not an answer to cons: {excerpt(text)}")
-    found: list[ClientSession] = []
+    connections: list[ClientSession] = []
     lines = text.split("\n")
     for line in (whole.rstrip("\r") for whole in lines[:-1]):
         if not line or line.startswith(" null["):  # the client disconnected while the list was printed
@@ -137,16 +133,17 @@ def parse_cons(text: str) -> tuple[ClientSession, ...]:
         match = CONNECTION.fullmatch(line)
         if not match or not line.endswith(")"):
             raise ValueError(f"not a connection: {excerpt(line)}")
-        fields = dict(part.partition("=")[::2] for part in match["rest"].split(","))
+        pairs = [part.partition("=") for part in match["rest"].split(",")]
+        fields = {key: value for key, _, value in pairs}
         session = fields.get("sid", "")
         if session and not re.fullmatch(r"0x[0-9a-f]{1,16}", session):
             raise ValueError(f"not a session id: {excerpt(session)}")
         timeout = decimal(fields["to"]) if "to" in fields else 0
-        found.append(ClientSession(HostPort(match["host"], int(match["port"])), session, timeout))
+        connections.append(ClientSession(HostPort(match["host"], int(match["port"])), session, timeout))
     # the list ends with an empty line
-    if lines[-1] or lines[-2:-1] not in ([""], ["\r"]):
+    if lines[-2:] not in (["", ""], ["\r", ""]):
         raise Incomplete("ends before the last line")
-    return tuple(found)
+    return tuple(connections)
 
 
 def decimal(text: str) -> int:

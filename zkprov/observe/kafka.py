@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
-from zkprov.connect.dial import NO_TLS, Dialer, Unanswered
+from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.connect.tls import Tls
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
@@ -51,22 +51,32 @@ async def ask_broker(
         if not broker.answers(MetadataRequest):
             raise Unanswered(Outcome.JUNK, "it is a KRaft controller: name it in `controllers`, not in `brokers`")
         cluster = await broker.ask(MetadataRequest, topics=None, allow_auto_topic_creation=False)
-        own = await _own_id(broker, dialer, at, cluster) if known_id is None else known_id
-        settings = await _read_settings(broker, own, "it is not registered in its own cluster")
+        own_id = await _own_id(broker, dialer, at, cluster) if known_id is None else known_id
+        settings = await _read_settings(broker, own_id, "it is not registered in its own cluster")
     mode = _mode(settings)
     if mode is not Mode.KRAFT and not settings.get(CONNECT):
         raise Unanswered(Outcome.ABSENT, f"it has no {CONNECT}")
-    partitions = [(f"{t.name}-{p.partition_index}", p) for t in cluster.topics for p in t.partitions]
+
+    under_replicated = []
+    offline = []
+    for topic in cluster.topics:
+        for partition in topic.partitions:
+            name = f"{topic.name}-{partition.partition_index}"
+            if partition.leader_id < 0:
+                offline.append(name)
+            elif len(partition.isr_nodes) < len(partition.replica_nodes):
+                under_replicated.append(name)
+
     return BrokerFacts(
-        own,
-        cluster.cluster_id or "",
-        cluster.controller_id,
-        {b.node_id: str(HostPort(b.host, b.port)) for b in cluster.brokers},
-        tuple(sorted(name for name, p in partitions if p.leader_id >= 0 and len(p.isr_nodes) < len(p.replica_nodes))),
-        tuple(sorted(name for name, p in partitions if p.leader_id < 0)),
-        "" if mode is Mode.KRAFT else settings[CONNECT],
-        mode,
-        _voters(settings),
+        id=own_id,
+        cluster=cluster.cluster_id or "",
+        controller=cluster.controller_id,
+        brokers={node.node_id: str(HostPort(node.host, node.port)) for node in cluster.brokers},
+        under_replicated=tuple(sorted(under_replicated)),
+        offline=tuple(sorted(offline)),
+        connect="" if mode is Mode.KRAFT else settings[CONNECT],
+        mode=mode,
+        voters=_voters(settings),
     )
 
 
@@ -100,7 +110,9 @@ async def _converse(
         except (Unanswered, ConnectionError) as error:
             if writer.get_extra_info("ssl_object") is None and await _speaks_tls(at, dialer):
                 raise Unanswered(Outcome.JUNK, ONLY_TLS.format(prefix)) from None
-            raise error if isinstance(error, Unanswered) else Unanswered(Outcome.JUNK, NOT_KAFKA) from None
+            if isinstance(error, Unanswered):
+                raise
+            raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
         if login is not None:
             await node.log_in(*login)
         try:
@@ -120,8 +132,8 @@ async def _speaks_tls(at: HostPort, dialer: Dialer) -> bool:
     try:
         async with Dialer(left_s, Tls(context, frozenset({at})), limits=dialer.limits).connect(at):
             return True
-    except Unanswered as why:
-        return why.detail != NO_TLS and why.outcome is Outcome.DENIED
+    except Unanswered as error:
+        return error.outcome is Outcome.DENIED
     except (OSError, TimeoutError):
         return False
 
@@ -131,22 +143,31 @@ async def _own_id(broker: _Conversation, dialer: Dialer, at: HostPort, cluster: 
 
     No request returns it, and a broker logs a stack trace if it is asked for the settings of another id.
     """
-    advertised = {b.node_id: HostPort(b.host.lower(), b.port) for b in cluster.brokers}
+    advertised = {node.node_id: HostPort(node.host.lower(), node.port) for node in cluster.brokers}
     same_name = [number for number, address in advertised.items() if address == HostPort(at.host.lower(), at.port)]
     if len(same_name) == 1:
         return int(same_name[0])
-    led = {p.leader_id: (t.name, p.partition_index) for t in cluster.topics for p in t.partitions if p.leader_id >= 0}
+
+    led = {}
+    for topic in cluster.topics:
+        for partition in topic.partitions:
+            if partition.leader_id >= 0:
+                led[partition.leader_id] = topic.name, partition.partition_index
     leaders = await _leaders_here(broker, led)
     if len(leaders) == 1:
         return leaders[0]
+
     idle = {number: address for number, address in advertised.items() if number not in led}
     if len(idle) > 1:
         idle = await _at_same_address(dialer, at, idle)
     if len(idle) == 1:
         return int(next(iter(idle)))
+
     if not advertised:
         raise Unanswered(Outcome.ABSENT, "it is not registered in its own cluster")
-    names = ", ".join(map(str, list(advertised.values())[:3])) + (", …" if len(advertised) > 3 else "")
+    names = ", ".join(map(str, list(advertised.values())[:3]))
+    if len(advertised) > 3:
+        names += ", …"
     why = f"it is not registered, or under another address: name it as it advertises itself ({names}), or as ID@{at}"
     raise Unanswered(Outcome.ABSENT, why)
 
@@ -166,8 +187,10 @@ async def _leaders_here(broker: _Conversation, led: Mapping[int, tuple[str, int]
         wanted.setdefault(name, []).append(topic.ListOffsetsPartition(partition_index=number, timestamp=EARLIEST))
     topics = [topic(name=name, partitions=partitions) for name, partitions in wanted.items()]
     answer = await broker.ask(ListOffsetsRequest, replica_id=CONSUMER, isolation_level=0, topics=topics)
-    told = {(t.name, p.partition_index) for t in answer.topics for p in t.partitions if not p.error_code}
-    return [number for number, partition in led.items() if partition in told]
+    answered = set()
+    for offsets in answer.topics:
+        answered |= {(offsets.name, offset.partition_index) for offset in offsets.partitions if not offset.error_code}
+    return [number for number, partition in led.items() if partition in answered]
 
 
 async def _at_same_address(dialer: Dialer, at: HostPort, advertised: Mapping[int, HostPort]) -> dict[int, HostPort]:
@@ -178,12 +201,12 @@ async def _at_same_address(dialer: Dialer, at: HostPort, advertised: Mapping[int
     return {number: same_port[number] for number, there in zip(same_port, resolved, strict=True) if there in here}
 
 
-async def _read_settings(node: _Conversation, own: int, wrong_id: str) -> dict[str, str]:
-    """The settings about ZooKeeper and KRaft. `wrong_id`: the reason to give if `own` is not its id."""
+async def _read_settings(node: _Conversation, own_id: int, wrong_id_reason: str) -> dict[str, str]:
+    """The settings about ZooKeeper and KRaft. `wrong_id_reason`: the reason to give if `own_id` is not its id."""
     from kafka.protocol.admin import DescribeConfigsRequest
 
     wanted = DescribeConfigsRequest.DescribeConfigsResource(
-        resource_type=BROKER, resource_name=str(own), configuration_keys=[CONNECT, ROLES, MIGRATES, VOTERS]
+        resource_type=BROKER, resource_name=str(own_id), configuration_keys=[CONNECT, ROLES, MIGRATES, VOTERS]
     )
     results = (await node.ask(DescribeConfigsRequest, resources=[wanted])).results
     if len(results) != 1:
@@ -191,7 +214,7 @@ async def _read_settings(node: _Conversation, own: int, wrong_id: str) -> dict[s
     if results[0].error_code in NOT_AUTHORIZED:
         raise Unanswered(Outcome.DENIED, f"the user may not read {CONNECT} (DescribeConfigs on the cluster)")
     if results[0].error_code:
-        raise Unanswered(Outcome.ABSENT, wrong_id)
+        raise Unanswered(Outcome.ABSENT, wrong_id_reason)
     return {setting.name: setting.value or "" for setting in results[0].configs}
 
 
@@ -226,10 +249,10 @@ class _Conversation:
     async def read_versions(self) -> None:
         from kafka.protocol.metadata import ApiVersionsRequest
 
-        found = await self._exchange(ApiVersionsRequest[0]())
-        if found.error_code or not found.api_keys:
+        answer = await self._exchange(ApiVersionsRequest[0]())
+        if answer.error_code or not answer.api_keys:
             raise Unanswered(Outcome.JUNK, NOT_KAFKA)
-        self._versions = {key.api_key: (key.min_version, key.max_version) for key in found.api_keys}
+        self._versions = {key.api_key: (key.min_version, key.max_version) for key in answer.api_keys}
 
     def answers(self, request: Any) -> bool:
         """Whether this port takes such a request. `request`: its class in kafka-python."""
@@ -295,5 +318,6 @@ class _Conversation:
             except (KafkaError, ValueError, TypeError, LookupError, struct.error):
                 raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
             if answers:
-                return answers[0][1]
+                _, answer = answers[0]
+                return answer
         raise Unanswered(Outcome.TRUNCATED, "it closed the connection")

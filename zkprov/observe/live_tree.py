@@ -46,7 +46,7 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
         while todo:
             asked = todo[-AT_ONCE:]
             del todo[-AT_ONCE:]
-            for path, children in _some(client, tree, asked, acls, unread):
+            for path, children in _read_batch(client, tree, asked, unread, acls=acls):
                 todo += [f"{path.rstrip('/')}/{name}" for name in children]
             if len(tree) + len(todo) > most:
                 raise BadInput(
@@ -62,8 +62,8 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
     return tree, unread
 
 
-def _some(
-    client: KazooClient, tree: Tree, paths: list[str], acls: bool, unread: list[str]
+def _read_batch(
+    client: KazooClient, tree: Tree, paths: list[str], unread: list[str], *, acls: bool
 ) -> list[tuple[str, list[str]]]:
     """Add `paths` to the tree. Returns each path with the names of its children."""
     from kazoo.exceptions import NoAuthError, NoNodeError
@@ -75,21 +75,23 @@ def _some(
     for number, (path, data) in enumerate(asked):
         try:
             value, stat = data.get(timeout=ANSWER_S)
-            acl = _acl(tree, rights[number]) if acls else NO_ACL
+            acl = _acl_id(tree, rights[number]) if acls else NO_ACL
         except NoNodeError:
             continue
         except NoAuthError:
             closed.append(path)
             continue
-        tree.put(_key(path), _stat(stat), value, acl)
+        tree.put(_key(path), _packed_stat(stat), value, acl)
         if stat.numChildren:
             parents.append(path)
     unread += _add_closed(client, tree, closed)
-    found = []
-    for path, children in [(path, client.get_children_async(path)) for path in parents]:
+
+    listings = [(path, client.get_children_async(path)) for path in parents]
+    families = []
+    for path, children in listings:
         with contextlib.suppress(NoNodeError, NoAuthError):
-            found.append((path, children.get(timeout=ANSWER_S)))
-    return found
+            families.append((path, children.get(timeout=ANSWER_S)))
+    return families
 
 
 def _add_closed(client: KazooClient, tree: Tree, paths: list[str]) -> list[str]:
@@ -99,25 +101,27 @@ def _add_closed(client: KazooClient, tree: Tree, paths: list[str]) -> list[str]:
     """
     from kazoo.exceptions import NoAuthError
 
-    found = []
-    for path, asked in [(path, client.exists_async(path)) for path in paths]:
+    requests = [(path, client.exists_async(path)) for path in paths]
+    existing = []
+    for path, asked in requests:
         try:
-            if (stat := asked.get(timeout=ANSWER_S)) is None:
+            stat = asked.get(timeout=ANSWER_S)
+            if stat is None:
                 continue
-            known = _stat(stat)
+            known = _packed_stat(stat)
         except NoAuthError:
             known = bytes(STAT.size)
         tree.put(_key(path), known, None, NO_ACL)
         tree.mark_unread(_key(path))
-        found.append(path)
-    return found
+        existing.append(path)
+    return existing
 
 
 def _key(path: str) -> bytes:
     return path.rstrip("/").encode()
 
 
-def _acl(tree: Tree, asked: Any) -> int:
+def _acl_id(tree: Tree, asked: Any) -> int:
     from kazoo.exceptions import NoAuthError
 
     try:
@@ -129,8 +133,16 @@ def _acl(tree: Tree, asked: Any) -> int:
     return NO_ACL if any(r.who.masked for r in rights) else tree.acl_id(vector_of(rights))
 
 
-def _stat(s: Any) -> bytes:
-    found: bytes = STAT.pack(
-        s.czxid, s.mzxid, s.ctime, s.mtime, s.version, s.cversion, s.aversion, s.ephemeralOwner, s.pzxid
+def _packed_stat(stat: Any) -> bytes:
+    packed: bytes = STAT.pack(
+        stat.czxid,
+        stat.mzxid,
+        stat.ctime,
+        stat.mtime,
+        stat.version,
+        stat.cversion,
+        stat.aversion,
+        stat.ephemeralOwner,
+        stat.pzxid,
     )
-    return found
+    return packed

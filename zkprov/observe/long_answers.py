@@ -27,9 +27,7 @@ silent follower for that long.
 """
 REST_S = 60.0
 SILENT_S = 10.0
-"""Time limits for a whole answer, and between two pieces of it. If the server's host
-was reset, no more pieces come.
-"""
+"""Time limits for a whole answer, and between two pieces of it. If the server's host was reset, no more pieces come."""
 END_S = 10.0
 """How long to wait for unfinished long answers at the end of a command."""
 PAUSE_S = 0.02
@@ -62,28 +60,29 @@ class _Answer:
                 # exactly four bytes: if the server left one unread, it would reset the connection
                 writer.write(word.encode("ascii"))
                 self.sent = True
-                found = b""
+                received = b""
                 while part := await asyncio.wait_for(reader.read(1 << 20), SILENT_S):
                     self.size += len(part)
                     if self.reply.done():
                         await asyncio.sleep(PAUSE_S)
                         continue
-                    found += part
-                    if len(found) > MAX_ANSWER:
+                    received += part
+                    if len(received) > MAX_ANSWER:
                         raise Unanswered(Outcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
-                    if word == "mntr" and len(found) > LONG and (enough := needed_of_mntr(found)):
+                    is_long_mntr = word == "mntr" and len(received) > LONG
+                    if is_long_mntr and (enough := needed_of_mntr(received)):
                         self.reply.set_result(enough)
-                self._settle(found)
+                self._settle(received)
         except Exception as error:
             self._settle(error)
 
-    def _settle(self, came: bytes | Exception) -> None:
+    def _settle(self, result: bytes | Exception) -> None:
         if self.reply.done():
             return
-        if isinstance(came, Exception):
-            self.reply.set_exception(came)
+        if isinstance(result, Exception):
+            self.reply.set_exception(result)
         else:
-            self.reply.set_result(came)
+            self.reply.set_result(result)
 
 
 class LongAnswers:
@@ -108,7 +107,8 @@ class LongAnswers:
             last = self._last.get((at, word))
             if last and last.reading and not last.reading.done():
                 await asyncio.wait({last.reading})
-            self._last[at, word] = answer = _Answer()
+            answer = _Answer()
+            self._last[at, word] = answer
             answer.reading = asyncio.create_task(answer.read(dialer, at, word))
             try:
                 text = await asyncio.shield(answer.reply)
@@ -138,11 +138,9 @@ class LongAnswers:
         self._last.clear()
 
 
-def needed_of_mntr(found: bytes) -> bytes:
-    """The lines of `mntr`, except those for names under `/`; empty while a line
-    that zkprov needs is missing.
-    """
-    text = found[: found.rfind(b"\n") + 1].decode("utf-8", "replace")
+def needed_of_mntr(received: bytes) -> bytes:
+    """The lines of `mntr`, except those for names under `/`; empty while a line that zkprov needs is missing."""
+    text = received[: received.rfind(b"\n") + 1].decode("utf-8", "replace")
     values = dict(VALUE.findall(text))
     needed = NEEDED_OF_LEADER if values.get("zk_server_state") == "leader" else NEEDED
     if not text.startswith("zk_version\t") or not needed <= values.keys():

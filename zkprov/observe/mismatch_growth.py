@@ -39,7 +39,7 @@ class _Sessions(Protocol):
     long_answers: LongAnswers
 
     async def session(self, at: HostPort, dialer: Dialer) -> Session: ...
-    async def open_anew(self, at: HostPort, dialer: Dialer) -> None: ...
+    async def commit_in_new_session(self, at: HostPort, dialer: Dialer) -> None: ...
 
 
 class _Reading(NamedTuple):
@@ -82,7 +82,7 @@ class MismatchGrowth:
         before = self._idle.pop(at, None)
         if before is None or before.mismatches != counted:
             before = _Reading(counted, await self._zxid(dialer, at))
-        await self._sessions.open_anew(at, dialer)
+        await self._sessions.commit_in_new_session(at, dialer)
         zxid = await self._zxid(dialer, at)
         count = await self._count(dialer, at)
         if count < counted:

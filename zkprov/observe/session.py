@@ -23,6 +23,7 @@ from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import request_text
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.acls import Acl, Identity, Right
 from zkprov.model.survey.facts import NO_RIGHT, Outcome
 
@@ -83,14 +84,14 @@ class Session:
         self._waiting: dict[int, asyncio.Future[bytes]] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._opened = asyncio.Event()
-        self._why: Exception | None = None
+        self._failure: Exception | None = None
         self._writer: asyncio.StreamWriter | None = None
         self._unsent: list[bytes] = []
         self._ended = asyncio.Event()
 
     @property
     def alive(self) -> bool:
-        return self._writer is not None and self._why is None
+        return self._writer is not None and self._failure is None
 
     def moved_to(self, at: HostPort, keyring: Keyring) -> Session:
         """This session on another server. Its `open` raises `Unanswered` with ABSENT if it has expired."""
@@ -100,11 +101,11 @@ class Session:
 
     async def open(self, dialer: Dialer) -> None:
         """Open the session. It then keeps itself alive until `close`."""
-        self._tasks.append(asyncio.get_running_loop().create_task(self._live(dialer)))
+        self._tasks.append(asyncio.get_running_loop().create_task(self._run_connection(dialer)))
         try:
             await self._opened.wait()
-            if self._why:
-                raise self._why
+            if self._failure:
+                raise self._failure
             credentials = self._keyring.credentials_for(self.at)
             if credentials.sasl:
                 await self._authenticate(*credentials.sasl)
@@ -114,14 +115,14 @@ class Session:
             self.cut()
             raise
 
-    async def _live(self, dialer: Dialer) -> None:
+    async def _run_connection(self, dialer: Dialer) -> None:
         try:
             async with dialer.connect(self.at) as (reader, writer):
-                patience = await self._handshake(reader, writer)
+                session_timeout_s = await self._handshake(reader, writer)
                 self._writer = writer
                 self._opened.set()
-                self._tasks.append(asyncio.get_running_loop().create_task(self._ping(patience / 3)))
-                await self._receive(reader, patience)
+                self._tasks.append(asyncio.get_running_loop().create_task(self._ping(session_timeout_s / 3)))
+                await self._receive(reader, session_timeout_s)
         except TimeoutError:
             self._fail(Unanswered(Outcome.TIMEOUT, "the server stopped answering"))
         except ssl.SSLError as error:
@@ -134,27 +135,35 @@ class Session:
                 self._fail(Unanswered(Outcome.TRUNCATED, why))
         except Unanswered as reason:
             self._fail(reason)
-        except (struct.error, ValueError, IndexError) as wrong:
-            self._fail(Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(wrong).__name__}"))
+        except (struct.error, ValueError, IndexError) as error:
+            self._fail(_undecodable(error))
         finally:
             self._fail(Unanswered(Outcome.TRUNCATED, "the session is closed"))
 
     async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
         """Take the replies until the connection ends."""
         while True:
-            self._take(await read_frame(reader, patience_s))
+            self._take_reply(await read_frame(reader, patience_s))
 
     async def _handshake(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> float:
         """Open the session. Returns the timeout that the server grants, in seconds."""
-        hello = wire.Connect(0, 0, int(self._timeout_s * 1000), *self._key, False).serialize()
+        session_id, password = self._key
+        hello = wire.Connect(
+            protocol_version=0,
+            last_zxid_seen=0,
+            time_out=int(self._timeout_s * 1000),
+            session_id=session_id,
+            passwd=password,
+            read_only=False,
+        ).serialize()
         writer.write(wire.int_struct.pack(len(hello)) + hello)
         reply, _ = wire.Connect.deserialize(await read_frame(reader, None, MAX_WELCOME), 0)
-        if reply.time_out <= 0 and self._key[0]:
+        if reply.time_out <= 0 and session_id:
             raise Unanswered(Outcome.ABSENT, "the session expired")
         if reply.time_out <= 0 or not reply.session_id:
             raise Unanswered(Outcome.JUNK, "the server opened no session")
         self._key = reply.session_id, bytes(reply.passwd)
-        self.id = f"0x{reply.session_id & (1 << 64) - 1:x}"
+        self.id = f"{unsigned(reply.session_id):#x}"
         return float(reply.time_out) / 1000
 
     async def _authenticate(self, user: str, password: str) -> None:
@@ -164,21 +173,21 @@ class Session:
         reads as any client does.
         """
         exchange = DigestMd5(user, password, secrets.token_hex(16))
-        said = b""
+        message = b""
         try:
             while not exchange.done:
-                challenge, _ = wire.SASL.deserialize(await self._call(wire.SASL(said)), 0)
+                challenge, _ = wire.SASL.deserialize(await self._call(wire.SASL(message)), 0)
                 if challenge is None:
                     return
-                said = exchange.answer(bytes(challenge))
+                message = exchange.answer(bytes(challenge))
         except ZooKeeperError as error:
             if error.code in NOT_KNOWN:
                 raise Unanswered(Outcome.DENIED, f"it refused zkprov's SASL credentials (user {user})") from None
             raise
-        except Refused as wrong:
-            raise Unanswered(Outcome.DENIED, f"SASL: {wrong}") from None
-        except (struct.error, ValueError, IndexError) as wrong:
-            raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(wrong).__name__}") from None
+        except Refused as error:
+            raise Unanswered(Outcome.DENIED, f"SASL: {error}") from None
+        except (struct.error, ValueError, IndexError) as error:
+            raise _undecodable(error) from None
 
     async def _ping(self, every_s: float) -> None:
         ping = wire.int_int_struct.pack(PING_XID, wire.Ping.type)
@@ -188,8 +197,8 @@ class Session:
                 self._send(ping)
 
     def _send(self, frame: bytes) -> None:
-        if self._writer is None or self._why is not None:
-            raise self._why or Unanswered(Outcome.TRUNCATED, "the session is not open")
+        if self._writer is None or self._failure is not None:
+            raise self._failure or Unanswered(Outcome.TRUNCATED, "the session is not open")
         if not self._unsent:
             # requests made in one turn of the loop are sent together; a survey has about twenty for each server
             asyncio.get_running_loop().call_soon(self._flush)
@@ -201,11 +210,12 @@ class Session:
         if self.alive and self._writer is not None:
             self._writer.write(unsent)
 
-    def _take(self, frame: bytes) -> None:
+    def _take_reply(self, frame: bytes) -> None:
         header, offset = wire.ReplyHeader.deserialize(frame, 0)
         if header.err == AUTHENTICATION_REQUIRED:
             # the server closes the connection next, so this is the answer to all other requests too
-            self.needs_authentication = self.was_closed = True
+            self.needs_authentication = True
+            self.was_closed = True
             self._fail(ZooKeeperError(header.err))
         future = self._waiting.pop(header.xid, None)
         if future is None or future.done():
@@ -216,12 +226,12 @@ class Session:
             future.set_result(frame[offset:])
 
     def _fail(self, reason: Exception) -> None:
-        self._why = self._why or reason
+        self._failure = self._failure or reason
         self._opened.set()
         self._ended.set()
         for future in self._waiting.values():
             if not future.done():
-                future.set_exception(self._why)
+                future.set_exception(self._failure)
         self._waiting.clear()
 
     async def _call(self, request: Any, xid: int | None = None) -> bytes:
@@ -232,7 +242,8 @@ class Session:
 
     async def _exchange(self, request: Any, xid: int | None) -> bytes:
         if xid is None:
-            self._xid = xid = self._xid % 0x7FFFFFFF + 1
+            self._xid = self._xid % 0x7FFFFFFF + 1
+            xid = self._xid
         future: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         self._waiting[xid] = future
         try:
@@ -251,8 +262,8 @@ class Session:
             if error.code == NO_NODE:
                 return None
             raise
-        except (struct.error, ValueError, IndexError) as wrong:
-            raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(wrong).__name__}") from None
+        except (struct.error, ValueError, IndexError) as error:
+            raise _undecodable(error) from None
 
     async def sync(self) -> None:
         """Returns when the server has applied all that its leader had committed before the call."""
@@ -269,22 +280,28 @@ class Session:
 
     async def data(self, path: str) -> tuple[bytes, Any] | None:
         """Data and stat (kazoo's `ZnodeStat`), or None if there is no such znode."""
-        found = await self._ask(wire.GetData(path, False))
-        return None if found is None else (found[0] or b"", found[1])
+        reply = await self._ask(wire.GetData(path, watcher=False))
+        if reply is None:
+            return None
+        data, stat = reply
+        return data or b"", stat
 
     async def stat(self, path: str) -> Any | None:
         """kazoo's `ZnodeStat`, or None if there is no such znode."""
-        return await self._ask(wire.Exists(path, False))
+        return await self._ask(wire.Exists(path, watcher=False))
 
     async def acl(self, path: str) -> Acl | None:
         """The ACL, or None if there is no such znode."""
-        found = await self._ask(wire.GetACL(path))
-        return None if found is None else tuple(Right(Identity(a.id.scheme, a.id.id), a.perms) for a in found[0])
+        reply = await self._ask(wire.GetACL(path))
+        if reply is None:
+            return None
+        entries, _ = reply
+        return tuple(Right(Identity(entry.id.scheme, entry.id.id), entry.perms) for entry in entries)
 
     async def children(self, path: str) -> list[str] | None:
         """The sorted names, or None if there is no such znode."""
-        found = await self._ask(wire.GetChildren(path, False))
-        return None if found is None else sorted(found)
+        reply = await self._ask(wire.GetChildren(path, watcher=False))
+        return None if reply is None else sorted(reply)
 
     async def close(self) -> None:
         """Close the session at the server and here, within `CLOSE_S`."""
@@ -303,16 +320,19 @@ class Session:
         self._fail(Unanswered(Outcome.TRUNCATED, "the session is closed"))
 
 
+def _undecodable(error: Exception) -> Unanswered:
+    return Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(error).__name__}")
+
+
 async def read_frame(reader: asyncio.StreamReader, patience_s: float | None, cap: int = MAX_ANSWER) -> bytes:
-    """One length-prefixed frame. Raises `Unanswered` for an impossible length, and
-    TimeoutError after `patience_s`.
-    """
+    """One length-prefixed frame. Raises `Unanswered` for an impossible length, and TimeoutError after `patience_s`."""
     async with asyncio.timeout(patience_s):
         head = await reader.readexactly(4)
         size = wire.int_struct.unpack(head)[0]
         if head.isascii() and head.decode().isprintable():
             raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: it begins {head.decode()!r}")
-        if size < 0 or size > cap == MAX_WELCOME:
+        is_impossible_welcome = cap == MAX_WELCOME and size > cap
+        if size < 0 or is_impossible_welcome:
             raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: it begins {head.hex()}")
         if size > cap:
             raise Unanswered(Outcome.TOO_LARGE, f"a frame of {size} bytes")

@@ -1,6 +1,4 @@
-"""Keeps the sessions and connections of surveys: one for each server during a
-whole run, all on one event loop.
-"""
+"""Keeps the sessions and connections of surveys: one for each server during a whole run, all on one event loop."""
 
 from __future__ import annotations
 
@@ -92,7 +90,7 @@ class Sessions:
     `loop`: an event loop to share; without it they have their own, which ends with them.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - independent keyword options, each with a default
         self,
         *,
         timeout_s: float = 10.0,
@@ -113,7 +111,7 @@ class Sessions:
         self._tunnels = tunnels
         self._opened = opened
         self._timeout_s = timeout_s
-        self._open: dict[HostPort, Session] = {}
+        self._by_server: dict[HostPort, Session] = {}
         self._ids: set[str] = set()
         self._unclosed: list[Session] = []
         self.own_expired = 0
@@ -122,7 +120,7 @@ class Sessions:
         self.silent = FailedGuesses()
         self.long_answers = LongAnswers()
         self.mismatch_growth = MismatchGrowth(self)
-        self._shared = loop is not None
+        self._is_loop_shared = loop is not None
         self.loop = loop or Loop()
 
     def dialer(self, timeout_s: float) -> Dialer:
@@ -131,38 +129,34 @@ class Sessions:
 
     @property
     def own_ids(self) -> frozenset[str]:
-        """The ids (`0x…`) of all sessions that were ever opened here, to leave
-        them out when clients are counted.
-        """
+        """The ids (`0x…`) of all sessions that were ever opened here, to leave them out when clients are counted."""
         return frozenset(self._ids)
 
     def id_at(self, at: HostPort) -> int | None:
         """The id of the last session to `at`, also if it has ended; None if there was none."""
-        held = self._open.get(at)
+        held = self._by_server.get(at)
         return int(held.id, 16) if held and held.id else None
 
     async def session(self, at: HostPort, dialer: Dialer) -> Session:
-        """The live session to `at`, opened if there is none. Raises `Unanswered`.
-        Call it on the loop's thread only.
-        """
-        kept = self._open.get(at)
+        """The live session to `at`, opened if there is none. Raises `Unanswered`. Call it on the loop's thread only."""
+        kept = self._by_server.get(at)
         if kept and kept.alive:
             kept.kept = True
             return kept
-        session = await self._new(Session, at, self._keyring_for(at), dialer)
-        other = self._open.get(at)
+        session = await self._open_session(Session, at, self._keyring_for(at), dialer)
+        other = self._by_server.get(at)
         if other and other.alive:
             await session.close()
             return other
-        self._open[at] = session
+        self._by_server[at] = session
         return session
 
-    async def open_anew(self, at: HostPort, dialer: Dialer) -> None:
+    async def commit_in_new_session(self, at: HostPort, dialer: Dialer) -> None:
         """Open another session to `at`, cause a transaction that changes nothing, and close it. Raises `Unanswered`.
 
         Opening a session is a transaction too, but not with `localSessionsEnabled`. Call it on the loop's thread only.
         """
-        session = await self._new(Session, at, self._keyring_for(at), dialer)
+        session = await self._open_session(Session, at, self._keyring_for(at), dialer)
         try:
             await session.commit_nothing()
         except BaseException:
@@ -187,14 +181,16 @@ class Sessions:
     def _keyring_for(self, at: HostPort) -> Keyring:
         return self._demanded.get(at, self._keyring)
 
-    async def _new(self, kind: type[S], at: HostPort, keyring: Keyring, dialer: Dialer) -> S:
+    async def _open_session(self, kind: type[S], at: HostPort, keyring: Keyring, dialer: Dialer) -> S:
         session = kind(at, self._timeout_s, keyring)
         try:
             await session.open(dialer)
         finally:
             if session.id:
                 self._ids.add(session.id)
-                self._unclosed = [*(s for s in self._unclosed[-MAX_UNCLOSED:] if not s.was_closed), session]
+                recent = self._unclosed[-MAX_UNCLOSED:]
+                self._unclosed = [earlier for earlier in recent if not earlier.was_closed]
+                self._unclosed.append(session)
         return session
 
     async def close_cut(self, at: HostPort, dialer: Dialer) -> None:
@@ -219,7 +215,7 @@ class Sessions:
         Raises what `Session.open` does, and TimeoutError.
         """
         async with asyncio.timeout(timeout_s):
-            return await self._new(kind, at, keyring, Dialer(timeout_s, self._tls, self._tunnels))
+            return await self._open_session(kind, at, keyring, Dialer(timeout_s, self._tls, self._tunnels))
 
     async def open_as(self, kind: type[S], at: HostPort, timeout_s: float) -> S:
         """Like `open_separate`, with the credential of the other sessions."""
@@ -250,7 +246,7 @@ class Sessions:
         """Close all sessions, and the loop unless it is shared. A second call does nothing."""
         if self.loop.closed:
             return
-        if not self._shared:
+        if not self._is_loop_shared:
             self.loop.close(self.end_all())
             return
         with contextlib.suppress(TimeoutError):
@@ -258,8 +254,8 @@ class Sessions:
 
     async def end_all(self) -> None:
         """Close all sessions and connections. Call it on the loop's thread only."""
-        await asyncio.gather(self.long_answers.end(), *(s.close() for s in self._open.values()))
-        self._open.clear()
+        await asyncio.gather(self.long_answers.end(), *(s.close() for s in self._by_server.values()))
+        self._by_server.clear()
         for connection in self._admin.values():
             await connection.end()
         self._admin.clear()
@@ -281,10 +277,12 @@ def opens_session(sessions: Sessions, at: HostPort, timeout_s: float) -> bool | 
         dialer = sessions.dialer(timeout_s)
 
         async def open_one() -> bool:
-            await sessions.open_anew(at, dialer)
+            await sessions.commit_in_new_session(at, dialer)
             return True
 
         return await dialer.fact(f"session@{at}", open_one)
 
-    found = sessions.run(probe(), timeout_s + 5)
-    return found.value or (False if found.outcome is Outcome.TIMEOUT else None)
+    fact = sessions.run(probe(), timeout_s + 5)
+    if fact.outcome is Outcome.TIMEOUT:
+        return False
+    return fact.value

@@ -17,7 +17,7 @@ from zkprov import debug_log
 from zkprov.debug_log import Shown
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.survey.facts import ClientSession, ServerFacts, Survey
-from zkprov.observe.questions import WORDS, Questions
+from zkprov.observe.questions import WORDS, Questions, Scope
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target
 
@@ -26,7 +26,7 @@ MARGIN_S = 30.0
 """Extra time for the event loop after the deadline, with very many servers."""
 
 
-def take_survey(
+def take_survey(  # noqa: PLR0913 - independent keyword options, each with a default
     targets: Sequence[Target],
     *,
     ensemble: str,
@@ -51,10 +51,20 @@ def take_survey(
     of other sessions of zkprov. The result of `cons` has only the sessions of clients, without
     zkprov's own and without four-letter words.
     """
-    own_s = min(10.0, max(4.0, 2 * timeout_s))
-    with Sessions(timeout_s=own_s) if sessions is None else nullcontext(sessions) as held:
-        asked = SurveyRequest(targets, ensemble, held, want_sessions, words, discover, own_sessions, dependents)
-        return held.run(_survey(asked, timeout_s, clock), timeout_s + MARGIN_S)
+    session_timeout_s = min(10.0, max(4.0, 2 * timeout_s))
+    holder = Sessions(timeout_s=session_timeout_s) if sessions is None else nullcontext(sessions)
+    with holder as held:
+        request = SurveyRequest(
+            targets=targets,
+            ensemble=ensemble,
+            sessions=held,
+            want_sessions=want_sessions,
+            words=words,
+            discover=discover,
+            own_sessions=own_sessions,
+            dependents=dependents,
+        )
+        return held.run(_survey(request, timeout_s, clock), timeout_s + MARGIN_S)
 
 
 class SurveyRequest(NamedTuple):
@@ -71,7 +81,7 @@ class SurveyRequest(NamedTuple):
 
 
 def take_surveys(
-    looks: Sequence[SurveyRequest], loop: Loop, *, timeout_s: float = 3.0, clock: Callable[[], float] = time.time
+    requests: Sequence[SurveyRequest], loop: Loop, *, timeout_s: float = 3.0, clock: Callable[[], float] = time.time
 ) -> tuple[Survey, ...]:
     """Like `take_survey`, for many ensembles at once, whose sessions all use `loop`.
 
@@ -82,49 +92,50 @@ def take_surveys(
 
     async def together() -> list[Survey]:
         slots = asyncio.Semaphore(AT_ONCE)
-        return await asyncio.gather(*(one(look, slots) for look in looks))
+        return await asyncio.gather(*(one(request, slots) for request in requests))
 
-    async def one(look: SurveyRequest, slots: asyncio.Semaphore) -> Survey:
+    async def one(request: SurveyRequest, slots: asyncio.Semaphore) -> Survey:
         async with slots:
-            taken = asyncio.create_task(_survey(look, timeout_s, clock))
+            taken = asyncio.create_task(_survey(request, timeout_s, clock))
             await asyncio.wait({taken}, timeout=timeout_s / 2)
         return await taken
 
-    return tuple(loop.run(together(), timeout_s * (1 + len(looks) / AT_ONCE) + MARGIN_S))
+    return tuple(loop.run(together(), timeout_s * (1 + len(requests) / AT_ONCE) + MARGIN_S))
 
 
-async def _survey(asked: SurveyRequest, timeout_s: float, clock: Callable[[], float]) -> Survey:
+async def _survey(request: SurveyRequest, timeout_s: float, clock: Callable[[], float]) -> Survey:
     began = clock()
     started = time.monotonic()
-    questions = Questions(
-        asked.sessions,
-        timeout_s,
-        sessions=asked.want_sessions,
-        words=asked.words,
-        discover=asked.discover,
-        dependents=asked.dependents,
+    scope = Scope(
+        sessions=request.want_sessions, words=request.words, discover=request.discover, dependents=request.dependents
     )
-    servers, local_ends = await questions.ask(asked.targets)
-    own = asked.sessions.own_ids | frozenset(asked.own_sessions)
+    questions = Questions(request.sessions, timeout_s, scope)
+    servers, local_ends = await questions.ask(request.targets)
+    own = request.sessions.own_ids | frozenset(request.own_sessions)
     took = time.monotonic() - started
     servers = tuple(_without_own(s, own, local_ends) for s in servers)
     if debug_log.is_on():
-        _log_survey(asked.ensemble, servers, took)
-    return Survey(asked.ensemble, began, round(took, 3), servers, dependents=tuple(asked.dependents))
+        _log_survey(request.ensemble, servers, took)
+    return Survey(request.ensemble, began, round(took, 3), servers, dependents=tuple(request.dependents))
 
 
 def _log_survey(ensemble: str, servers: Sequence[ServerFacts], took_s: float) -> None:
     subject = f"survey of {servers[0].name}" if len(servers) == 1 else f"survey of {len(servers)} servers"
-    modes = ", ".join(f"{one.name} {one.srvr.value.mode if one.srvr.value else one.srvr.outcome}" for one in servers)
+    modes = ", ".join(f"{server.name} {_mode_or_outcome(server)}" for server in servers)
     debug_log.note(ensemble, subject, modes, f"took {took_s:.2f} s", shown=Shown.NOW_AND_THEN)
+
+
+def _mode_or_outcome(server: ServerFacts) -> str:
+    return server.srvr.value.mode if server.srvr.value else server.srvr.outcome
 
 
 def _without_own(server: ServerFacts, own: frozenset[str], local_ends: Collection[tuple[str, int]]) -> ServerFacts:
     if server.cons.value is None:
         return server
 
-    def client(c: ClientSession) -> bool:
-        return bool(c.session) and c.session not in own and (c.address.host, c.address.port) not in local_ends
+    def is_client(connection: ClientSession) -> bool:
+        is_from_here = (connection.address.host, connection.address.port) in local_ends
+        return bool(connection.session) and connection.session not in own and not is_from_here
 
-    clients = tuple(c for c in server.cons.value if client(c))
+    clients = tuple(filter(is_client, server.cons.value))
     return msgspec.structs.replace(server, cons=msgspec.structs.replace(server.cons, value=clients))

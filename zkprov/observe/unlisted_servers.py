@@ -1,5 +1,4 @@
-"""Finds servers that are in no configuration and no inventory, by their
-connections to known servers.
+"""Finds servers that are in no configuration and no inventory, by their connections to known servers.
 
 Quorum and election ports are used by servers only. If no host can be read, `cons` is left: a host
 with sessions on several servers may run a server too, so it is asked, seldom and briefly.
@@ -49,13 +48,15 @@ def callers(cons: Mapping[str, Iterable[str]], known: frozenset[str], ports: Ite
     """Like `candidates`, for hosts with sessions on several servers at once, those with most
     first. `cons`: server → addresses.
     """
-    of: dict[str, list[str]] = {}
+    servers_of: dict[str, list[str]] = {}
     for name, addresses in cons.items():
         for address in set(addresses) - known:
-            of.setdefault(address, []).append(name)
-    several = [(address, names) for address, names in of.items() if len(names) >= OF_SEVERAL]
-    for address, names in sorted(several, key=lambda x: (-len(x[1]), x[0]))[:MOST_CALLERS]:
-        yield from _guesses(address, ports, f"{CLIENT}{', '.join(sorted(names))}")
+            servers_of.setdefault(address, []).append(name)
+    several = [address for address, names in servers_of.items() if len(names) >= OF_SEVERAL]
+    several.sort(key=lambda address: (-len(servers_of[address]), address))
+    for address in several[:MOST_CALLERS]:
+        names = ", ".join(sorted(servers_of[address]))
+        yield from _guesses(address, ports, f"{CLIENT}{names}")
 
 
 def only_connected(facts: ServerFacts) -> bool:

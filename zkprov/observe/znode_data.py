@@ -15,10 +15,12 @@ def read_znode(sessions: Sessions, at: HostPort, path: str, timeout_s: float) ->
         dialer = sessions.dialer(timeout_s)
 
         async def read() -> bytes:
-            found = await (await sessions.session(at, dialer)).data(path)
-            if found is None:
+            session = await sessions.session(at, dialer)
+            znode = await session.data(path)
+            if znode is None:
                 raise Unanswered(Outcome.ABSENT, "no such znode")
-            return found[0]
+            data, _ = znode
+            return data
 
         return await dialer.fact(f"{path}@{at}", read)
 

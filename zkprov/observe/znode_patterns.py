@@ -47,19 +47,19 @@ class Search:
     async def matching(self, pattern: str) -> list[str]:
         """The paths that `pattern` stands for. One that ends with a fixed name may not exist."""
         parts = pattern.strip("/").split("/")
-        last_folder = max((place for place, part in enumerate(parts[:-1]) if part == "*"), default=-1)
-        found = [""]
-        for place, part in enumerate(parts):
+        last_folder = max((depth for depth, part in enumerate(parts[:-1]) if part == "*"), default=-1)
+        paths = [""]
+        for depth, part in enumerate(parts):
             if part == "*":
-                most = self._most.members if place == len(parts) - 1 else self._most.folders
-                found = self._sampled(await self._children_of_all(found), most)
+                most = self._most.members if depth == len(parts) - 1 else self._most.folders
+                paths = self._sampled(await self._children_of_all(paths), most)
             elif part == "**":
-                found = await self._parents_of(parts[place + 1], found)
+                paths = await self._parents_of(parts[depth + 1], paths)
             else:
-                found = [f"{path}/{part}" for path in found]
-            if place == last_folder:
-                self.folders.update(found)
-        return found
+                paths = [f"{path}/{part}" for path in paths]
+            if depth == last_folder:
+                self.folders.update(paths)
+        return paths
 
     async def stat(self, path: str) -> Any | None:
         """kazoo's `ZnodeStat`; None if there is no such znode, or if it cannot be read."""
@@ -70,12 +70,12 @@ class Search:
         if not 0 < stat.dataLength <= MOST_DATA:
             return b""
         try:
-            found = await self._session.data(path)
+            znode = await self._session.data(path)
         except Unanswered:
             if not self._session.alive:
                 raise
             return b""
-        return found[0] if found else b""
+        return znode[0] if znode else b""
 
     async def children(self, path: str) -> list[str]:
         """The sorted names below `path`; none if they cannot be read."""
@@ -107,9 +107,11 @@ class Search:
         level = self._sampled(await self._children_of_all(roots), self._most.folders)
         for _ in range(DEEPEST):
             below = await self._children_of_all(level)
-            found = {path.removesuffix(f"/{name}") for path in below if path.endswith(f"/{name}")}
-            parents += sorted(found)
-            level = self._sampled([path for path in below if path.rpartition("/")[0] not in found], self._most.folders)
+            matches = {path.removesuffix(f"/{name}") for path in below if path.endswith(f"/{name}")}
+            parents += sorted(matches)
+            level = self._sampled(
+                [path for path in below if path.rpartition("/")[0] not in matches], self._most.folders
+            )
         return self._sampled(parents, self._most.folders)
 
     def _sampled(self, paths: list[str], most: int) -> list[str]:

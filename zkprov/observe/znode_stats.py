@@ -47,7 +47,8 @@ class BatchSession(Session):
         self._expected = len(questions)
         if self._writer is None or not self.alive:
             raise Unanswered(Outcome.TRUNCATED, "the session is closed")
-        complete = self._waiting[BATCH_XID] = asyncio.get_running_loop().create_future()
+        complete = asyncio.get_running_loop().create_future()
+        self._waiting[BATCH_XID] = complete
         self._writer.write(b"".join(questions))
         with Exchange(self.at, f"read {len(questions)} znodes", Shown.DETAIL):
             await complete
@@ -75,32 +76,32 @@ class BatchSession(Session):
 
     def _take_complete(self, data: bytes) -> bytes:
         """Take the complete replies in `data`. Returns the beginning of the next one."""
-        at = 0
-        while at + _REPLY.size <= len(data):
-            length, xid, _, error = _REPLY.unpack_from(data, at)
+        offset = 0
+        while offset + _REPLY.size <= len(data):
+            length, xid, _, error = _REPLY.unpack_from(data, offset)
             if length < _HEADER_BYTES:
                 raise ValueError(f"a reply of {length} bytes")
-            end = at + _LENGTH.size + length
+            end = offset + _LENGTH.size + length
             if end > len(data):
                 break
             if xid == BATCH_XID:
-                self._replies.append((error, data[at + _REPLY.size : end]))
+                self._replies.append((error, data[offset + _REPLY.size : end]))
             else:
-                self._take(data[at + _LENGTH.size : end])
-            at = end
-        return data[at:]
+                self._take_reply(data[offset + _LENGTH.size : end])
+            offset = end
+        return data[offset:]
 
 
 async def _read_long(reader: asyncio.StreamReader, beginning: bytes, size: int) -> bytearray | None:
     """A body of `size` bytes, without a second copy of it; None if it is too long to keep."""
     body = bytearray(size) if size <= MOST_BYTES else None
-    at = 0
+    offset = 0
     piece = beginning
     while piece:
         if body is not None:
-            body[at : at + len(piece)] = piece
-        at += len(piece)
-        piece = await reader.readexactly(min(PIECE, size - at))
+            body[offset : offset + len(piece)] = piece
+        offset += len(piece)
+        piece = await reader.readexactly(min(PIECE, size - offset))
     return body
 
 
@@ -127,15 +128,16 @@ class TreeReader:
 
     def stats(self, paths: Sequence[str]) -> dict[str, list[Reading]]:
         """Server → its znode at each path, after the server has applied all that the leader had committed."""
-        questions = [_question(wire.Sync.type, "/", b""), *(_question(wire.Exists.type, path) for path in paths)]
+        questions = [_question(wire.Sync.type, "/", watch=b"")]
+        questions += [_question(wire.Exists.type, path) for path in paths]
         servers = [name for name in self._at if name not in self.failed]
         answers = self._ask(dict.fromkeys(servers, questions))
-        found: dict[str, list[Reading]] = {}
+        readings: dict[str, list[Reading]] = {}
         for name, replies in answers.items():
             # mostly all servers give the same bytes, which are decoded once
-            same = next((found[other] for other in found if answers[other] == replies), None)
-            found[name] = same or [_reading(*reply) for reply in replies[1:]]
-        return found
+            same = next((readings[other] for other in readings if answers[other] == replies), None)
+            readings[name] = same or [_reading(*reply) for reply in replies[1:]]
+        return readings
 
     def children(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None:
         """The names of each path's children on one server, in no order; None if the server has failed."""
@@ -155,15 +157,18 @@ class TreeReader:
         """A session that has worked and is lost, as in a long pause of the server, is opened again once."""
         had_session = server in self._open
         fact = await self._ask_once(server, questions)
-        return await self._ask_once(server, questions) if fact.value is None and had_session else fact
+        if fact.value is None and had_session:
+            return await self._ask_once(server, questions)
+        return fact
 
     async def _ask_once(self, server: str, questions: Sequence[bytes]) -> Fact[list[Reply]]:
         async def ask() -> list[Reply]:
             if server not in self._open:
                 self._open[server] = await self._sessions.open_as(BatchSession, self._at[server], ANSWER_S)
             replies = await self._open[server].ask_all(questions)
-            if error := next((code for code, _ in replies if code not in _EXPECTED), 0):
-                raise ZooKeeperError(error)
+            for code, _ in replies:
+                if code not in _EXPECTED:
+                    raise ZooKeeperError(code)
             return replies
 
         fact = await self._sessions.dialer(ANSWER_S).fact(f"tree@{self._at[server]}", ask)
@@ -193,8 +198,8 @@ def _children(error: int, body: bytes | bytearray | None) -> Iterator[str] | Unr
 
 def _names(body: bytes | bytearray) -> Iterator[str]:
     """The names in a reply, one at a time: a million strings would take three times the memory of the reply."""
-    at = _LENGTH.size
-    while at + _LENGTH.size <= len(body):
-        start = at + _LENGTH.size
-        at = start + max(0, _LENGTH.unpack_from(body, at)[0])
-        yield body[start:at].decode("utf-8", "surrogateescape")
+    offset = _LENGTH.size
+    while offset + _LENGTH.size <= len(body):
+        start = offset + _LENGTH.size
+        offset = start + max(0, _LENGTH.unpack_from(body, offset)[0])
+        yield body[start:offset].decode("utf-8", "surrogateescape")

@@ -1,5 +1,4 @@
-"""Reads what one server's tree says: its configuration, the identity of its
-history, and zkprov's ledger.
+"""Reads what one server's tree says: its configuration, the identity of its history, and zkprov's ledger.
 
 The ledger's documents are defined here, also for the code that writes them.
 """
@@ -10,7 +9,7 @@ import asyncio
 import re
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Self, TypeVar
+from typing import Any, NamedTuple, Self, TypeVar
 
 import msgspec
 
@@ -113,12 +112,23 @@ class RetiredDocument(Document, frozen=True, kw_only=True):
 
     @property
     def flaw(self) -> str:
-        return Retired(self.id, self.host, self.client, 0, self.where, self.fate).flaw
+        return Retired(
+            id=self.id, host=self.host, client=self.client, since_ms=0, where=self.where, fate=self.fate
+        ).flaw
 
     def retired(self, since_ms: int) -> Retired:
         host = plain_name(self.host)
         reason = printable(self.reason)
-        return Retired(self.id, host, self.client, since_ms, self.where, self.fate, self.last_list, reason)
+        return Retired(
+            id=self.id,
+            host=host,
+            client=self.client,
+            since_ms=since_ms,
+            where=self.where,
+            fate=self.fate,
+            last_list=self.last_list,
+            reason=reason,
+        )
 
 
 class BrokersDocument(Document, frozen=True, kw_only=True):
@@ -129,8 +139,8 @@ class BrokersDocument(Document, frozen=True, kw_only=True):
     @property
     def flaw(self) -> str:
         # every survey reads the clusters that the entry names
-        wrong = [broker.path for broker in self.brokers if not _BROKER.fullmatch(broker.path)]
-        return f"not the znode of a broker: {wrong[0]!r:.60}" if wrong else ""
+        invalid = [broker.path for broker in self.brokers if not _BROKER.fullmatch(broker.path)]
+        return f"not the znode of a broker: {invalid[0]!r:.60}" if invalid else ""
 
 
 def decode(data: bytes, kind: type[D], path: str) -> D:
@@ -156,19 +166,29 @@ def decode(data: bytes, kind: type[D], path: str) -> D:
     return document
 
 
-async def read_facts(
-    sessions: Sessions, at: HostPort, dialer: Dialer
-) -> tuple[Fact[Members], Fact[Identity], Fact[LedgerEntries]]:
-    """The configuration, identity and ledger that the server `at` shows, read at the
-    same time through one session.
-    """
+class TreeFacts(NamedTuple):
+    """The fields have the names that they have in `ServerFacts`."""
+
+    config: Fact[Members]
+    identity: Fact[Identity]
+    ledger: Fact[LedgerEntries]
+
+
+def without_session(at: HostPort, failure: Fact[Any]) -> TreeFacts:
+    """The facts of a server that has opened no session, for the reason in `failure`."""
+
+    def unread(source: str) -> Fact[Any]:
+        return Fact(f"{source}@{at}", failure.outcome, at=failure.at, detail=f"no session: {failure.detail}")
+
+    return TreeFacts(unread(CONFIG), unread("identity"), unread(LEDGER))
+
+
+async def read_facts(sessions: Sessions, at: HostPort, dialer: Dialer) -> TreeFacts:
+    """The configuration, identity and ledger that the server `at` shows, read at the same time through one session."""
     opened = await dialer.fact(f"session@{at}", partial(sessions.session, at, dialer))
     if opened.value is None:
+        return without_session(at, opened)
 
-        def not_opened(source: str) -> Fact[Any]:
-            return Fact(f"{source}@{at}", opened.outcome, at=opened.at, detail=f"no session: {opened.detail}")
-
-        return not_opened(CONFIG), not_opened("identity"), not_opened(LEDGER)
     session = opened.value
     config, identity, ledger = await asyncio.gather(
         dialer.fact(f"{CONFIG}@{at}", partial(read_config, session)),
@@ -180,7 +200,7 @@ async def read_facts(
     if session.kept and not session.alive:
         # a session kept from an earlier survey may have died without a sign; ask again over a new one
         return await read_facts(sessions, at, dialer)
-    return config, identity, ledger
+    return TreeFacts(config, identity, ledger)
 
 
 async def read_config(session: Session) -> Members:
@@ -188,8 +208,8 @@ async def read_config(session: Session) -> Members:
 
     Raises `Unanswered`, with ABSENT for a standalone server.
     """
-    found = await session.data(CONFIG)
-    text = found[0].decode("utf-8", "replace").strip() if found else ""
+    znode = await session.data(CONFIG)
+    text = znode[0].decode("utf-8", "replace").strip() if znode else ""
     if not text:
         raise Unanswered(Outcome.ABSENT, f"{CONFIG} is empty: a standalone server, or one before 3.5")
     try:
@@ -222,15 +242,15 @@ async def read_identity(session: Session) -> Identity:
             return None
 
     stats = await asyncio.gather(*(stat(path) for path in LASTING))
-    for path, found in zip(LASTING, stats, strict=True):
-        if found is not None:
-            return Identity(path, found.czxid, found.ctime)
+    for path, znode in zip(LASTING, stats, strict=True):
+        if znode is not None:
+            return Identity(path, znode.czxid, znode.ctime)
     for name in (await session.children("/") or [])[:MAX_ENTRIES]:
         if name == "zookeeper":
             continue
-        found = await stat(f"/{name}")
-        if found is not None and found.ephemeralOwner == 0:
-            return Identity(f"/{name}", found.czxid, found.ctime)
+        znode = await stat(f"/{name}")
+        if znode is not None and znode.ephemeralOwner == 0:
+            return Identity(f"/{name}", znode.czxid, znode.ctime)
     if denied:
         raise denied[0]
     raise Unanswered(Outcome.ABSENT, "there is no permanent znode")
@@ -250,116 +270,165 @@ async def read_ledger_fact(session: Session, dialer: Dialer) -> Fact[LedgerEntri
 
 
 async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEntries:
-    """Raises `Unanswered`, with ABSENT if there is no ledger. Entries that cannot
-    be read are added to `problems`.
-    """
-    clock = EnsembleClock()
+    """Raises `Unanswered`, with ABSENT if there is no ledger. Entries that cannot be read are added to `problems`."""
+    return await _LedgerReader(session, problems).read()
 
-    async def attempt(work: Callable[[], Awaitable[T]], otherwise: T) -> T:
-        # takes a function: a coroutine that the deadline cancels before it begins would print a warning
+
+class _EnsembleEntry(NamedTuple):
+    uuid: str = ""
+    founding: bool = False
+    absent: Absent = Absent()
+
+
+class _LedgerReader:
+    """Reads the ledger once. Entries that cannot be read are added to `problems`."""
+
+    def __init__(self, session: Session, problems: list[ValueError]) -> None:
+        self._session = session
+        self._problems = problems
+        self._clock = EnsembleClock()
+
+    async def read(self) -> LedgerEntries:
+        # all at once, because a round trip to a server that has just started takes long
+        root, open_znodes, entries, moved, _, _ = await asyncio.gather(
+            self._session.stat(LEDGER),
+            read_open_znodes(self._session),
+            asyncio.gather(
+                self._or_default(self._ensemble, _EnsembleEntry()),
+                self._or_default(self._members, dict[int, LedgerMember]()),
+                self._or_default(self._retired_servers, tuple[Retired, ...]()),
+                self._or_default(self._pause_reason, ""),
+                self._or_default(self._lock_holder, ""),
+                self._or_default(partial(self._text, f"{LEDGER}/run"), ""),
+            ),
+            self._or_default(partial(read_moved_brokers, self._session), MovedBrokers()),
+            self._note_write_time("clock"),  # written to learn the time
+            self._note_write_time("canary"),  # written during a run
+        )
+        if root is None:
+            raise Unanswered(Outcome.ABSENT, "no ledger: zkprov never changed this ensemble")
+
+        ensemble, members, retired, paused, lock_holder, run = entries
+        invalid = sorted(problem.path for problem in self._problems if isinstance(problem, InvalidEntry))
+        return LedgerEntries(
+            uuid=ensemble.uuid,
+            members=members,
+            retired=retired,
+            paused=paused,
+            lock_holder=lock_holder,
+            run=run,
+            now_ms=self._clock.now_ms,
+            founding=ensemble.founding,
+            open=open_znodes,
+            absent=ensemble.absent,
+            moved=moved,
+            invalid=tuple(invalid),
+        )
+
+    async def _or_default(self, read: Callable[[], Awaitable[T]], default: T) -> T:
+        """The result of `read()`; `default` if the entry is invalid, or may not be read.
+
+        `read` is a function, because a coroutine that the deadline cancels before it begins would print a warning.
+        """
         try:
-            return await work()
+            return await read()
         except ValueError as error:
-            problems.append(error)
+            self._problems.append(error)
         except Unanswered as reason:
             if reason.outcome is not Outcome.DENIED:
                 raise
-            problems.append(ValueError(reason.detail))
-        return otherwise
+            self._problems.append(ValueError(reason.detail))
+        return default
 
-    async def text(path: str) -> str:
-        found = clock.saw(await session.data(path))
-        return _line_of(found[0]) if found else ""
+    async def _znode(self, path: str) -> tuple[bytes, Any] | None:
+        return self._clock.saw(await self._session.data(path))
 
-    async def paused() -> str:
-        reason = await text(f"{LEDGER}/paused")
+    async def _text(self, path: str) -> str:
+        znode = await self._znode(path)
+        if znode is None:
+            return ""
+        data, _ = znode
+        return _line_of(data)
+
+    async def _pause_reason(self) -> str:
+        path = f"{LEDGER}/paused"
+        if reason := await self._text(path):
+            return reason
         # a pause without a reason is valid too
-        return reason or ("no reason given" if await session.stat(f"{LEDGER}/paused") else "")
+        return "no reason given" if await self._session.stat(path) else ""
 
-    async def ensemble() -> tuple[str, bool, Absent]:
+    async def _ensemble(self) -> _EnsembleEntry:
         path = f"{LEDGER}/ensemble"
-        found = clock.saw(await session.data(path))
-        if not found:
-            return "", False, Absent()
-        document = decode(found[0], EnsembleDocument, path)
+        znode = await self._znode(path)
+        if znode is None:
+            return _EnsembleEntry()
+        data, stat = znode
+        document = decode(data, EnsembleDocument, path)
         # once clients have data in it, it is an ensemble like any other, even if `bootstrap` did not finish
-        bare = document.founding and set(await session.children("/") or ()) <= OURS_ONLY
-        return document.uuid, bare, Absent(document.down, found[1].czxid)
+        founding = document.founding and not await self._has_client_data()
+        return _EnsembleEntry(document.uuid, founding, Absent(document.down, stat.czxid))
 
-    entries = partial(_entry_paths, session, problems)
+    async def _has_client_data(self) -> bool:
+        names = await self._session.children("/") or []
+        return not OURS_ONLY.issuperset(names)
 
-    async def member(path: str) -> tuple[int, LedgerMember] | None:
-        found = clock.saw(await session.data(path))
-        if found is None:
+    async def _members(self) -> dict[int, LedgerMember]:
+        return dict(sorted(await self._read_folder("members", self._member)))
+
+    async def _member(self, path: str) -> tuple[int, LedgerMember] | None:
+        znode = await self._znode(path)
+        if znode is None:
             return None
-        last = path.rsplit("/", 1)[1]
-        server_id = id_in(last)
+        data, stat = znode
+        _, name = path.rsplit("/", 1)
+        server_id = id_in(name)
         if server_id is None:
-            raise InvalidEntry(path, f"{last!r} is not a server id")
-        return server_id, decode(found[0], MemberDocument, path).member(found[1].ctime)
+            raise InvalidEntry(path, f"{name!r} is not a server id")
+        return server_id, decode(data, MemberDocument, path).member(stat.ctime)
 
-    async def retired(path: str) -> Retired | None:
-        found = clock.saw(await session.data(path))
-        if found is None:
+    async def _retired_servers(self) -> tuple[Retired, ...]:
+        servers = await self._read_folder("retired", self._retired_server)
+        return tuple(sorted(servers, key=lambda server: server.id))
+
+    async def _retired_server(self, path: str) -> Retired | None:
+        znode = await self._znode(path)
+        if znode is None:
             return None
-        document = decode(found[0], RetiredDocument, path)
+        data, stat = znode
+        document = decode(data, RetiredDocument, path)
         if path != f"{LEDGER}/retired/{document.id}":
             raise InvalidEntry(path, f"it is about server {document.id}")
-        return document.retired(found[1].ctime)
+        return document.retired(stat.ctime)
 
-    async def members() -> dict[int, LedgerMember]:
-        found = await asyncio.gather(*(attempt(partial(member, p), None) for p in await entries("members")))
-        return dict(sorted(entry for entry in found if entry))
-
-    async def gone() -> tuple[Retired, ...]:
-        found = await asyncio.gather(*(attempt(partial(retired, p), None) for p in await entries("retired")))
-        return tuple(sorted((r for r in found if r), key=lambda r: r.id))
-
-    async def holder() -> str:
+    async def _lock_holder(self) -> str:
         # kazoo's Lock: the child with the lowest sequence number holds it, whatever its prefix
-        for path in sorted(await entries("lock"), key=lambda p: p[-10:]):
-            found = clock.saw(await session.data(path))
-            if found and found[1].ephemeralOwner:
-                return _line_of(found[0]) or "unnamed"
+        for path in sorted(await self._paths_in("lock"), key=lambda path: path[-10:]):
+            znode = await self._znode(path)
+            if znode is None:
+                continue
+            data, stat = znode
+            if stat.ephemeralOwner:
+                return _line_of(data) or "unnamed"
         return ""
 
-    async def last_write_time(name: str) -> None:
-        stat = await session.stat(f"{LEDGER}/{name}")
-        clock.saw((b"", stat) if stat else None)
+    async def _note_write_time(self, name: str) -> None:
+        if stat := await self._session.stat(f"{LEDGER}/{name}"):
+            self._clock.saw((b"", stat))
 
-    # all at once, because a round trip to a server that has just started takes long
-    root, opened, values, brokers, _, _ = await asyncio.gather(
-        session.stat(LEDGER),
-        read_open_znodes(session),
-        asyncio.gather(
-            attempt(ensemble, ("", False, Absent())),
-            attempt(members, dict[int, LedgerMember]()),
-            attempt(gone, tuple[Retired, ...]()),
-            attempt(paused, ""),
-            attempt(holder, ""),
-            attempt(partial(text, f"{LEDGER}/run"), ""),
-        ),
-        attempt(partial(read_moved_brokers, session), MovedBrokers()),
-        last_write_time("clock"),  # written to learn the time
-        last_write_time("canary"),  # written during a run
-    )
-    if root is None:
-        raise Unanswered(Outcome.ABSENT, "no ledger: zkprov never changed this ensemble")
-    (uuid, founding, absent), known, left, reason, locked, run = values
-    invalid = tuple(sorted(p.path for p in problems if isinstance(p, InvalidEntry)))
-    return LedgerEntries(
-        uuid, known, left, reason, locked, run, clock.now_ms, founding, opened, absent, brokers, invalid
-    )
+    async def _read_folder(self, name: str, read_entry: Callable[[str], Awaitable[T | None]]) -> list[T]:
+        """The entries in a folder of the ledger that can be read."""
+        paths = await self._paths_in(name)
+        entries = await asyncio.gather(*(self._or_default(partial(read_entry, path), None) for path in paths))
+        return [entry for entry in entries if entry is not None]
 
-
-async def _entry_paths(session: Session, problems: list[ValueError], name: str) -> list[str]:
-    """The znodes in a folder of the ledger. If there are too many to read, that is added to `problems`."""
-    folder = f"{LEDGER}/{name}"
-    children = await session.children(folder) or []
-    if len(children) > MAX_ENTRIES:
-        # an entry that is not read may be a newcomer, or a removed server that can still vote
-        problems.append(ValueError(f"{folder} has {len(children):,} entries; the limit is {MAX_ENTRIES:,}"))
-    return [f"{folder}/{child}" for child in children[:MAX_ENTRIES]]
+    async def _paths_in(self, name: str) -> list[str]:
+        """The znodes in a folder of the ledger. More than `MAX_ENTRIES` are a problem."""
+        folder = f"{LEDGER}/{name}"
+        children = await self._session.children(folder) or []
+        if len(children) > MAX_ENTRIES:
+            # an entry that is not read may be a newcomer, or a removed server that can still vote
+            self._problems.append(ValueError(f"{folder} has {len(children):,} entries; the limit is {MAX_ENTRIES:,}"))
+        return [f"{folder}/{child}" for child in children[:MAX_ENTRIES]]
 
 
 def _line_of(data: bytes) -> str:
@@ -370,11 +439,12 @@ def _line_of(data: bytes) -> str:
 async def read_moved_brokers(session: Session) -> MovedBrokers:
     """Raises `InvalidEntry` for an entry with other znodes than those of brokers."""
     path = f"{LEDGER}/brokers"
-    found = await session.data(path)
-    if not found:
+    znode = await session.data(path)
+    if not znode:
         return MovedBrokers()
-    brokers = decode(found[0], BrokersDocument, path).brokers[:MAX_ENTRIES]
-    return MovedBrokers(brokers, found[1].mzxid, found[1].mtime)
+    data, stat = znode
+    brokers = decode(data, BrokersDocument, path).brokers[:MAX_ENTRIES]
+    return MovedBrokers(brokers, stat.mzxid, stat.mtime)
 
 
 async def read_open_znodes(session: Session) -> tuple[str, ...] | None:
@@ -400,8 +470,11 @@ class EnsembleClock:
         self.now_ms = 0
         self._zxid = -1
 
-    def saw(self, found: tuple[bytes, Any] | None) -> tuple[bytes, Any] | None:
-        if found and found[1].mzxid > self._zxid:
-            self._zxid = found[1].mzxid
-            self.now_ms = found[1].mtime
-        return found
+    def saw(self, znode: tuple[bytes, Any] | None) -> tuple[bytes, Any] | None:
+        """Note the last write to a znode, which is given as its data and its stat. Returns `znode`."""
+        if znode is not None:
+            _, stat = znode
+            if stat.mzxid > self._zxid:
+                self._zxid = stat.mzxid
+                self.now_ms = stat.mtime
+        return znode

@@ -11,15 +11,14 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.jvm import server_arguments
+from zkprov.observe.host.programs import HostProgram
 from zkprov.remote.read.capacity import capacity
-from zkprov.resources import program
 
 
 def read_capacity(host: InventoryHost, connections: Callable[[], Connections]) -> HostCapacity | None:
     """None if the host cannot be read."""
-    wanted = server_arguments(host)
     try:
-        said = capacity(wanted) if host.connection == "local" else connections().run(host, program("capacity"), wanted)
-        return msgspec.convert(said, HostCapacity)
+        answer = HostProgram("capacity", capacity).run(host, connections, server_arguments(host))
+        return msgspec.convert(answer, HostCapacity)
     except (ZkprovError, OSError, msgspec.ValidationError):
         return None

@@ -1,5 +1,4 @@
-"""Finds the snapshots and transaction logs of one server in a folder, and reads
-them without changes.
+"""Finds the snapshots and transaction logs of one server in a folder, and reads them without changes.
 
 The folder may be the server's disk, data that was moved aside, a backup or a copy.
 """
@@ -27,9 +26,7 @@ from zkprov.storage.txn_log import records
 SNAPSHOT = re.compile(r"snapshot\.([0-9a-f]{1,16})(?:\.gz|\.snappy)?")
 LOG = re.compile(r"log\.([0-9a-f]{1,16})")
 DEEP = 4
-"""How many folders deep to search: a backup has data/version-2, a host that was
-moved aside has it a little deeper.
-"""
+"""How many folders deep to search: a backup has data/version-2, a host that was moved aside has it a little deeper."""
 REMEDY = "name the folder that contains version-2: a server's data folder, a backup, or a copy"
 Flawed = Callable[[Flaw], None]
 
@@ -60,35 +57,60 @@ def find(folder: Path) -> DataFiles:
     Raises `BadInput` if there are no ZooKeeper files, or those of several servers.
     """
     place = str(folder)
-    folders = [folder] if folder.is_dir() else [Path(part) for part in place.split(":") if part]
-    snapshots: dict[str, tuple[int, str]] = {}
-    logs: dict[str, tuple[int, str]] = {}
+    roots = [folder] if folder.is_dir() else [Path(part) for part in place.split(":") if part]
+    snapshots = _NumberedFiles(SNAPSHOT, place)
+    logs = _NumberedFiles(LOG, place)
     ids: dict[int, str] = {}
-
-    def several(what: str) -> BadInput:
-        return BadInput(f"several servers' data: {what}", place=place, remedy="name them separately")
-
-    for one in folders:
-        if not one.is_dir():
-            raise BadInput("there is no such folder", place=str(one), remedy=REMEDY)
-        for at, name in _names(os.path.realpath(one)):
-            path = os.path.join(at, name)  # noqa: PTH118 — a string is wanted
+    for root in roots:
+        if not root.is_dir():
+            raise BadInput("there is no such folder", place=str(root), remedy=REMEDY)
+        for parent, name in _names(os.path.realpath(root)):
+            path = os.path.join(parent, name)  # noqa: PTH118 — a string is wanted
             if name == "myid":
                 ids |= _id_in(path)
-            for pattern, found in ((SNAPSHOT, snapshots), (LOG, logs)):
-                if (match := pattern.fullmatch(name)) and os.path.isfile(path):  # noqa: PTH113
-                    if name in found and found[name][1] != path:
-                        raise several(f"{found[name][1]} and {path}")
-                    found[name] = (int(match[1], 16), path)
-    for found in (snapshots, logs):
-        lie_in = sorted({os.path.dirname(path) for _, path in found.values()})  # noqa: PTH120
-        if len(lie_in) > 1:
-            raise several(f"{lie_in[0]} and {lie_in[1]}")
+            snapshots.consider(name, path)
+            logs.consider(name, path)
+
+    snapshots.check_one_folder()
+    logs.check_one_folder()
     if len(ids) > 1:
-        raise several(", ".join(f"{i} in {p}" for i, p in sorted(ids.items())))
-    if not snapshots and not logs:
+        raise _several_servers(place, ", ".join(f"{myid} in {path}" for myid, path in sorted(ids.items())))
+    files = DataFiles(name=place, snapshots=snapshots.by_zxid(), logs=logs.by_zxid(), myid=next(iter(ids), None))
+    if not files.snapshots and not files.logs:
         raise BadInput("it has no snapshot or transaction log of ZooKeeper", place=place, remedy=REMEDY)
-    return DataFiles(place, tuple(sorted(snapshots.values())), tuple(sorted(logs.values())), next(iter(ids), None))
+    return files
+
+
+class _NumberedFiles:
+    """Collects the snapshots, or the logs, of one server. `pattern` matches their names, with the zxid as its group."""
+
+    def __init__(self, pattern: re.Pattern[str], place: str) -> None:
+        self._pattern = pattern
+        self._place = place
+        self._paths: dict[str, str] = {}
+        self._zxids: dict[str, int] = {}
+
+    def consider(self, name: str, path: str) -> None:
+        """Add the file if it is of this kind. Raises `BadInput` if another folder has one of the same name."""
+        match = self._pattern.fullmatch(name)
+        if not match or not os.path.isfile(path):  # noqa: PTH113
+            return
+        first = self._paths.setdefault(name, path)
+        if first != path:
+            raise _several_servers(self._place, f"{first} and {path}")
+        self._zxids[path] = int(match[1], 16)
+
+    def check_one_folder(self) -> None:
+        folders = sorted({os.path.dirname(path) for path in self._zxids})  # noqa: PTH120
+        if len(folders) > 1:
+            raise _several_servers(self._place, f"{folders[0]} and {folders[1]}")
+
+    def by_zxid(self) -> tuple[tuple[int, str], ...]:
+        return tuple(sorted((zxid, path) for path, zxid in self._zxids.items()))
+
+
+def _several_servers(place: str, evidence: str) -> BadInput:
+    return BadInput(f"several servers' data: {evidence}", place=place, remedy="name them separately")
 
 
 def _names(root: str) -> Iterator[tuple[str, str]]:
@@ -100,9 +122,9 @@ def _names(root: str) -> Iterator[tuple[str, str]]:
             yield at, name
 
 
-def _raise_unreadable(wrong: OSError) -> None:
+def _raise_unreadable(error: OSError) -> None:
     raise BadInput(
-        f"cannot be read: {wrong.strerror}", place=str(wrong.filename), remedy="read it as root, or as its owner"
+        f"cannot be read: {error.strerror}", place=str(error.filename), remedy="read it as root, or as its owner"
     )
 
 
@@ -121,21 +143,24 @@ def bodies(files: DataFiles, flawed: Flawed, beyond: int = -1) -> Iterator[tuple
 
     Gaps and damage are reported to `flawed`. Raises `BadInput` for a file without read permission.
     """
-    last = beyond = max(beyond, files.since)
+    beyond = max(beyond, files.since)
+    last = beyond
     # a log can be skipped if the next one begins at `beyond + 1` or before
     first = max((z for z, _ in files.logs if z <= beyond + 1), default=0)
     begun = False
-    for named, path in files.logs:
-        if named < first:
+    for first_zxid, path in files.logs:
+        if first_zxid < first:
             continue
-        for at, body in _records(path, flawed):
+        for offset, body in _records(path, flawed):
             zxid = zxid_of(body)
             if zxid <= last:
                 continue
             if 0 <= files.upto < zxid:
                 return
-            if (begun or beyond >= 0) and (gap := gap_between(last, zxid)):
-                flawed(Flaw(path, at, gap))
+            has_predecessor = begun or beyond >= 0
+            gap = gap_between(last, zxid) if has_predecessor else ""
+            if gap:
+                flawed(Flaw(path, offset, gap))
             begun = True
             last = zxid
             yield zxid, body
@@ -165,15 +190,15 @@ def gap_between(last: int, zxid: int) -> str:
         if zxid == last + 1:
             return ""
         return f"no log has the transactions {last + 1:#x} to {zxid - 1:#x}"
-    before = zxid & 0xFFFFFFFF
-    return f"no log has the first {before - 1} transactions of epoch {zxid >> 32}" if before > 1 else ""
+    counter = zxid & 0xFFFFFFFF
+    return f"no log has the first {counter - 1} transactions of epoch {zxid >> 32}" if counter > 1 else ""
 
 
 def transactions(files: DataFiles, flawed: Flawed, beyond: int = -1) -> Iterator[Transaction]:
     """Like `bodies`, but parsed. A transaction of an unknown type is reported to `flawed` and left out."""
     for zxid, body in bodies(files, flawed, beyond):
-        if (found := parse_transaction(body, zxid, files, flawed)) is not None:
-            yield found
+        if (parsed := parse_transaction(body, zxid, files, flawed)) is not None:
+            yield parsed
 
 
 def parse_transaction(body: bytes, zxid: int, files: DataFiles, flawed: Flawed) -> Transaction | None:
@@ -223,14 +248,14 @@ class Cover(msgspec.Struct, frozen=True):
         if snapshot >= upto:
             return True
         after = [(first, last) for first, last in self.stretches if last > snapshot]
-        if not after or after[0][1] < upto:
+        if not after:
             return False
-        return after[0][0] <= snapshot or not gap_between(snapshot, after[0][0])
+        first, last = after[0]
+        return last >= upto and (first <= snapshot or not gap_between(snapshot, first))
 
 
 def goes_on(files: DataFiles, cover: Cover, snapshot: int, upto: int) -> bool:
-    """Like `Cover.reaches`, but False if there is another snapshot between the
-    first one and the logs.
+    """Like `Cover.reaches`, but False if there is another snapshot between the first one and the logs.
 
     The server may have received that snapshot from a leader. The zxids do not show whether
     whole epochs are missing before it.
@@ -245,20 +270,19 @@ class CoverRecorder:
     """Passes transactions on and records their zxids. `whole`: whether all were passed on."""
 
     def __init__(self, found: Iterator[tuple[int, bytes]]) -> None:
-        self._found = found
+        self._bodies = found
         self._stretches: list[tuple[int, int]] = []
         self.whole = False
 
     def __iter__(self) -> Iterator[tuple[int, bytes]]:
-        first = last = -1
-        for zxid, body in self._found:
-            if zxid != last + 1:
-                if first >= 0 and not gap_between(last, zxid):
-                    last = zxid
-                else:
-                    if first >= 0:
-                        self._stretches.append((first, last))
-                    first = zxid
+        first = -1
+        last = -1
+        for zxid, body in self._bodies:
+            continues = zxid == last + 1 or (first >= 0 and not gap_between(last, zxid))
+            if not continues:
+                if first >= 0:
+                    self._stretches.append((first, last))
+                first = zxid
             last = zxid
             yield zxid, body
         if first >= 0:
@@ -272,7 +296,11 @@ class CoverRecorder:
 
 def logs_begin_with_ensemble(files: DataFiles) -> bool:
     """Whether the logs begin with the first transactions of the ensemble."""
-    return bool(files.logs) and files.logs[0][0] & 0xFFFFFFFF <= 1 and files.logs[0][0] >> 32 <= 1
+    if not files.logs:
+        return False
+    first_zxid, _ = files.logs[0]
+    epoch, counter = divmod(first_zxid, 1 << 32)
+    return epoch <= 1 and counter <= 1
 
 
 class StartingTree(msgspec.Struct, frozen=True):
@@ -291,7 +319,8 @@ def starting_tree(
     Without one, an empty tree, if 0 satisfies `fits` and the logs begin with the ensemble. Servers
     of older releases have no snapshot before their first restart.
     """
-    for zxid, path in files.snapshots if oldest else reversed(files.snapshots):
+    snapshots = files.snapshots if oldest else reversed(files.snapshots)
+    for zxid, path in snapshots:
         if fits(zxid) and (tree := tree_of(path, zxid, flawed)) is not None:
             return StartingTree(tree, zxid, path)
     return StartingTree(Tree.founded(), 0) if fits(0) and logs_begin_with_ensemble(files) else None
@@ -301,12 +330,12 @@ def load(files: DataFiles, flawed: Flawed) -> Tree:
     """The tree as ZooKeeper would load it from this disk. Raises `BadInput` if there
     is nothing intact to start from.
     """
-    found = starting_tree(files, flawed, lambda _: True)
-    if found is None:
+    start = starting_tree(files, flawed, lambda _: True)
+    if start is None:
         raise no_whole_snapshot(files)
-    for txn in transactions(files, flawed, found.zxid):
-        found.tree.apply(txn)
-    return found.tree
+    for txn in transactions(files, flawed, start.zxid):
+        start.tree.apply(txn)
+    return start.tree
 
 
 def no_whole_snapshot(files: DataFiles) -> BadInput:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path, PureWindowsPath
+from typing import NamedTuple
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server_ids import id_in
@@ -37,8 +38,7 @@ NEXT = ".dynamic.next"
 
 
 def read_folder(folder: Path, name: str) -> Fact[Disk]:
-    """One server's files in a flat `folder` (`zkprov prove DIR`), with sources
-    such as `<name>/zoo.cfg:9`.
+    """One server's files in a flat `folder` (`zkprov prove DIR`), with sources such as `<name>/zoo.cfg:9`.
 
     `dynamicConfigFile` is looked up by its base name in `folder`. Such folders mostly have
     configuration files only, so a server without a `version-2` counts as one with data, which may
@@ -46,7 +46,7 @@ def read_folder(folder: Path, name: str) -> Fact[Disk]:
 
     Outcomes: OK (with `problems`), ABSENT (no files), DENIED, JUNK (another I/O error).
     """
-    return _Reading(folder, name).disk([folder])
+    return _DiskReading(folder, name).disk([folder])
 
 
 def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | None = None) -> Fact[Disk]:
@@ -57,12 +57,22 @@ def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | No
     runs on these files, if known. If zoo.cfg names other data folders than the inventory, that is a
     problem, and all of them are read.
     """
-    return _Reading(Path(host.zoo_cfg_dir), host.zoo_cfg_dir, Path(host.zoo_cfg).name, files=files, flags=flags).disk(
-        [Path(host.data_dir), Path(host.data_log_dir or host.data_dir)]
-    )
+    reading = _DiskReading(Path(host.zoo_cfg_dir), host.zoo_cfg_dir, Path(host.zoo_cfg).name, files=files, flags=flags)
+    return reading.disk([Path(host.data_dir), Path(host.data_log_dir or host.data_dir)])
 
 
-class _Reading:
+class _Marks(NamedTuple):
+    """`disk_id` is empty if the data carried the mark once and no longer does, because then it was wiped.
+
+    `data_marked`: the data carries the disk's mark too. `wiped`: data that was recorded here is gone.
+    """
+
+    disk_id: str = ""
+    data_marked: bool = False
+    wiped: bool = False
+
+
+class _DiskReading:
     """Reads one server's files and collects what is wrong with them.
 
     ZooKeeper 3.9.5 uses them as follows (`QuorumPeerConfig.parse`, `FileTxnSnapLog`):
@@ -96,15 +106,17 @@ class _Reading:
             names = sorted(list_folder(self.config))
         except OSError:
             return ZOO_CFG
-        found = [n for n in names if n.endswith(NAMES) and n != SAMPLE and self._configures(n)]
-        if ZOO_CFG in names or not found:
+        candidates = [n for n in names if n.endswith(NAMES) and n != SAMPLE and self._looks_like_zoo_cfg(n)]
+        if ZOO_CFG in names or not candidates:
             return ZOO_CFG
-        if len(found) > 1:
-            self.problems.append(f"{self.label}: {' and '.join(found)} could each be its zoo.cfg; keep one of them")
+        if len(candidates) > 1:
+            self.problems.append(
+                f"{self.label}: {' and '.join(candidates)} could each be its zoo.cfg; keep one of them"
+            )
             return ZOO_CFG
-        return found[0]
+        return candidates[0]
 
-    def _configures(self, name: str) -> bool:
+    def _looks_like_zoo_cfg(self, name: str) -> bool:
         try:
             cfg = scan_zoo_cfg(self.files.read(self.config / name).decode("latin-1"), name)
         except (OSError, NotRead, BadInput):
@@ -125,56 +137,83 @@ class _Reading:
         cfg = self._zoo_cfg()
         folders = data if self.flat else self._data_folders(cfg, data)
         my_id = self._my_id(folders if self.flat else folders[:1])
-        acting, following = self._lists(cfg)
+        acting, uncommitted = self._configurations(cfg)
         flags = self.flags.settings if self.flags else {}
         starting: tuple[StartProblem, ...] = ()
         if cfg:
             copied_in_part = self.flat and (my_id is None or "dataDir" not in cfg.settings)
             members = acting.members if acting else None
             starting = start_problems(cfg, members, my_id, flags, partial=copied_in_part)
-        has_data = any(self._filled(d / "version-2") for d in (*folders, *data))
-        if self.flat:
-            has_data = has_data or not any(self.files.is_dir(d / "version-2") for d in data)
-            initialize = any(self.files.exists(d / "initialize") for d in data)
-        else:
-            initialize = self.files.exists(folders[1] / "initialize")
-            if not has_data and not initialize and self.files.exists(folders[0] / "initialize"):
-                lost = f"{folders[0] / 'initialize'}: no effect here; ZooKeeper expects it in dataLogDir, {folders[1]}"
-                self.problems.append(lost)
-        bare = cfg is None or (cfg.dynamic_config_file is None and cfg.list_line is None)
-        if bare and not self.flat and self.files.exists(self.config / self.next):
-            # if zkprov writes a zoo.cfg next to it, the new server would act under this file too
-            self.problems.append(f"{self._place(self.next)}: left from an earlier server")
-        if cfg is None and not any(p.startswith(f"{self._place(self.zoo_cfg)}:") for p in self.problems):
-            if my_id is None and (self.flat or not has_data) and not initialize and not self.problems:
+
+        has_data = self._has_data(folders, data)
+        initialize = self._has_initialize(folders, has_data=has_data)
+        self._check_leftover_next(cfg)
+        if cfg is None and not self._has_problem_with_zoo_cfg:
+            is_empty = my_id is None and (self.flat or not has_data) and not initialize
+            if is_empty and not self.problems:
                 return Fact(self.label, Outcome.ABSENT, detail=f"no {ZOO_CFG}, no myid and no data")
             self.problems.append(f"{self._place(self.zoo_cfg)}: missing")
-        disk_id, data_marked, wiped = self._disk_id(folders, has_data)
-        history, damaged = (History(), ()) if self.flat or not has_data else self._history(folders)
+
+        marks = self._marks(folders, has_data=has_data)
+        history = History()
+        damaged: tuple[StartProblem, ...] = ()
+        if has_data and not self.flat:
+            history, damaged = self._history(folders)
+
         value = Disk(
             my_id=my_id,
             settings=cfg.public_settings if cfg else {},
             withheld=Withheld(cfg.settings if cfg else {}),
             acting=acting,
-            next=following,
+            next=uncommitted,
             has_data=has_data,
             initialize=initialize,
-            disk_id=disk_id,
-            data_marked=data_marked,
+            disk_id=marks.disk_id,
+            data_marked=marks.data_marked,
             problems=tuple(self.problems),
             data_elsewhere=self.data_elsewhere,
             stores=stores_of({**flags, **cfg.settings}, self.config, self.files) if cfg and not self.flat else Stores(),
             flags=self.flags,
             history=history,
-            wiped=wiped,
+            wiped=marks.wiped,
             start_problems=(*starting, *damaged),
         )
         return Fact(self.label, Outcome.OK, value)
 
+    @property
+    def _has_problem_with_zoo_cfg(self) -> bool:
+        """Whether a problem with zoo.cfg is noted already."""
+        place = self._place(self.zoo_cfg)
+        return any(problem.startswith(f"{place}:") for problem in self.problems)
+
+    def _has_data(self, used: list[Path], expected: list[Path]) -> bool:
+        if any(self._filled(folder / "version-2") for folder in (*used, *expected)):
+            return True
+        # a flat folder mostly has configuration files only
+        return self.flat and not any(self.files.is_dir(folder / "version-2") for folder in expected)
+
+    def _has_initialize(self, folders: list[Path], *, has_data: bool) -> bool:
+        """Whether the file `initialize` is where ZooKeeper looks for it. In the wrong folder, it is a problem."""
+        if self.flat:
+            return any(self.files.exists(folder / "initialize") for folder in folders)
+        data_dir, log_dir = folders
+        if self.files.exists(log_dir / "initialize"):
+            return True
+        misplaced = data_dir / "initialize"
+        if not has_data and self.files.exists(misplaced):
+            self.problems.append(f"{misplaced}: no effect here; ZooKeeper expects it in dataLogDir, {log_dir}")
+        return False
+
+    def _check_leftover_next(self, cfg: ZooCfg | None) -> None:
+        has_no_members = cfg is None or (cfg.dynamic_config_file is None and cfg.list_line is None)
+        if has_no_members and not self.flat and self.files.exists(self.config / self.next):
+            # if zkprov writes a zoo.cfg next to it, the new server would act under this file too
+            self.problems.append(f"{self._place(self.next)}: left from an earlier server")
+
     def _place(self, file_name: str) -> str:
         return f"{self.label}/{file_name}"
 
-    def _text(self, path: Path, place: str, named_by: Path | None = None) -> str | None:
+    def _read_text(self, path: Path, place: str, named_by: Path | None = None) -> str | None:
         """The file as Java reads it (Latin-1). None if it is missing or unreadable; the latter is a problem."""
         try:
             return self.files.read(path, named_by).decode("latin-1")
@@ -188,50 +227,58 @@ class _Reading:
 
     def _zoo_cfg(self) -> ZooCfg | None:
         place = self._place(self.zoo_cfg)
-        text = self._text(self.config / self.zoo_cfg, place)
+        text = self._read_text(self.config / self.zoo_cfg, place)
         if text is None:
             return None
         try:
             return _zoo_cfg_of(text, place)
-        except BadInput as bad:
-            self.problems.append(str(bad))
+        except BadInput as error:
+            self.problems.append(str(error))
         try:
             return scan_zoo_cfg(text, place)
         except BadInput:
             return None
 
-    def _lists(self, cfg: ZooCfg | None) -> tuple[ListOnDisk | None, ListOnDisk | None]:
+    def _configurations(self, cfg: ZooCfg | None) -> tuple[ListOnDisk | None, ListOnDisk | None]:
         """The acting configuration, and the one in the `.next` file."""
         if cfg is None:
             return None, None
         self.problems += ignored_by_mark(cfg.lines, cfg.place)
-        if self.flat and re.search(r"\s(#|//)", data := cfg.settings.get("dataDir", "")):
+        data = cfg.settings.get("dataDir", "")
+        if self.flat and re.search(r"\s(#|//)", data):
             place = f"{cfg.place}:{cfg.line_of('dataDir')}"
             self.problems.append(
                 f"{place}: ZooKeeper reads all of {public_value('dataDir', data)!r} as the path; a comment needs its own line"
             )
+
         if cfg.dynamic_config_file is None:
             if cfg.list_line is None:
                 return ListOnDisk(Members(()), cfg.place), None
             self.problems += cfg.twice
             static = ListOnDisk(cfg.static, f"{cfg.place}:{cfg.list_line}") if cfg.static else None
             return static, None
-        following = self._list(self.config / self.next, self._place(self.next), None)
+
+        uncommitted = self._configuration(self.config / self.next, self._place(self.next), version=None)
         if cfg.list_line is not None:
-            return None, following
-        path, place = self._dynamic_file(cfg.dynamic_config_file)
+            return None, uncommitted
+        return self._dynamic_configuration(cfg, cfg.dynamic_config_file), uncommitted
+
+    def _dynamic_configuration(self, cfg: ZooCfg, file_name: str) -> ListOnDisk | None:
+        path, place = self._dynamic_file(file_name)
         try:
             version = version_from_file_name(path.name)
-        except BadInput as bad:
-            self.problems.append(str(bad))
+        except BadInput as error:
+            self.problems.append(str(error))
             version = 0
-        before = len(self.problems)
-        acting = self._list(path, place, version, None if self.flat else self.config / self.zoo_cfg)
-        if acting is None and len(self.problems) == before:
+
+        problems_before = len(self.problems)
+        named_by = None if self.flat else self.config / self.zoo_cfg
+        acting = self._configuration(path, place, version, named_by)
+        if acting is None and len(self.problems) == problems_before:
             self.problems.append(f"{cfg.place}:{cfg.line_of('dynamicConfigFile')}: names {place}, which does not exist")
         if acting is not None and not acting.members.servers:
             self.problems.append(f"{place}: no server line; ZooKeeper would run standalone, or not start")
-        return acting, following
+        return acting
 
     def _dynamic_file(self, written: str) -> tuple[Path, str]:
         if self.flat:
@@ -242,14 +289,16 @@ class _Reading:
         path = self.config / written
         return path, str(path)
 
-    def _list(self, path: Path, place: str, version: int | None, named_by: Path | None = None) -> ListOnDisk | None:
-        text = self._text(path, place, named_by)
+    def _configuration(
+        self, path: Path, place: str, version: int | None, named_by: Path | None = None
+    ) -> ListOnDisk | None:
+        text = self._read_text(path, place, named_by)
         if text is None:
             return None
         try:
-            notes, members = _list_of(text, place, version)
-        except BadInput as bad:
-            self.problems.append(str(bad))
+            notes, members = _parse_configuration(text, place, version)
+        except BadInput as error:
+            self.problems.append(str(error))
             return None
         self.problems += notes
         return ListOnDisk(members, place)
@@ -257,7 +306,7 @@ class _Reading:
     def _my_id(self, folders: list[Path]) -> int | None:
         for folder in dict.fromkeys(folders):
             place = self._place("myid") if self.flat else str(folder / "myid")
-            text = self._text(folder / "myid", place)
+            text = self._read_text(folder / "myid", place)
             if text is None:
                 continue
             first = re.split(r"\r\n|\r|\n", text, maxsplit=1)[0]
@@ -273,68 +322,70 @@ class _Reading:
         if not settings.get("dataDir"):
             return wished
         data = self.config / settings["dataDir"]
-        folders = [data, self.config / settings["dataLogDir"] if settings.get("dataLogDir") else data]
-        if cfg and [os.path.normpath(f) for f in folders] != [os.path.normpath(f) for f in wished]:
-            used, named = (" and ".join(dict.fromkeys(str(f) for f in both)) for both in (folders, wished))
+        logs = self.config / settings["dataLogDir"] if settings.get("dataLogDir") else data
+        folders = [data, logs]
+        if cfg and list(map(os.path.normpath, folders)) != list(map(os.path.normpath, wished)):
+            used = _joined(folders)
+            named = _joined(wished)
             place = f"{cfg.place}:{cfg.line_of('dataDir')}"
             self.data_elsewhere = f"{place}: the data is in {used}, but the inventory says {named}"
             self.problems.append(self.data_elsewhere)
         return folders
 
     def _history(self, folders: list[Path]) -> tuple[History, tuple[StartProblem, ...]]:
-        """Also the files of epochs with which the server does not start."""
-        data, logs = (folders[n] / "version-2" for n in (0, -1))
-        found = self.files.history(data, logs)
+        """The history, and the damaged epoch files, with which the server does not start."""
+        data = folders[0] / "version-2"
+        logs = folders[-1] / "version-2"
+        facts = self.files.history(data, logs)
         history = History(
-            found.accepted,
-            found.current,
-            found.snapshots,
-            found.logs,
-            found.last,
-            found.oldest,
-            found.newest,
-            found.snapshot_bytes,
-            found.started_empty,
+            accepted=facts.accepted,
+            current=facts.current,
+            snapshots=facts.snapshots,
+            logs=facts.logs,
+            last=facts.last,
+            oldest_s=facts.oldest,
+            newest_s=facts.newest,
+            snapshot_bytes=facts.snapshot_bytes,
+            started_empty=facts.started_empty,
             was_read=True,
         )
         why = "is damaged: it must have the epoch as a number, as on the other members"
-        return history, tuple(StartProblem(str(data / name), why) for name in found.damaged)
+        return history, tuple(StartProblem(str(data / name), why) for name in facts.damaged)
 
-    def _disk_id(self, folders: list[Path], has_data: bool) -> tuple[str, bool, bool]:
-        """The disk's mark, whether the data carries it too, and whether data recorded here is gone.
-
-        The mark is empty if the data carried it once and no longer does, because then it was wiped.
-        """
+    def _marks(self, folders: list[Path], *, has_data: bool) -> _Marks:
         folders = list(dict.fromkeys(folders))
+        copies = [folder / "version-2" / disk_mark.COPY for folder in folders]
         for folder in folders:
             noted = self._mark(folder / disk_mark.NOTE)
-            kept = (
-                bool(noted) and has_data and all(self._mark(f / "version-2" / disk_mark.COPY) == noted for f in folders)
-            )
-            gone = bool(noted) and not kept
-            if mark := self._mark(folder / disk_mark.DISK):
-                if noted != mark:
-                    return mark, False, gone
-                return mark if kept else "", kept, gone
-            if gone:
-                return "", False, True
-        return "", False, False
+            is_kept = bool(noted) and has_data and all(self._mark(copy) == noted for copy in copies)
+            wiped = bool(noted) and not is_kept
+
+            mark = self._mark(folder / disk_mark.DISK)
+            if mark and mark != noted:
+                return _Marks(disk_id=mark, wiped=wiped)
+            if wiped:
+                return _Marks(wiped=True)
+            if mark:
+                return _Marks(disk_id=mark, data_marked=True)
+        return _Marks()
 
     def _filled(self, folder: Path) -> bool:
-        """Whether the folder has anything in it except zkprov's mark. Raises
-        PermissionError if that cannot be seen.
-        """
+        """Whether the folder has anything in it except zkprov's mark. Raises PermissionError if that cannot be seen."""
         return self.files.filled(folder, disk_mark.COPY)
 
     def _mark(self, path: Path) -> str:
-        text = (self._text(path, str(path)) or "").strip()
+        text = (self._read_text(path, str(path)) or "").strip()
         return text if re.fullmatch(disk_mark.SHAPE, text) else ""
+
+
+def _joined(folders: list[Path]) -> str:
+    return " and ".join(dict.fromkeys(map(str, folders)))
 
 
 _zoo_cfg_of = cached(parse_zoo_cfg)
 
 
 @cached
-def _list_of(text: str, place: str, version: int | None) -> tuple[tuple[str, ...], Members]:
+def _parse_configuration(text: str, place: str, version: int | None) -> tuple[tuple[str, ...], Members]:
     lines = scan(text, place)
     return notes_of_twice(lines, place), read_list(lines, place, version)

@@ -78,9 +78,12 @@ class Files(Protocol):
         """Whether the folder has an entry other than `but`. False if there is no such folder."""
 
 
-# `host_facts.py` reads all files at once, to need one round trip. Here each is read when it is needed: a run looks several times a second.
 class LocalFiles:
-    """The files of this machine."""
+    """The files of this machine.
+
+    `host_facts.py` reads all files at once, to need one round trip. Here each file is read when it is needed, because
+    a run takes several surveys a second.
+    """
 
     def __init__(self, walk: bool = False) -> None:
         """`walk`: whether to read the newest log to its end. Set it only if no server writes to the log."""
@@ -96,9 +99,8 @@ class LocalFiles:
                     raise too_large(size)
                 return file.read(MAX_BYTES)
         except ValueError:
-            raise FileNotFoundError(
-                errno.ENOENT, os.strerror(errno.ENOENT), str(path)
-            ) from None  # a path with a NUL byte names no file
+            # a path with a NUL byte names no file
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), str(path)) from None
         except Refused as error:
             raise NotRead(error.advice) from None
 

@@ -57,7 +57,7 @@ def read_remote_installed(connections: Connections, host: InventoryHost, seal: S
     source = f"installed@{host.name}"
     try:
         arguments = {
-            "files": _places(host),
+            "files": _paths_of(host),
             "zoo_cfg": host.zoo_cfg,
             "config_dir": host.config_dir,
             "max_bytes": MAX_BYTES,
@@ -78,32 +78,37 @@ def read_local_installed(host: InventoryHost, seal: Seal, command_line: Sequence
     """As `read_remote_installed`, of this machine. `command_line`: of the server that runs here, which zkprov itself started."""
     from zkprov.remote.read.installed import content
 
-    files = {name: _File(**content(path, MAX_BYTES)) for name, path in _places(host).items()}
+    files = {name: _File(**content(path, MAX_BYTES)) for name, path in _paths_of(host).items()}
     flags = _flags_of(command_line)
-    started = flags is not None and files["jvm_flags"].absent
-    if flags is not None and started:
-        files["jvm_flags"] = _File(data=base64.b64encode("\n".join(flags).encode()).decode())
-    value = _seal_files(_Answer(files, None, "", (), "", 0), seal)
-    return Fact(f"installed@{host.name}", Outcome.OK, msgspec.structs.replace(value, flags_of_process=started))
+    flags_of_process = flags is not None and files["jvm_flags"].absent
+    if flags is not None and flags_of_process:
+        text = "\n".join(flags)
+        files["jvm_flags"] = _File(data=base64.b64encode(text.encode()).decode())
+
+    answer = _Answer(files=files, unit=None, current="", releases=(), java="", memory_kb=0)
+    value = _seal_files(answer, seal)
+    return Fact(f"installed@{host.name}", Outcome.OK, msgspec.structs.replace(value, flags_of_process=flags_of_process))
 
 
 def _flags_of(command_line: Sequence[str] | None) -> list[str] | None:
     """The JVM flags in a command line that zkprov built; None for any other."""
     words = list(command_line or ())[1:]
-    at = next((n for n, word in enumerate(words) if word.startswith(_LOGBACK)), None)
-    return None if at is None else words[:at]
+    for position, word in enumerate(words):
+        if word.startswith(_LOGBACK):
+            return words[:position]
+    return None
 
 
-def _places(host: InventoryHost) -> dict[str, str]:
-    places = {name: f"{host.config_dir}/{name}" for name in NAMES}
-    return places | {"myid": f"{host.data_dir}/myid", "zoo.cfg": host.zoo_cfg}
+def _paths_of(host: InventoryHost) -> dict[str, str]:
+    paths = {name: f"{host.config_dir}/{name}" for name in NAMES}
+    return paths | {"myid": f"{host.data_dir}/myid", "zoo.cfg": host.zoo_cfg}
 
 
-def _bytes(file: _File) -> bytes:
+def _content_of(file: _File) -> bytes:
     return base64.b64decode(file.data or "", validate=True)
 
 
-def _text(name: str, data: bytes) -> str:
+def _decode(name: str, data: bytes) -> str:
     """Decode a file; Java reads properties such as zoo.cfg as Latin-1."""
     return data.decode("latin-1") if name.startswith("zoo.cfg") else data.decode("utf-8", "replace")
 
@@ -115,18 +120,18 @@ def _seal_files(answer: _Answer, seal: Seal) -> Installed:
         if file.data is None:
             continue
         try:
-            files[name] = seal.text(name, _text(name, _bytes(file)))
-        except BadInput as bad:
-            unread[name] = bad.problem
+            files[name] = seal.text(name, _decode(name, _content_of(file)))
+        except BadInput as error:
+            unread[name] = error.problem
     unit = _unit_of(answer.unit, seal)
     return Installed(
-        files,
-        unread,
-        unit,
-        answer.current,
-        answer.releases,
-        answer.java,
-        answer.memory_kb,
+        files=files,
+        unread=unread,
+        unit=unit,
+        current=answer.current,
+        releases=answer.releases,
+        java=answer.java,
+        memory_kb=answer.memory_kb,
         systemd_version=answer.systemd_version,
     )
 
@@ -134,7 +139,14 @@ def _seal_files(answer: _Answer, seal: Seal) -> Installed:
 def _unit_of(unit: _Unit | None, seal: Seal) -> InstalledUnit | None:
     if unit is None:
         return None
-    written = _text("unit", _bytes(unit.file))
+    written = _decode("unit", _content_of(unit.file))
     text = None if unit.file.data is None else seal.text("unit", written)
     named = tuple(name for name in NAMES if name in written)
-    return InstalledUnit(unit.path, text, unit.drop_ins, unit.stale, unit.problem or unit.file.problem, named)
+    return InstalledUnit(
+        path=unit.path,
+        text=text,
+        drop_ins=unit.drop_ins,
+        stale=unit.stale,
+        problem=unit.problem or unit.file.problem,
+        named_files=named,
+    )

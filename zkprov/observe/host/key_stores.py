@@ -21,8 +21,12 @@ _END = "-----END CERTIFICATE-----\n"
 
 def stores_of(settings: Mapping[str, str], folder: Path, files: Files) -> Stores:
     """The stores that a server's settings name. Relative paths start at the folder of zoo.cfg."""
-    named = {field: folder / settings[key] for field, key in LOCATIONS.items() if settings.get(key)}
-    stores = {f: _store(path, files.store(path, keys=f.endswith("_keys")), f) for f, path in named.items()}
+    stores = {}
+    for field, setting in LOCATIONS.items():
+        if settings.get(setting):
+            path = folder / settings[setting]
+            file = files.store(path, keys=_kind(field) is KeyStore)
+            stores[field] = _interpret_store(path, file, field)
     return Stores(**stores)  # type: ignore[arg-type]
 
 
@@ -42,25 +46,27 @@ def _kind(field: str) -> type[KeyStore | TrustStore]:
     return KeyStore if field.endswith("_keys") else TrustStore
 
 
-def _store(path: Path, found: StoreFile, field: str) -> KeyStore | TrustStore:
-    problem, missing = _problem(found)
+def _interpret_store(path: Path, file: StoreFile, field: str) -> KeyStore | TrustStore:
+    problem, missing = _problem(file)
     if problem:
         return _kind(field)(str(path), problem=problem, missing=missing)
-    certificates, odd = certificates_of(found.pem)
-    damage = found.damage or odd
+    certificates, parse_problem = certificates_of(file.pem)
+    damage = file.damage or parse_problem
     if _kind(field) is TrustStore:
-        return TrustStore(str(path), certificates, found.key != KeyForm.NOT_PEM, damage)
-    form = KeyForm(found.key) if found.key in set(KeyForm) else KeyForm.OTHER
-    return KeyStore(str(path), form, found.matches, certificates, damage, unmatched=found.why)
+        return TrustStore(str(path), certificates, file.key != KeyForm.NOT_PEM, damage)
+    form = KeyForm(file.key) if file.key in set(KeyForm) else KeyForm.OTHER
+    return KeyStore(str(path), form, file.matches, certificates, damage, unmatched=file.why)
 
 
-def _problem(found: StoreFile) -> tuple[str, bool]:
+def _problem(file: StoreFile) -> tuple[str, bool]:
     """Why the store could not be read, and whether it is missing."""
-    if found.errno is not None:
-        return found.refused or os.strerror(found.errno), found.errno in (errno.ENOENT, errno.ENOTDIR)
-    if found.size is not None:
-        return f"too large ({found.size} bytes); not read", False
-    return ("not a file" if found.kind else ""), False
+    if file.errno is not None:
+        return file.refused or os.strerror(file.errno), file.errno in (errno.ENOENT, errno.ENOTDIR)
+    if file.size is not None:
+        return f"too large ({file.size} bytes); not read", False
+    if file.kind:
+        return "not a file", False
+    return "", False
 
 
 @lru_cache(maxsize=64)
@@ -71,33 +77,36 @@ def certificates_of(pem: str) -> tuple[tuple[Certificate, ...], str]:
     """
     from cryptography import x509
 
-    read = []
-    odd = ""
-    for number, one in enumerate(filter(None, pem.split(_END)), 1):
+    certificates = []
+    parse_problem = ""
+    for number, block in enumerate(filter(None, pem.split(_END)), 1):
+        text = block + _END
         try:
-            read.append(_certificate(x509.load_pem_x509_certificate(f"{one}{_END}".encode()), f"{one}{_END}"))
+            parsed = x509.load_pem_x509_certificate(text.encode())
+            certificates.append(_certificate(parsed, text))
         except ValueError:
-            odd = odd or f"certificate {number} of it cannot be parsed"
-    return tuple(read), odd
+            parse_problem = parse_problem or f"certificate {number} of it cannot be parsed"
+    return tuple(certificates), parse_problem
 
 
-def _certificate(read: x509.Certificate, pem: str) -> Certificate:
+def _certificate(parsed: x509.Certificate, pem: str) -> Certificate:
     """Raises ValueError if a field of the certificate cannot be parsed."""
     from cryptography import x509
     from cryptography.hazmat.primitives.hashes import SHA256
 
     try:
-        sans = read.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        sans = parsed.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         names = tuple(sans.get_values_for_type(x509.DNSName))
         addresses = tuple(str(a) for a in sans.get_values_for_type(x509.IPAddress))
     except (x509.ExtensionNotFound, x509.DuplicateExtension):
-        names = addresses = ()
+        names = ()
+        addresses = ()
     return Certificate(
-        subject=read.subject.rfc4514_string(),
-        issuer=read.issuer.rfc4514_string(),
-        not_before=int(read.not_valid_before_utc.timestamp()),
-        not_after=int(read.not_valid_after_utc.timestamp()),
-        sha256=read.fingerprint(SHA256()).hex(),
+        subject=parsed.subject.rfc4514_string(),
+        issuer=parsed.issuer.rfc4514_string(),
+        not_before=int(parsed.not_valid_before_utc.timestamp()),
+        not_after=int(parsed.not_valid_after_utc.timestamp()),
+        sha256=parsed.fingerprint(SHA256()).hex(),
         pem=pem,
         names=names,
         addresses=addresses,

@@ -11,9 +11,9 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.observe.host.programs import HostProgram, starts_by_unit
 from zkprov.remote.shell.trace import SERVER_CLASS
 from zkprov.remote.start.next_start import next_start_facts
-from zkprov.resources import program
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
@@ -34,10 +34,9 @@ def read_next_start(
     `software`: the Java and the jars, if zkprov itself starts Java on this machine
     `own_playbook`: whether a playbook of the operator starts the server
     """
-    wanted = _arguments(host, change, software, own_playbook=own_playbook)
+    arguments = _arguments(host, change, software, own_playbook=own_playbook)
     try:
-        here = host.connection == "local"
-        answer = next_start_facts(wanted) if here else connections().run(host, program("next_start"), wanted)
+        answer = HostProgram("next_start", next_start_facts).run(host, connections, arguments)
         return Fact(SOURCE, Outcome.OK, msgspec.convert(answer, StartFacts))
     except ZkprovError as problem:
         return Fact(SOURCE, Outcome.JUNK, detail=problem.problem)
@@ -48,7 +47,7 @@ def read_next_start(
 def _arguments(
     host: InventoryHost, change: StartChange, software: ReleaseSource | None, *, own_playbook: bool
 ) -> dict[str, Any]:
-    by_unit = host.connection != "local" and not host.start_command
+    by_unit = starts_by_unit(host)
     if by_unit and change.new_unit:
         software = ReleaseSource(host.classpath or f"{host.install_dir}/current/lib/*", host.java)
     return {

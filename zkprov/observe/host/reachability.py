@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
 
@@ -16,6 +15,7 @@ from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Reach
 from zkprov.resources import program
+from zkprov.system.tasks import THREADS, at_once
 
 CONNECT_S = 2.0
 """Enough for a connection: a lost packet is sent again after one second."""
@@ -38,18 +38,19 @@ def read_reachability(
     asked: Sequence[tuple[InventoryHost, Sequence[tuple[str, int]]]],
     names: Sequence[str],
 ) -> tuple[Reach, ...]:
-    """`asked`: each host with the (host, port) pairs that it must reach.
-    `names` are resolved on all of them.
+    """`asked`: each host with the (host, port) pairs that it must reach. `names` are resolved on all of them.
 
     Never raises for what a host does.
     """
-    if not asked:
-        return ()
-    with ThreadPoolExecutor(min(32, len(asked))) as pool:
-        return tuple(pool.map(lambda one: _one(connections, one[0], one[1], names), asked))
+
+    def ask(question: tuple[InventoryHost, Sequence[tuple[str, int]]]) -> Reach:
+        host, ports = question
+        return _ask_host(connections, host, ports, names)
+
+    return tuple(at_once(THREADS, ask, asked))
 
 
-def _one(
+def _ask_host(
     connections: Connections, host: InventoryHost, ports: Sequence[tuple[str, int]], names: Sequence[str]
 ) -> Reach:
     arguments = {"names": list(names), "connect": [list(p) for p in ports], "timeout_s": CONNECT_S}
@@ -61,9 +62,10 @@ def _one(
         return Reach(host.name, problem=str(problem))
     except msgspec.ValidationError as error:
         return Reach(host.name, problem=f"invalid answer: {error}")
-    found = {(h, p): answer.ports.get(f"{h} {p}", "unknown") for h, p in ports}
+
+    states = {(address, port): answer.ports.get(f"{address} {port}", "unknown") for address, port in ports}
     # the clock difference, wrong by half the round trip at most
     ahead = answer.now - (began + time.time()) / 2
-    good = {n: x.addresses for n, x in answer.names.items() if x.addresses}
-    bad = {n: x.error or "no address" for n, x in answer.names.items() if not x.addresses}
-    return Reach(host.name, good, bad, found, ahead)
+    resolved = {name: lookup.addresses for name, lookup in answer.names.items() if lookup.addresses}
+    unresolved = {name: lookup.error or "no address" for name, lookup in answer.names.items() if not lookup.addresses}
+    return Reach(host=host.name, names=resolved, unresolved=unresolved, ports=states, ahead_s=ahead)

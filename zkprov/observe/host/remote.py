@@ -55,12 +55,9 @@ class Unit(msgspec.Struct, frozen=True):
 
     @property
     def runs(self) -> bool:
-        """Whether the unit runs, or systemd is about to start it again.
-        `exited` is a unit without a process.
-        """
-        return (
-            self.active in ("active", "activating", "reloading", "refreshing", "deactivating") and self.sub != "exited"
-        )
+        """Whether the unit runs, or systemd is about to start it again. `exited` is a unit without a process."""
+        is_active = self.active in ("active", "activating", "reloading", "refreshing", "deactivating")
+        return is_active and self.sub != "exited"
 
 
 class RunningServer(msgspec.Struct, frozen=True):
@@ -92,7 +89,7 @@ class RunningServer(msgspec.Struct, frozen=True):
 
 
 class RemoteLook(msgspec.Struct, frozen=True):
-    """What one look at a host found.
+    """What was read on a host.
 
     If `disk` says that the host was not reached, `remedy` says what to do. `unit`: None if the
     host has no systemd. `hidden`: the login user cannot see the processes of other users.
@@ -120,6 +117,7 @@ def read_remote(connections: Connections, host: InventoryHost) -> Fact[Disk]:
 
 
 def look_remote(connections: Connections, host: InventoryHost) -> RemoteLook:
+    """The files, the unit and the running servers of a host. Never raises for what the host does."""
     more: dict[str, list[str]] = {}
     source = f"disk@{host.name}"
     try:
@@ -154,9 +152,10 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
     further = more or {}
     wished = tls_settings(host)
     stores = {}
-    for name, field in (("key_stores", "_keys"), ("trust_stores", "_trust")):
-        settings = [setting for of, setting in LOCATIONS.items() if of.endswith(field)]
-        paths = dict.fromkeys([*(wished[s] for s in settings if s in wished), *further.get(name, ())])
+    for name, suffix in (("key_stores", "_keys"), ("trust_stores", "_trust")):
+        settings = [setting for field, setting in LOCATIONS.items() if field.endswith(suffix)]
+        in_inventory = [wished[setting] for setting in settings if setting in wished]
+        paths = dict.fromkeys([*in_inventory, *further.get(name, ())])
         stores[name] = {"paths": list(paths), "settings": settings}
     return {
         "config": host.zoo_cfg_dir,
@@ -212,14 +211,31 @@ class _Answer(msgspec.Struct, frozen=True):
     command: _Command | None
     fence: _Path = _Path()
 
+    @property
+    def own_server(self) -> RunningServer | None:
+        """The server that runs on the host's own zoo.cfg."""
+        return next((server for server in self.servers if server.here), None)
+
+    def mtime_of(self, path: str) -> float:
+        """0 if unknown."""
+        return self.paths.get(path, _Path()).mtime
+
 
 def look_of(host: InventoryHost, answer: _Answer) -> RemoteLook:
     """Interpret the program's answer. Raises `_NotFetched` for a file that must be requested."""
     active = _active(host, answer)
     files = FetchedFiles(answer.paths, answer.stores, answer.history)
-    runs = next((s for s in answer.servers if s.here), None)
-    disk = _with_servers(read_host(host, files, flags_of(runs.flags) if runs else None), host, answer, active)
-    return RemoteLook(disk, answer.unit, answer.servers, answer.hidden, active, stores=wished_stores(host, files))
+    server = answer.own_server
+    flags = flags_of(server.flags) if server else None
+    disk = _with_servers(read_host(host, files, flags), host, answer, active)
+    return RemoteLook(
+        disk=disk,
+        unit=answer.unit,
+        servers=answer.servers,
+        hidden=answer.hidden,
+        active=active,
+        stores=wished_stores(host, files),
+    )
 
 
 def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active: bool | None) -> Fact[Disk]:
@@ -227,44 +243,55 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
 
     A host without files does not count as empty if a server runs there on other files.
     """
-    others = [s for s in answer.servers if not s.here and not s.known]
-    runs = next((s for s in answer.servers if s.here), None)
+    others = [other for other in answer.servers if not other.here and not other.known]
+    server = answer.own_server
     if disk.value is None:
-        if disk.outcome is not Outcome.ABSENT or not others or runs is not None:
+        if disk.outcome is not Outcome.ABSENT or not others or server is not None:
             return disk
         detail = f"{disk.detail}, and {others[0]}"
         return msgspec.structs.replace(disk, outcome=Outcome.ANOTHERS, detail=detail)
-    # when zoo.cfg and the dynamic configuration were written
-    places = host.zoo_cfg, disk.value.acting.source if disk.value.acting else ""
-    written, together = (answer.paths.get(place, _Path()).mtime for place in places)
-    since = written > runs.since + READS_WITHIN_S if runs is not None and runs.since and written else None
-    if runs is not None and runs.displaced:
-        # the server has not read this file, however old it is
-        since = True
-        together = 0.0
+
+    zoo_cfg_mtime = answer.mtime_of(host.zoo_cfg)
+    dynamic_mtime = answer.mtime_of(disk.value.acting.source if disk.value.acting else "")
+    written_since = _is_written_since_start(server, zoo_cfg_mtime)
+    is_displaced = server is not None and server.displaced
+    written_together = dynamic_mtime > 0 and abs(dynamic_mtime - zoo_cfg_mtime) < TOGETHER_S
+
     value = msgspec.structs.replace(
         disk.value,
         active=active,
         # the unit of a server that a command starts may be that of cron or supervisord, which no advice may stop
-        unit=runs.unit if runs and not host.start_command else "",
-        unit_differs=runs is not None and runs.unit != f"{host.unit}.service",
-        written_since=since,
-        process=ProcessFacts(f"{runs.pid}@{runs.started}", runs.bytes_read) if runs else None,
-        written_by_server=bool(since) and 0 < together < written + TOGETHER_S and written < together + TOGETHER_S,
+        unit=server.unit if server and not host.start_command else "",
+        unit_differs=server is not None and server.unit != f"{host.unit}.service",
+        written_since=written_since,
+        process=ProcessFacts(f"{server.pid}@{server.started}", server.bytes_read) if server else None,
+        written_by_server=bool(written_since) and written_together and not is_displaced,
         peers=tuple(Peer(address, port) for address, port in answer.connected),
-        config_writable=runs.writes if runs else None,
+        config_writable=server.writes if server else None,
         rooms=tuple(DiskSpace(path, *found) for path, found in answer.room.items() if found is not None),
         unwritten=FailedWrite(*answer.unwritten) if answer.unwritten else None,
         fence=_fence_holder(answer.fence),
     )
+
     missing = f"{host.zoo_cfg}: missing"
-    if others and runs is None and missing in value.problems:
+    if others and server is None and missing in value.problems:
         elsewhere = f"{missing}, and {others[0]}"
         problems = tuple(elsewhere if p == missing else p for p in value.problems)
         value = msgspec.structs.replace(
             value, problems=problems, server_elsewhere=elsewhere, server_file=others[0].path
         )
     return msgspec.structs.replace(disk, value=value)
+
+
+def _is_written_since_start(server: RunningServer | None, zoo_cfg_mtime: float) -> bool | None:
+    """Whether zoo.cfg has changed since the server read it; None if unknown."""
+    if server is None:
+        return None
+    if server.displaced:
+        return True  # the server has not read this file, however old it is
+    if not server.since or not zoo_cfg_mtime:
+        return None
+    return zoo_cfg_mtime > server.since + READS_WITHIN_S
 
 
 def _fence_holder(file: _Path) -> str:
@@ -277,12 +304,16 @@ def _fence_holder(file: _Path) -> str:
 def _active(host: InventoryHost, answer: _Answer) -> bool | None:
     """Whether a server runs on the host's files; None if unknown."""
     if host.is_active_command:
-        return None if answer.command is None or answer.command.status is None else answer.command.status == 0
-    if any(server.here for server in answer.servers) or (answer.unit is not None and answer.unit.runs):
+        if answer.command is None or answer.command.status is None:
+            return None
+        return answer.command.status == 0
+
+    unit = answer.unit
+    if answer.own_server is not None or (unit is not None and unit.runs):
         return True
     # without the right to see the processes of other users, only a loaded unit can show that none runs
-    hidden = answer.hidden and (answer.unit is None or bool(answer.unit.problem) or answer.unit.load != "loaded")
-    return None if hidden else False
+    is_loaded = unit is not None and not unit.problem and unit.load == "loaded"
+    return None if answer.hidden and not is_loaded else False
 
 
 class _NotFetched(Exception):
@@ -304,57 +335,59 @@ class FetchedFiles:
         self._history = history or DataDirFacts()
 
     def _at(self, path: Path) -> _Path:
-        found = self._paths.get(str(path))
-        if found is None:
+        entry = self._paths.get(str(path))
+        if entry is None:
             raise _NotFetched(path, "more")
-        return found
+        return entry
 
     def read(self, path: Path, named_by: Path | None = None) -> bytes:
-        found = self._at(path)
-        if found.refused:
-            raise NotRead(found.refused)
-        if found.errno is not None:
-            raise _error(found.errno, path)
-        if found.kind != "file":
+        entry = self._at(path)
+        if entry.refused:
+            raise NotRead(entry.refused)
+        if entry.errno is not None:
+            raise _error(entry.errno, path)
+        if entry.kind != "file":
             raise NotRead("not a file")
-        if found.closed is not None:
-            raise _error(found.closed, path)
-        if found.data is None:
-            raise too_large(found.size)
+        if entry.closed is not None:
+            raise _error(entry.closed, path)
+        if entry.data is None:
+            raise too_large(entry.size)
         try:
-            return base64.b64decode(found.data, validate=True)
+            return base64.b64decode(entry.data, validate=True)
         except ValueError:
             raise NotRead("invalid answer") from None
 
     def store(self, path: Path, *, keys: bool) -> StoreFile:
-        found = self._stores.get(str(path))
-        if found is None:
+        store = self._stores.get(str(path))
+        if store is None:
             raise _NotFetched(path, "key_stores" if keys else "trust_stores")
-        return found
+        return store
 
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         return self._history
 
     def exists(self, path: Path) -> bool:
-        found = self._at(path)
-        if found.refused:
-            raise Refused(found.refused, "", str(path))
-        if found.errno is not None and found.errno not in NOT_THERE:
-            raise _error(found.errno, path)
-        return found.errno is None
+        entry = self._at(path)
+        if entry.refused:
+            raise Refused(entry.refused, "", str(path))
+        if entry.errno is not None and entry.errno not in NOT_THERE:
+            raise _error(entry.errno, path)
+        return entry.errno is None
 
     def is_dir(self, path: Path) -> bool:
         return self.exists(path) and self._at(path).kind == "folder"
 
     def filled(self, folder: Path, but: str) -> bool:
-        found = self._at(folder)
-        if found.refused:
-            raise Refused(found.refused, "", str(folder))
-        if found.errno in (errno.ENOENT, errno.ENOTDIR) or (found.errno is None and found.kind != "folder"):
+        entry = self._at(folder)
+        if entry.refused:
+            raise Refused(entry.refused, "", str(folder))
+        if entry.errno in (errno.ENOENT, errno.ENOTDIR) or (entry.errno is None and entry.kind != "folder"):
             return False
-        if found.errno is not None or found.closed is not None:
-            raise _error(found.errno if found.errno is not None else found.closed or 0, folder)
-        return found.filled
+        if entry.errno is not None:
+            raise _error(entry.errno, folder)
+        if entry.closed is not None:
+            raise _error(entry.closed, folder)
+        return entry.filled
 
 
 def _error(number: int, path: Path) -> OSError:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 import msgspec
@@ -13,9 +13,9 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.observe.host.programs import HostProgram, starts_by_unit
 from zkprov.remote.files.safe_files import open_file
 from zkprov.remote.read import server_error
-from zkprov.resources import program
 
 FOUND = re.compile(
     r"Synchronizing with (?:Learner|Follower|Observer) sid: ?(\d+) maxCommittedLog=0x([0-9a-f]+) .*peerLastZxid=0x([0-9a-f]+)"
@@ -40,36 +40,42 @@ def first_cause(host: InventoryHost, connections: Callable[[], Connections], wit
 
     `within_s`: how long ago it may have been logged. It is read from `zkprov_log_dir`, and from the journal of the unit.
     """
-    is_local = host.connection == "local"
-    wanted = {
+    arguments = {
         "folder": host.log_dir,
-        "unit": "" if is_local or host.start_command else host.unit,
+        "unit": host.unit if starts_by_unit(host) else "",
         "within_s": within_s,
         "transactions": f"{host.data_log_dir}/version-2",
     }
     try:
-        found = server_error.answer(wanted) if is_local else connections().run(host, program("server_error"), wanted)
-        return msgspec.convert(found, ServerFailure) if found else None
+        answer = HostProgram("server_error", server_error.answer).run(host, connections, arguments)
+        return msgspec.convert(answer, ServerFailure) if answer else None
     except (ZkprovError, msgspec.ValidationError):
         return None
 
 
 def cut_by_leaders(path: Path) -> Iterator[CutByLeader]:
     """The truncations that one log file tells of. Raises `BadInput` if it cannot be read."""
-    came: dict[int, int] = {}
     try:
         with io.TextIOWrapper(open_file(path), errors="replace") as lines:
-            for line in lines:
-                if match := FOUND.search(line[:MOST_LINE]):
-                    sid, committed, last = int(match[1]), int(match[2], 16), int(match[3], 16)
-                    came[sid] = last = 0 if last == NOTHING else last
-                    if last > committed:
-                        # truncated after the leader's own last transaction, which the leader logs only at DEBUG
-                        yield CutByLeader(sid, last, committed)
-                elif (match := CUT.search(line[:MOST_LINE])) and (last := came.get(int(match[2]), 0)) > int(
-                    match[1], 16
-                ):
-                    yield CutByLeader(int(match[2]), last, int(match[1], 16))
+            yield from _truncations_in(lines)
     except OSError as error:
         remedy = "name a server's log file, such as zookeeper.log"
         raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy=remedy) from None
+
+
+def _truncations_in(lines: Iterable[str]) -> Iterator[CutByLeader]:
+    reported: dict[int, int] = {}  # id of a learner → the zxid with which it has connected last
+    for line in lines:
+        if match := FOUND.search(line[:MOST_LINE]):
+            sid = int(match[1])
+            # a learner that is ahead is truncated after the leader's last transaction, which is logged only at DEBUG
+            after = int(match[2], 16)
+            last = int(match[3], 16)
+            reported[sid] = 0 if last == NOTHING else last
+        elif match := CUT.search(line[:MOST_LINE]):
+            sid = int(match[2])
+            after = int(match[1], 16)
+        else:
+            continue
+        if reported.get(sid, 0) > after:
+            yield CutByLeader(sid, reported[sid], after)

@@ -100,12 +100,14 @@ def read_remote_setup(connections: Connections, host: InventoryHost, wanted: Wan
         return setup_of(connections.run(host, program(PROGRAM), msgspec.to_builtins(wanted), timeout_s=WITHIN_S))
     except UnreachableError as refused:
         # with a password, the operator has asked for sudo, and an inventory without it would be wrong
-        sudo = host.access is not None and host.access.sudo and not connections.has_refused_password(host)
-        if host.access is None or not sudo or refused.outcome != Outcome.DENIED or "sudo" not in str(refused):
+        access = host.access
+        is_denied_by_sudo = refused.outcome == Outcome.DENIED and "sudo" in str(refused)
+        if access is None or not access.sudo or not is_denied_by_sudo or connections.has_refused_password(host):
             return HostSetup(problem=refused.problem, remedy=refused.remedy)
-        plain = msgspec.structs.replace(host, access=msgspec.structs.replace(host.access, sudo=False))
-        found = read_remote_setup(connections, plain, wanted)
-        return msgspec.structs.replace(found, no_sudo=refused.problem, remedy=found.remedy or refused.remedy)
+
+        without_sudo = msgspec.structs.replace(host, access=msgspec.structs.replace(access, sudo=False))
+        setup = read_remote_setup(connections, without_sudo, wanted)
+        return msgspec.structs.replace(setup, no_sudo=refused.problem, remedy=setup.remedy or refused.remedy)
 
 
 def read_local_setup(wanted: Wanted) -> HostSetup:
@@ -118,66 +120,66 @@ def read_local_setup(wanted: Wanted) -> HostSetup:
 def setup_of(answer: Any) -> HostSetup:
     """Interpret the answer of `remote/read/server_setup.py`."""
     try:
-        found = msgspec.convert(answer, _Answer)
-        servers = tuple(_server(one) for one in found.servers)
+        host = msgspec.convert(answer, _Answer)
+        servers = tuple(_server_setup(one) for one in host.servers)
     except (msgspec.ValidationError, ValueError):
         return HostSetup(problem="invalid answer", remedy="update zkprov, then try again")
     return HostSetup(
-        servers,
-        found.others,
-        found.hostname,
-        found.hidden,
-        install_dir_taken=found.install_dir_taken,
-        addresses=found.addresses,
+        servers=servers,
+        others=host.others,
+        hostname=host.hostname,
+        hidden=host.hidden,
+        install_dir_taken=host.install_dir_taken,
+        addresses=host.addresses,
     )
 
 
-def _server(found: _Server) -> ServerSetup:
-    cfg, problem = _zoo_cfg(found)
+def _server_setup(server: _Server) -> ServerSetup:
+    cfg, problem = _zoo_cfg(server)
     settings = cfg.public_settings if cfg else {}
     try:
-        acting = _acting(found, cfg) if cfg else None
-    except BadInput as bad:
+        acting = _acting(server, cfg) if cfg else None
+    except BadInput as error:
         acting = None
-        problem = problem or str(bad)
-    unit = found.service.name.removesuffix(".service")
+        problem = problem or str(error)
+    unit = server.service.name.removesuffix(".service")
     return msgspec.structs.replace(
-        msgspec.convert(found, ServerSetup, from_attributes=True),
+        msgspec.convert(server, ServerSetup, from_attributes=True),
         settings=settings,
         withheld=Withheld(cfg.settings if cfg else {}),
-        flags=flags_of(found.words).settings,
+        flags=flags_of(server.words).settings,
         acting=acting,
         problem=problem,
-        my_id=id_in(found.myid),
-        data_log_dir=found.data_log_dir or found.data_dir,
-        java="" if found.program.usual else found.program.path,
-        ports=None if found.sockets is None else tuple(HostPort(*at) for at in found.sockets),
-        unit=unit if found.service.own else "",
-        started_in="" if found.service.own else unit,
-        shared_unit=found.service.shared,
-        super_digest=found.super_digest or any(key.endswith("superDigest") for key in settings),
+        my_id=id_in(server.myid),
+        data_log_dir=server.data_log_dir or server.data_dir,
+        java="" if server.program.usual else server.program.path,
+        ports=None if server.sockets is None else tuple(HostPort(*at) for at in server.sockets),
+        unit=unit if server.service.own else "",
+        started_in="" if server.service.own else unit,
+        shared_unit=server.service.shared,
+        super_digest=server.super_digest or any(key.endswith("superDigest") for key in settings),
     )
 
 
-def _zoo_cfg(found: _Server) -> tuple[ZooCfg | None, str]:
+def _zoo_cfg(server: _Server) -> tuple[ZooCfg | None, str]:
     """The configuration file, and why it or a part of it could not be read."""
-    if found.text is None:
-        return None, found.problem
-    text = _decoded(found.text)
+    if server.text is None:
+        return None, server.problem
+    text = _decoded(server.text)
     try:
-        return parse_zoo_cfg(text, found.zoo_cfg), found.problem
-    except BadInput as bad:
-        return scan_zoo_cfg(text, found.zoo_cfg), str(bad)
+        return parse_zoo_cfg(text, server.zoo_cfg), server.problem
+    except BadInput as error:
+        return scan_zoo_cfg(text, server.zoo_cfg), str(error)
 
 
-def _acting(found: _Server, cfg: ZooCfg) -> ListOnDisk | None:
+def _acting(server: _Server, cfg: ZooCfg) -> ListOnDisk | None:
     if cfg.dynamic_config_file is None:
-        return ListOnDisk(cfg.static, found.zoo_cfg) if cfg.static else None
-    if found.members is None:
+        return ListOnDisk(cfg.static, server.zoo_cfg) if cfg.static else None
+    if server.members is None:
         return None
     place = cfg.dynamic_config_file
     version = version_from_file_name(place.rpartition("/")[2])
-    return ListOnDisk(read_list(scan(_decoded(found.members), place), place, version), place)
+    return ListOnDisk(read_list(scan(_decoded(server.members), place), place, version), place)
 
 
 def _decoded(text: str) -> str:

@@ -1,4 +1,4 @@
-"""Peers for surveys that no ZooKeeper would be on request: stubs on local ports, each with the behaviour that a test gives it."""
+"""Stub servers on local ports, for behaviour that a real ZooKeeper cannot be made to show."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from kazoo.protocol import serialization as wire
 from tests.pace import in_time, paced, patient
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, ServerFacts
+from zkprov.observe.session import NO_NODE
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
 
@@ -79,6 +80,7 @@ async def deaf(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
 
 
 def one(client: HostPort | None = None, admin: HostPort | None = None, timeout_s: float = AMPLE_S) -> ServerFacts:
+    """The facts of a survey of one server. Asserts that it ends in time, and that no exception is unexpected."""
     began = time.monotonic()
     survey = take_survey([Target("zk1", client, admin)], ensemble="test", timeout_s=timeout_s)
     assert in_time(time.monotonic() - began, timeout_s + 0.7)
@@ -89,7 +91,8 @@ def one(client: HostPort | None = None, admin: HostPort | None = None, timeout_s
 
 
 def facts_of(server: ServerFacts) -> list[Fact[object]]:
-    return [v for name in server.__struct_fields__ if isinstance(v := getattr(server, name), Fact)]
+    values = [getattr(server, name) for name in server.__struct_fields__]
+    return [value for value in values if isinstance(value, Fact)]
 
 
 def frame(data: bytes) -> bytes:
@@ -105,7 +108,10 @@ async def request(reader: asyncio.StreamReader) -> tuple[int, int, str]:
     (size,) = struct.unpack("!i", await reader.readexactly(4))
     data = await reader.readexactly(size)
     xid, operation = struct.unpack_from("!ii", data)
-    return xid, operation, wire.read_string(data, 8)[0] or "" if size > 12 else ""
+    if size <= 12:
+        return xid, operation, ""
+    path, _ = wire.read_string(data, 8)
+    return xid, operation, path or ""
 
 
 async def opened(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
@@ -130,7 +136,8 @@ def tree(
         return struct.pack("!qqqqiiiqiiq", n, n, n, n, 0, 0, 0, owner, 0, 0, 0)
 
     def answer(operation: int, path: str) -> bytes | None:
-        below = [p[len(path.rstrip("/")) + 1 :] for p in nodes if p.startswith(path.rstrip("/") + "/")]
+        prefix = path.rstrip("/") + "/"
+        below = [node.removeprefix(prefix) for node in nodes if node.startswith(prefix)]
         if path not in nodes and not below:
             return None
         if operation == wire.GetChildren.type:
@@ -149,7 +156,9 @@ def tree(
                 if operation == wire.Close.type:
                     return
                 body = answer(operation, path)
-                writer.write(frame(struct.pack("!iqi", xid, 1, -101 if body is None else 0) + (body or b"")))
+                error = NO_NODE if body is None else 0
+                header = struct.pack("!iqi", xid, 1, error)
+                writer.write(frame(header + (body or b"")))
 
     return handler
 

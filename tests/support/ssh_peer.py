@@ -1,4 +1,4 @@
-"""An sshd in a thread, for what a real one does not do on request: half an answer, none, 50 MB. Its commands run on this machine."""
+"""An sshd in a thread that can give half an answer, none, or 50 MB. Its commands run on this machine."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ Behaviour = Callable[[paramiko.Channel, str], None]
 
 
 def run_here(channel: paramiko.Channel, command: str, path: str = os.environ["PATH"]) -> None:
-    """As an sshd does."""
+    """Run the command on this machine, as an sshd does."""
     environment = {"PATH": path, "HOME": "/"}
-    with tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as error:
-        given.write(b"".join(iter(lambda: channel.recv(65536), b"")))
-        given.seek(0)
+    with tempfile.TemporaryFile() as stdin, tempfile.TemporaryFile() as error:
+        stdin.write(b"".join(iter(lambda: channel.recv(65536), b"")))
+        stdin.seek(0)
         with subprocess.Popen(
-            ["/bin/sh", "-c", command], stdin=given, stdout=subprocess.PIPE, stderr=error, env=environment
+            ["/bin/sh", "-c", command], stdin=stdin, stdout=subprocess.PIPE, stderr=error, env=environment
         ) as process:
             assert process.stdout is not None
             for out in iter(partial(os.read, process.stdout.fileno(), 65536), b""):
@@ -64,10 +64,10 @@ class Sshd:
         self._closed = False
         self._start(self._listen)
 
-    def _start(self, work: Callable[..., None], *given: Any) -> None:
+    def _start(self, work: Callable[..., None], *arguments: Any) -> None:
         def guarded() -> None:
             with contextlib.suppress(OSError, EOFError, paramiko.SSHException):
-                work(*given)
+                work(*arguments)
 
         thread = threading.Thread(target=guarded)
         thread.start()
@@ -87,7 +87,7 @@ class Sshd:
             transport.start_server(event=threading.Event(), server=_Session(self))
 
     def cut(self) -> None:
-        """The network fails: every connection of this moment is gone without a word; whoever lost one may be here again before it ends."""
+        """Cut all present connections, as a failing network does. A client may reconnect before this returns."""
         for transport in tuple(self.transports):
             with contextlib.suppress(OSError):
                 transport.sock.shutdown(socket.SHUT_RDWR)
@@ -133,7 +133,7 @@ class _Session(paramiko.ServerInterface):
         self._sshd = sshd
         self._to: dict[int, socket.socket] = {}
         self._accepted: list[paramiko.Channel | None] = []
-        """A channel that nobody holds is closed by paramiko, also a session's that has no command yet."""
+        """paramiko closes a channel without a reference, even that of a session that has no command yet."""
 
     def get_allowed_auths(self, username: str) -> str:
         return self._sshd.takes
@@ -164,8 +164,8 @@ class _Session(paramiko.ServerInterface):
         transport = next(t for t in self._sshd.transports if t.server_object is self)
 
         def begin() -> None:
-            # Of two that wait, the one that is woken may find its channel taken by the other, and gets none: it asks again as long as
-            # its own was not forwarded. It may get the other's as well, or a session's, which is answered without this.
+            # `accept` may return the channel of another thread, that of a session, or none. So each thread forwards
+            # whichever channel it gets, and continues until its own is forwarded.
             while chanid in self._to and transport.is_active():
                 channel = transport.accept(0.5)
                 self._accepted.append(channel)
@@ -203,10 +203,10 @@ class Keys:
     def host(
         self, sshd: Sshd, name: str = "zk1", *, options: tuple[tuple[str, str], ...] = (), **access: Any
     ) -> InventoryHost:
-        """`sshd` as a host of an inventory, its user and key the ones that it lets in."""
+        """`sshd` as a host of an inventory, with the user and the key that it accepts."""
         known = (("UserKnownHostsFile", str(self.known_hosts)), ("GlobalKnownHostsFile", "/dev/null"))
-        given = {"port": sshd.port, "user": "op", "key_file": str(self("op")), **access}
-        return InventoryHost(name, "127.0.0.1", access=Access("127.0.0.1", options=(*options, *known), **given))
+        login = {"port": sshd.port, "user": "op", "key_file": str(self("op")), **access}
+        return InventoryHost(name, "127.0.0.1", access=Access("127.0.0.1", options=(*options, *known), **login))
 
 
 @pytest.fixture
@@ -220,17 +220,17 @@ def keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keys:
 @pytest.fixture
 def sshds(keys: Keys) -> Iterator[Callable[..., Sshd]]:
     """Makes sshds that `op` may log in to; their host keys are known unless `known` is false."""
-    made: list[Sshd] = []
+    started: list[Sshd] = []
 
     def make(behaviour: Behaviour = run_here, *, key: str = "host", known: bool = True) -> Sshd:
         sshd = Sshd([keys(key)], [keys("op")], behaviour)
-        made.append(sshd)
+        started.append(sshd)
         if known:
             keys.know(sshd, key)
         return sshd
 
     yield make
-    for sshd in made:
+    for sshd in started:
         sshd.close()
 
 
@@ -244,9 +244,9 @@ def connections() -> Iterator[Connections]:
         yield connections
 
 
-def refusal(connections: Connections, host: InventoryHost, program: str = ECHO, **given: Any) -> UnreachableError:
+def refusal(connections: Connections, host: InventoryHost, program: str = ECHO, **options: Any) -> UnreachableError:
     with pytest.raises(UnreachableError) as caught:
-        connections.run(host, program, {"a": 1}, **given)
+        connections.run(host, program, {"a": 1}, **options)
     assert isinstance(caught.value, NotHealthyError)
     assert caught.value.place == host.name
     assert "\n" not in str(caught.value)

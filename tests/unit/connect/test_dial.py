@@ -1,4 +1,4 @@
-"""The connections of a survey: a name that nobody waits for any more leaves no traceback."""
+"""The connections of a survey: an abandoned name lookup leaves no traceback."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
 
 
-def test_a_name_that_is_not_resolved_in_time_is_no_mistake(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_name_that_is_not_resolved_in_time_leaves_no_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
     """Server lines of containers have names that this machine does not know, and a name server may take long to say so."""
     mistakes: list[dict[str, Any]] = []
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: time.sleep(0.3))

@@ -1,4 +1,4 @@
-"""SASL without servers: the exchange, the file with the passwords, what the inventory says of it, and that no password shows anywhere."""
+"""SASL without servers: the exchange, jaas.conf and the inventory. No password is ever shown."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def nothing_set(monkeypatch: pytest.MonkeyPatch) -> None:
 # -- the exchange
 
 
-def test_the_example_of_the_rfc(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_reply_matches_the_example_of_the_rfc(monkeypatch: pytest.MonkeyPatch) -> None:
     """RFC 2831, section 4: its words for service and host instead of ZooKeeper's."""
     monkeypatch.setattr("zkprov.connect.digest_md5.SERVICE", "imap")
     monkeypatch.setattr("zkprov.connect.digest_md5.SERVER", "elwood.innosoft.com")
@@ -59,13 +59,13 @@ def test_the_example_of_the_rfc(monkeypatch: pytest.MonkeyPatch) -> None:
     "challenge",
     [b"", b'nonce="x"', b"\xff", b'nonce="x",algorithm=md5', b'nonce="x",algorithm=md5-sess,qop="auth-conf"', b"a,,b"],
 )
-def test_an_odd_challenge(challenge: bytes) -> None:
+def test_an_invalid_challenge_is_refused(challenge: bytes) -> None:
     with pytest.raises(Refused) as refused:
         DigestMd5("u", CANARY, "c").answer(challenge)
     assert CANARY not in "".join(traceback.format_exception(refused.value))
 
 
-def test_a_server_that_does_not_know_the_password_is_found_out() -> None:
+def test_a_server_that_does_not_know_the_password_is_refused() -> None:
     exchange = DigestMd5("u", "p", "c")
     exchange.answer(b'nonce="x",algorithm=md5-sess,realm="zk-sasl-md5"')
     with pytest.raises(Refused, match="does not prove"):
@@ -74,7 +74,7 @@ def test_a_server_that_does_not_know_the_password_is_found_out() -> None:
 
 
 @given(st.binary(max_size=200))
-def test_whatever_a_server_says_nothing_else_is_raised(challenge: bytes) -> None:
+def test_any_challenge_is_answered_or_refused(challenge: bytes) -> None:
     with contextlib.suppress(Refused):
         DigestMd5("u", "p", "c").answer(challenge)
 
@@ -86,7 +86,9 @@ def test_whatever_a_server_says_nothing_else_is_raised(challenge: bytes) -> None
     PRINTABLE.filter(lambda p: not jaas.unfit(p)),
     st.dictionaries(st.sampled_from(["kafka", "a.b", "x-1", "u_2"]), PRINTABLE),
 )
-def test_what_is_written_is_read_and_never_shown(password: str, users: dict[str, str]) -> None:
+def test_a_written_jaas_file_is_read_back_and_its_passwords_are_never_shown(
+    password: str, users: dict[str, str]
+) -> None:
     text = jaas.jaas(("zookeeper", password), users)
     sections = jaas.sections_of(text)
     assert sections[jaas.QUORUM_LEARNER][0].options == {"username": "zookeeper", "password": password}
@@ -100,7 +102,7 @@ def test_what_is_written_is_read_and_never_shown(password: str, users: dict[str,
     assert all(repr(password) not in repr(e) or len(password) < 9 for s in sections.values() for e in s)
 
 
-def test_a_file_of_somebody_elses_is_shown_without_secrets() -> None:
+def test_a_foreign_jaas_file_is_shown_without_secrets() -> None:
     text = f"""
     // password="{CANARY}"
     Server {{ /* {CANARY} */
@@ -112,7 +114,7 @@ def test_a_file_of_somebody_elses_is_shown_without_secrets() -> None:
 
 
 @pytest.mark.parametrize("text", ["Server {", f'Server {{ x required password="{CANARY}', "}", "a b c", f"{CANARY}"])
-def test_a_file_that_java_would_not_read(text: str) -> None:
+def test_a_jaas_file_that_java_would_not_read_is_refused(text: str) -> None:
     with pytest.raises(BadInput, match="not a JAAS file") as refused:
         jaas.sections_of(text)
     assert CANARY not in str(refused.value) and CANARY not in shown(jaas.NAME, text)
@@ -129,7 +131,7 @@ def test_equal_passwords_are_seen_to_be_equal_and_others_not() -> None:
 @pytest.mark.parametrize(
     ("password", "why"), [("", "empty"), ("a\nb", "printable"), ("ü", "ASCII"), ("a${user.home}", "Java replaces")]
 )
-def test_a_password_that_cannot_be_used(password: str, why: str) -> None:
+def test_an_unusable_password_is_refused(password: str, why: str) -> None:
     assert why in jaas.unfit(password)
     assert not jaas.unfit('a"b\\c d$e{f}')
 
@@ -149,7 +151,7 @@ def listing(everywhere: dict[str, Any], **of_host: dict[str, Any]) -> Listing:
     )
 
 
-def test_what_the_variables_say() -> None:
+def test_sasl_variables_become_settings_flags_and_users() -> None:
     made = inventory_of(listing({"zkprov_quorum_sasl": True, "zkprov_client_sasl": True, "zkprov_enforce_auth": True,
                                  SASL_USERS: [["kafka", 1]], SASL: 2}), "i", None)  # fmt: skip
     one = made.hosts[0]
@@ -169,7 +171,7 @@ def test_what_the_variables_say() -> None:
     assert made.passwords == {SASL: "zk1", SASL_USERS: "zk1"}
 
 
-def test_certificates_and_sasl_together() -> None:
+def test_certificates_and_sasl_together_enforce_both_schemes() -> None:
     both = host(
         1,
         posture=TlsMode.TLS,
@@ -197,7 +199,7 @@ def test_certificates_and_sasl_together() -> None:
         ({"zkprov_quorum_sasl": True, "zkprov_jvm_flags": ["-Djava.security.auth.login.config=/x"]}, {}, "names another JAAS file"),
     ],
 )  # fmt: skip
-def test_what_is_wrong_in_an_inventory(everywhere: dict[str, Any], of_two: dict[str, Any], words: str) -> None:
+def test_invalid_sasl_variables_are_refused(everywhere: dict[str, Any], of_two: dict[str, Any], words: str) -> None:
     with pytest.raises(BadInput) as refused:
         inventory_of(listing(everywhere, zk2=of_two), "i", None)
     assert words in str(refused.value)
@@ -233,7 +235,7 @@ def test_passwords_from_an_inventory_are_kept_nowhere(tmp_path: Path, monkeypatc
         assert CANARY not in file.read_text()
 
 
-def test_where_passwords_come_from(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_passwords_are_read_from_their_sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The environment before a file; a file that others read, or nothing at all, is refused without a word of the secret."""
     file = tmp_path / "password"
     file.write_text(f"{CANARY}\n")
@@ -281,7 +283,7 @@ def test_sasl_credentials_come_from_the_options(tmp_path: Path, monkeypatch: pyt
 # -- what goes to a host
 
 
-def test_what_is_rendered_is_judged() -> None:
+def test_rendered_files_that_lack_sasl_settings_are_reported() -> None:
     one = host(4, quorum_sasl=True, config_dir="/etc/zk")
     release = Release(3, 9, 5)
     live = Members.of(server(1), server(2), server(4)).at_version(0)

@@ -1,4 +1,4 @@
-"""Looking sessions that say who they are, against servers whose part of it is odd; what real ones say is in tests/real/test_sasl.py."""
+"""SASL sessions against servers that reply oddly. tests/real/test_sasl.py has real servers."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def look(at: HostPort, keyring: Keyring) -> ServerFacts:
 
 
 @pytest.mark.parametrize("kind", sorted(SERVERS))
-def test_an_odd_server(stubs: Stubs, kind: str) -> None:
+def test_each_odd_sasl_reply_has_its_outcome(stubs: Stubs, kind: str) -> None:
     said, outcome, words = SERVERS[kind]
     seen: list[int] = []
     at = stubs.listen(peer(said, seen))
@@ -94,7 +94,7 @@ def test_an_odd_server(stubs: Stubs, kind: str) -> None:
     assert (4 in seen) == (kind == "knows nobody by SASL"), "nothing is asked before it is clear who asks"
 
 
-def test_who_is_not_of_the_inventory_is_told_nothing(stubs: Stubs) -> None:
+def test_a_server_outside_the_inventory_gets_no_sasl_request(stubs: Stubs) -> None:
     seen: list[int] = []
     at = stubs.listen(peer([], seen))
     look(at, keyring_for())
@@ -102,7 +102,7 @@ def test_who_is_not_of_the_inventory_is_told_nothing(stubs: Stubs) -> None:
 
 
 @pytest.mark.parametrize("kind", ["refuses", "does not know the password", "challenges oddly"])
-def test_a_session_that_acts_tells_it_at_once(stubs: Stubs, kind: str) -> None:
+def test_a_client_for_changes_reports_a_sasl_failure_at_once(stubs: Stubs, kind: str) -> None:
     """kazoo itself would call the session open, and fail at the first request."""
     at = stubs.listen(peer(SERVERS[kind][0], []))
     with pytest.raises(NotHealthyError) as refused:
@@ -112,7 +112,7 @@ def test_a_session_that_acts_tells_it_at_once(stubs: Stubs, kind: str) -> None:
     assert "zkprov_sasl_user" in refused.value.remedy
 
 
-def test_a_session_that_acts_is_stopped_while_it_waits(stubs: Stubs) -> None:
+def test_a_client_for_changes_can_be_stopped_while_it_waits(stubs: Stubs) -> None:
     at = stubs.listen(peer(SERVERS["says nothing"][0], []))
     stop = threading.Event()
     with pytest.raises(NotHealthyError, match="no server opened a session"):
@@ -122,7 +122,7 @@ def test_a_session_that_acts_is_stopped_while_it_waits(stubs: Stubs) -> None:
         connect([at], keyring_for(at), stop=stop)
 
 
-def test_drift_of_passwords_is_told_by_name() -> None:
+def test_drift_of_passwords_is_reported_by_name() -> None:
     seal = Seal(b"k")
 
     def drift(there: str | None) -> list[tuple[str, Kind, list[str], bool]]:

@@ -28,7 +28,7 @@ def seen(host: InventoryHost) -> ServerFacts:
 
 
 @pytest.mark.parametrize("tunnel", [False, True], ids=["open ports", "ports behind SSH"])
-def test_the_first_survey_is_whole(tunnel: bool, keys: Keys, sshds: Make, stubs: Stubs, tmp_path: Path) -> None:
+def test_the_first_survey_is_complete(tunnel: bool, keys: Keys, sshds: Make, stubs: Stubs, tmp_path: Path) -> None:
     sshd = sshds()
     way = far_away(stubs, HostPort(HERE, sshd.port))
     server = stubs.listen(says(SRVR))

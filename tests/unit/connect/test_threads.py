@@ -10,7 +10,7 @@ import pytest
 from zkprov.connect.threads import CallQueue
 
 
-def test_one_after_the_other_in_one_thread() -> None:
+def test_calls_run_in_order_in_one_thread() -> None:
     order = list[int]()
     threads = set[int]()
 
@@ -27,7 +27,7 @@ def test_one_after_the_other_in_one_thread() -> None:
     assert order == [0, 1, 2, 3, 4] and len(threads) == 1 and threading.get_ident() not in threads
 
 
-def test_what_one_raises_is_its_own() -> None:
+def test_an_exception_reaches_only_the_caller_of_its_call() -> None:
     def broken() -> None:
         raise PermissionError("no")
 
@@ -39,7 +39,7 @@ def test_what_one_raises_is_its_own() -> None:
     assert isinstance(failed, PermissionError) and right == 7
 
 
-def test_one_that_hangs_keeps_the_others_no_longer_than_its_turn() -> None:
+def test_a_call_that_hangs_delays_the_others_by_one_turn_at_most() -> None:
     free = threading.Event()
 
     async def look() -> int:
@@ -55,7 +55,7 @@ def test_one_that_hangs_keeps_the_others_no_longer_than_its_turn() -> None:
     assert asyncio.run(look()) == 1
 
 
-def test_whoever_comes_later_has_a_turn_too() -> None:
+def test_a_call_that_is_queued_later_runs_too() -> None:
     async def two() -> tuple[int, int]:
         turn = CallQueue()
         return await turn.read(lambda: 1), await turn.read(lambda: 2)
@@ -63,7 +63,7 @@ def test_whoever_comes_later_has_a_turn_too() -> None:
     assert asyncio.run(two()) == (1, 2)
 
 
-def test_one_that_nobody_waits_for_any_more_does_no_harm() -> None:
+def test_a_cancelled_call_does_no_harm() -> None:
     free = threading.Event()
 
     async def given_up() -> int:

@@ -1,4 +1,4 @@
-"""TLS to servers: the files on this machine, each fault of theirs told; and connections, with real sockets."""
+"""TLS to servers: faults of the files on this machine, and connections over real sockets."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_a_lab_has_a_key_that_zookeeper_reads(made: Path) -> None:
     assert {f.stat().st_mode & 0o777 for f in made.iterdir()} == {0o600}
 
 
-def test_names_are_checked_and_nobody_else_is_trusted(files: ClientFiles) -> None:
+def test_names_are_checked_and_no_other_authority_is_trusted(files: ClientFiles) -> None:
     context = context_of(files)
     assert context.check_hostname and context.verify_mode is ssl.CERT_REQUIRED
     assert context.minimum_version >= ssl.TLSVersion.TLSv1_2
@@ -56,7 +56,7 @@ def _other(tmp_path: Path, name: str, content: bytes, mode: int = 0o600) -> str:
     return str(tmp_path / name)
 
 
-def test_each_fault_of_the_files_is_told(files: ClientFiles, tmp_path: Path) -> None:
+def test_each_fault_of_the_files_is_reported(files: ClientFiles, tmp_path: Path) -> None:
     key = Path(files.key).read_bytes()
     loaded = serialization.load_pem_private_key(key, None)
     closed = loaded.private_bytes(
@@ -145,7 +145,7 @@ def test_an_endpoint_is_asked_by_tls_or_in_the_clear(made: Path, files: ClientFi
         assert asked(at, None).value is None
 
 
-def test_who_does_not_trust_whom_is_told(made: Path, files: ClientFiles, tmp_path: Path) -> None:
+def test_a_failed_handshake_names_the_side_that_does_not_trust(made: Path, files: ClientFiles, tmp_path: Path) -> None:
     certificates.make(tmp_path)
     foreign = certificates.client_files(tmp_path)
     with serving(server_context(made), b"secure") as at:
@@ -164,7 +164,7 @@ def test_a_certificate_of_another_name_is_not_trusted(tmp_path: Path) -> None:
         assert told.outcome is Outcome.DENIED and "127.0.0.1" in told.detail
 
 
-def test_kazoo_trusts_whom_we_trust(made: Path, files: ClientFiles, tmp_path: Path) -> None:
+def test_kazoo_uses_the_tls_context_of_zkprov(made: Path, files: ClientFiles, tmp_path: Path) -> None:
     certificates.make(tmp_path)
     with serving(server_context(made), b"one" + b"two") as at:
         handler = Handler([at], tls=context_of(files))

@@ -1,4 +1,4 @@
-"""Ports that listen on a host alone: which they are, and what comes of it when they are asked over SSH."""
+"""Ports that listen only on their host, and are asked through SSH tunnels."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ ADMIN = HostPort("10.0.0.1", 8080)
         ({"connection": "local", "tunnel": True, "client_host": HERE}, HostPort(HERE, 2181), HostPort(HERE, 8080), {}),
     ],
 )
-def test_what_is_known_by_which_address(
+def test_a_host_has_tunnels_for_the_ports_that_need_them(
     variables: dict[str, object], client: HostPort, admin: HostPort | None, tunnels: dict[HostPort, HostPort]
 ) -> None:
     host = msgspec.structs.replace(InventoryHost("zk1", "10.0.0.1"), **variables)
@@ -108,7 +108,7 @@ def ends(kind: str) -> bool:
     return all(thread.name != kind for thread in threading.enumerate())
 
 
-def test_words_and_sessions_go_through(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
+def test_four_letter_words_and_sessions_work_through_a_tunnel(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     words = asked(stubs.listen(says(SRVR)))
     assert words.srvr.value and words.srvr.value.zxid == 0x100000002
     assert words.config.outcome is Outcome.JUNK, "a session to what speaks words only"
@@ -129,14 +129,14 @@ def test_a_long_answer_comes_whole_and_an_endless_one_ends(asked: Callable[..., 
     assert ends("zkprov-there") and ends("zkprov-here"), "also those whose reader went away"
 
 
-def test_nothing_listens_there(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
+def test_a_tunnel_to_a_closed_port_is_refused(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     closed = stubs.listen(deaf)
     facts = asked(HostPort(HERE, 1), closed, timeout_s=paced(1.5))
     assert facts.srvr.outcome is Outcome.REFUSED and facts.srvr.detail == "over SSH: connection refused"
     assert facts.zabstate.outcome is Outcome.TIMEOUT
 
 
-def test_an_sshd_that_forwards_nothing_is_told(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
+def test_an_sshd_that_forwards_nothing_is_reported(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     facts = asked(stubs.listen(says(SRVR)), stubs.listen(deaf), forwards=False)
     for fact in (facts.srvr, facts.config, facts.zabstate):
         assert fact.outcome is Outcome.DENIED
@@ -164,7 +164,7 @@ def test_a_connection_lost_in_the_middle_is_a_fact(
     assert survey.servers[0].srvr.outcome is Outcome.TRUNCATED
 
 
-def test_kazoo_goes_through_by_a_number_and_names_stay_where_they_mean_something(
+def test_kazoo_uses_a_tunnel_without_resolving_its_name_here(
     keys: Keys, sshds: Make, connections: Connections, stubs: Stubs
 ) -> None:
     served = stubs.listen(says(welcome()))
@@ -187,7 +187,7 @@ def test_kazoo_goes_through_by_a_number_and_names_stay_where_they_mean_something
         handler.create_connection(("0.0.0.0", 1), timeout=patient(5))
 
 
-def test_each_of_many_at_once_gets_its_own_answer(
+def test_each_of_many_parallel_tunnels_gets_its_own_answer(
     keys: Keys, sshds: Make, connections: Connections, stubs: Stubs
 ) -> None:
     """paramiko keeps one reason of failure for a whole connection: the second of two that fail at once had none, or the other's."""
@@ -206,7 +206,7 @@ def test_each_of_many_at_once_gets_its_own_answer(
     assert answers == ["open" if n % 3 == 0 else "refused: connection refused" for n in range(120)]
 
 
-def test_a_host_without_a_way_to_it_is_not_one_on_which_nothing_listens(
+def test_an_unreachable_host_does_not_count_as_a_closed_port(
     keys: Keys, sshds: Make, connections: Connections, stubs: Stubs
 ) -> None:
     """REFUSED frees a port for a joiner, and says that a count of digests will not be told at the next look either."""

@@ -48,7 +48,7 @@ def test_right_ports_change_nothing() -> None:
 
 @pytest.mark.parametrize("made", [healthy(3), sessions(healthy(3))], ids=["conf", "session"])
 @pytest.mark.parametrize(("server", "owner"), [(1, 3), (1, 2), (3, 1)])
-def test_one_wrong_port(made: FakeSurvey, server: int, owner: int) -> None:
+def test_answers_through_one_wrong_port_are_dropped(made: FakeSurvey, server: int, owner: int) -> None:
     wrong = asked(made, **{f"zk{server}": owner})
     facts = wrong.servers[server - 1]
     assert unread(facts) == {Outcome.ANOTHERS}
@@ -67,26 +67,26 @@ def test_one_wrong_port(made: FakeSurvey, server: int, owner: int) -> None:
     assert change.gate("voting").stops
 
 
-def test_each_has_the_other_ones() -> None:
+def test_answers_through_swapped_ports_are_dropped() -> None:
     wrong = asked(healthy(3), zk1=2, zk2=3, zk3=1)
     assert all(unread(s) == {Outcome.ANOTHERS} for s in wrong.servers)
     assert wrong.health().condition is Condition.SAFE
 
 
-def test_all_have_the_default_port_of_one_machine() -> None:
+def test_a_shared_default_port_counts_only_for_its_owner() -> None:
     wrong = asked(healthy(3), zk1=3, zk2=3)
     assert [unread(s) == {Outcome.OK} for s in wrong.servers] == [False, False, True]
     assert wrong.health().condition is Condition.SAFE
 
 
-def test_one_that_is_down_does_not_live_by_anothers_answers() -> None:
+def test_a_stopped_server_stays_down_despite_foreign_answers() -> None:
     wrong = asked(healthy(3).down(1), zk1=3)
     assert unread(wrong.servers[0]) == {Outcome.ANOTHERS}
     assert not wrong.servers[0].up
     assert wrong.health().condition is Condition.DEGRADED
 
 
-def test_a_host_without_a_server_does_not_live_by_anothers_answers() -> None:
+def test_a_host_without_a_server_stays_down_despite_foreign_answers() -> None:
     """A joiner to be, with the AdminServer of a member in the inventory."""
     made = asked(healthy(3).spare("zk4"), zk4=1)
     assert unread(made.servers[3]) == {Outcome.ANOTHERS}
@@ -103,7 +103,7 @@ def test_a_joiner_with_a_wrong_port_is_not_admitted() -> None:
 
 
 @pytest.mark.parametrize("known", [True, False])
-def test_a_client_port_that_tells_no_id(known: bool) -> None:
+def test_without_an_id_of_its_own_a_server_loses_only_answers_with_a_known_owner(known: bool) -> None:
     """The list gives the id then, and the other one is disbelieved only where it is known to be elsewhere."""
     made = asked(healthy(3).having(1, **SILENT), zk1=3)
     assert unread(made.servers[0]) == {Outcome.ANOTHERS}
@@ -148,7 +148,7 @@ def test_a_server_of_another_id_at_a_members_address_is_a_rogue_all_the_same() -
     assert believed.health().condition is Condition.UNSAFE
 
 
-def test_another_ensemble_on_the_same_hosts() -> None:
+def test_answers_of_another_ensemble_on_the_same_hosts_are_dropped() -> None:
     """Its server has the same id; the port on which it serves clients is another one."""
     theirs = ensemble(members((1, 2, 3), version=5), 1, identity=OTHERS, zxid=0x900000007)
     made = healthy(3)
@@ -171,7 +171,7 @@ def test_a_translated_port_is_no_other_server() -> None:
 
 
 @pytest.mark.parametrize("host", ["10.0.0.3", "10.0.0.33"])
-def test_a_leader_that_serves_at_another_port_than_was_asked_is_one(host: str) -> None:
+def test_a_leader_that_serves_at_an_unexpected_port_counts_once(host: str) -> None:
     """The inventory has another port for its clients, and the others' lists name it: it is asked twice. Of another host nothing is said."""
     made = healthy(3)
     leader = made.servers[2]

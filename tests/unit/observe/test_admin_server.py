@@ -48,7 +48,7 @@ def outcome(command: str, body: bytes) -> Outcome:
     return Outcome.OK
 
 
-def test_values() -> None:
+def test_real_answers_are_parsed() -> None:
     assert parse_zabstate(ZABSTATE) == ZabState(3, True, 1, 0x10000012E, "BROADCAST", 41623)
     assert parse_leader(LEADER) == LeaderView(True, 3, "127.0.0.1")
     assert parse_voting_view(VOTING_VIEW) == (1, 2)
@@ -61,7 +61,7 @@ def test_values() -> None:
 
 
 @pytest.mark.parametrize("address", [b"null", b'""', b'"127.0.0.1"', b'"fe80::1"', b'"zk1:123456"', b"5", b"{}"])
-def test_a_client_address_without_a_port(address: bytes) -> None:
+def test_a_client_address_without_a_port_does_not_spoil_the_answer(address: bytes) -> None:
     """A server that serves TLS only may have none; the rest of its answer stands."""
     assert parse_zabstate(ZABSTATE.replace(b'"127.0.0.1:41623"', address)) == ZabState(
         3, True, 1, 0x10000012E, "BROADCAST"
@@ -69,12 +69,12 @@ def test_a_client_address_without_a_port(address: bytes) -> None:
 
 
 @pytest.mark.parametrize("host", [b"0.0.0.0", b"zk1", b"[::]", b"0:0:0:0:0:0:0:0", b""])
-def test_the_port_for_clients(host: bytes) -> None:
+def test_the_client_port_is_read_from_each_form_of_address(host: bytes) -> None:
     assert parse_zabstate(ZABSTATE.replace(b"127.0.0.1:41623", host + b":2181")).client_port == 2181
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_errors_that_arrive_as_success(command: str) -> None:
+def test_an_error_field_decides_the_outcome(command: str) -> None:
     def error(text: str) -> bytes:
         return msgspec.json.encode({"command": command, "error": text})
 
@@ -167,7 +167,7 @@ def test_mutated_documents_have_an_outcome(command: str, data: st.DataObject) ->
         (204, b"", Outcome.JUNK),
     ],
 )
-def test_statuses(status: int, body: bytes, expected: Outcome) -> None:
+def test_each_http_status_has_its_outcome(status: int, body: bytes, expected: Outcome) -> None:
     with pytest.raises(Unanswered) as caught:
         check_status(status, {}, body)
     assert caught.value.outcome is expected
@@ -225,7 +225,7 @@ class TestConnection:
         assert used == 3
 
 
-def test_an_answer_to_another_question_is_none() -> None:
+def test_an_answer_to_another_command_is_rejected() -> None:
     with pytest.raises(Unanswered, match="it answered another command"):
         parse_leader(LEADER.replace(b'"leader"', b'"zabstate"'))
 
@@ -234,7 +234,7 @@ MONITOR = b"""{"version": "3.9.5-293c895a, built on 2026-02-11 20:18 UTC", "serv
   "num_alive_connections": 0, "command": "monitor", "error": null}"""
 
 
-def test_the_admin_server_tells_what_srvr_would() -> None:
+def test_monitor_gives_the_values_of_srvr() -> None:
     assert parse_monitor(MONITOR) == Srvr(Mode.LEADER, 0, "3.9.5", 0, 5)
     with pytest.raises(Unanswered):
         parse_monitor(MONITOR.replace(b"leader", b"looking"))

@@ -39,7 +39,7 @@ def test_a_session_has_the_lowest_byte_of_the_servers_id(
     assert server_id_of(byte << 56 | 1 << 40, members(ids)) == server_id
 
 
-def test_the_first_name_stays_and_has_what_the_others_told() -> None:
+def test_the_first_name_stays_and_gets_the_facts_of_its_aliases() -> None:
     (one,) = merge_aliases(
         [server("door", "connect"), server("zk3", "named by 1", srvr=SRVR)], {"door": THREE, "zk3": THREE + 1}
     )
@@ -94,7 +94,7 @@ def test_a_host_name_that_does_not_resolve_is_the_server_whose_own_line_has_it(
     ("outcome", "active", "alike"),
     [("refused", False, True), ("timeout", False, True), ("refused", True, False), ("not serving", False, False)],
 )
-def test_a_member_whose_host_has_a_new_address(outcome: str, active: bool, alike: bool) -> None:
+def test_a_member_is_merged_with_its_host_at_a_new_address(outcome: str, active: bool, alike: bool) -> None:
     """The inventory has the new address, and the configuration the former one."""
     own = Members.of(Server(2, (ServerAddress("10.0.0.2", 2888, 3888),), client=ClientAddress(2181)))
     disk = Disk(2, {}, ListOnDisk(own, "zoo.cfg.dynamic"), has_data=True, active=active)

@@ -67,14 +67,14 @@ def outcome(word: str, text: str) -> Outcome:
     return Outcome.OK
 
 
-def test_srvr() -> None:
+def test_srvr_is_parsed() -> None:
     srvr = parse_srvr(SRVR)
     assert (srvr.mode, srvr.zxid, srvr.epoch, srvr.release) == (Mode.LEADER, 0x10000012E, 1, "3.9.5")
     assert (srvr.connections, srvr.znodes) == (2, 6)
     assert parse_srvr(SRVR_36).release == "3.6.4"
 
 
-def test_srvr_with_windows_line_ends() -> None:
+def test_srvr_with_windows_line_ends_is_parsed() -> None:
     assert parse_srvr(SRVR.replace("\n", "\r\n")) == parse_srvr(SRVR)
 
 
@@ -84,7 +84,7 @@ def test_mntr_keeps_values_as_printed() -> None:
     assert values["zk_synced_followers"] == "2"
 
 
-def test_conf_with_members() -> None:
+def test_conf_with_members_is_parsed() -> None:
     conf = parse_conf(CONF)
     assert conf.server_id == 3
     assert conf.settings["tickTime"] == "2000"
@@ -97,33 +97,33 @@ def test_conf_of_a_standalone_server_has_no_members() -> None:
     assert parse_conf(CONF_ALONE).members is None
 
 
-def test_conf_with_a_list_that_zookeeper_would_refuse_is_junk_naming_the_place() -> None:
+def test_conf_with_an_invalid_configuration_is_junk_and_names_the_place() -> None:
     text = CONF.replace("server.2=127.0.0.1:56895:38959:participant;127.0.0.1:40939", "server.2=nonsense")
     with pytest.raises(ValueError, match="conf of zk3"):
         parse_conf(text, "conf of zk3")
 
 
-def test_cons() -> None:
+def test_cons_is_parsed() -> None:
     client, own = parse_cons(CONS)
     assert client == ClientSession(HostPort("127.0.0.1", 37572), "0x300001570b90000", 10000)
     assert own == ClientSession(HostPort("127.0.0.1", 37592))
 
 
 @pytest.mark.parametrize("host", ["[0:0:0:0:0:0:0:1]", "0:0:0:0:0:0:0:1", "[fe80:0:0:0:1:2:3:4%eth0]"])
-def test_cons_of_ipv6_clients(host: str) -> None:
+def test_cons_of_ipv6_clients_is_parsed(host: str) -> None:
     (client,) = parse_cons(f" /{host}:37592[0](queued=0,recved=1,sent=0)\n\n")
     assert client.address.port == 37592
     assert client.address.host.count(":") == 7
 
 
-def test_cons_of_named_and_vanished_clients() -> None:
+def test_cons_of_named_and_vanished_clients_is_parsed() -> None:
     (client,) = parse_cons(
         " app1.example/10.0.0.7:5[1](queued=0,recved=1,sent=0)\n null[0](queued=0,recved=1,sent=0)\n\n"
     )
     assert client.address.host == "10.0.0.7"
 
 
-def test_cons_of_a_server_without_connections() -> None:
+def test_cons_of_a_server_without_connections_is_empty() -> None:
     assert parse_cons("\n") == ()
 
 
@@ -146,7 +146,7 @@ def test_each_shorter_answer_is_truncated_never_junk_and_never_taken_for_whole(w
 
 
 @pytest.mark.parametrize("word", WORDS)
-def test_answers_that_are_not_values(word: str) -> None:
+def test_refusals_and_junk_have_their_outcomes(word: str) -> None:
     assert outcome(word, "") is Outcome.TRUNCATED
     assert outcome(word, four_letter_words.NOT_SERVING + "\n") is Outcome.NOT_SERVING
     assert outcome(word, f"{word} is not executed because it is not in the whitelist.\n") is Outcome.CLOSED
@@ -161,7 +161,7 @@ def test_answers_that_are_not_values(word: str) -> None:
         assert outcome(word, junk) is Outcome.JUNK, junk
 
 
-def test_what_answered_is_named() -> None:
+def test_a_foreign_protocol_is_named() -> None:
     for text, name in (("HTTP/1.1 400", "HTTP"), ("\x15\x03\x03", "TLS"), ("SSH-2.0", "SSH")):
         with pytest.raises(ValueError, match=name):
             parse_srvr(text)

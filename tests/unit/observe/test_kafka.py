@@ -158,7 +158,7 @@ def ask(at, login=None, timeout_s: float = AMPLE_S) -> Fact[BrokerFacts]:
     return asyncio.run(once())
 
 
-def test_a_broker_says_all_that_is_needed(stubs) -> None:  # noqa: F811
+def test_the_facts_of_a_broker_are_read(stubs) -> None:  # noqa: F811
     found = ask(stubs.listen(broker(own=2))).value
     assert found == BrokerFacts(2, "abc", 2, {1: "k1:9092", 2: "k2:9092"}, ("t-1",), ("t-2",), CONNECT)
 
@@ -180,7 +180,7 @@ def test_a_broker_says_all_that_is_needed(stubs) -> None:  # noqa: F811
         (broker(leaders=()), "name it as it advertises itself (k1:9092, k2:9092)"),
     ],
 )
-def test_what_is_no_answer_has_a_reason(stubs, handler, why: str) -> None:  # noqa: F811
+def test_each_bad_answer_has_a_reason(stubs, handler, why: str) -> None:  # noqa: F811
     found = ask(stubs.listen(handler))
     assert found.value is None and why in found.detail and "unexpected" not in found.detail, found
 
@@ -222,7 +222,7 @@ def test_a_broker_tells_how_far_it_has_migrated(stubs) -> None:  # noqa: F811
         (broker(), None, "the port of a broker"),
     ],
 )
-def test_what_a_controller_answers(stubs, handler, facts: ControllerFacts | None, why: str) -> None:  # noqa: F811
+def test_the_facts_of_a_controller_are_read(stubs, handler, facts: ControllerFacts | None, why: str) -> None:  # noqa: F811
     at = stubs.listen(handler)
 
     async def once() -> Fact[ControllerFacts]:
@@ -258,7 +258,7 @@ def test_a_port_that_accepts_only_tls_is_named(stubs, tmp_path) -> None:  # noqa
         (Login("other", "", "SCRAM-SHA-256"), "secret", "it refused the SASL user other"),
     ],
 )
-def test_a_login_by_scram(stubs, login: Login, password: str, why: str) -> None:  # noqa: F811
+def test_a_login_by_scram_works(stubs, login: Login, password: str, why: str) -> None:  # noqa: F811
     found = ask(stubs.listen(broker(users={"zkprov": "secret"})), (login, password))
     assert found.detail == why and (found.value is None) is bool(why)
     assert password not in repr(found)

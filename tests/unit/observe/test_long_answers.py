@@ -93,7 +93,7 @@ def test_a_server_that_has_not_answered_is_not_asked_again(stubs: Stubs) -> None
     ("state", "more", "enough"),
     [("follower", "", True), ("leader", "", False), ("leader", LEADER, True), ("observer", "", True)],
 )
-def test_what_is_needed_of_mntr(state: str, more: str, enough: bool) -> None:
+def test_a_long_mntr_is_reduced_to_the_needed_lines(state: str, more: str, enough: bool) -> None:
     text = HEAD.replace("follower", state) + more + LINES[:1000]
     assert bool(needed_of_mntr(text.encode())) is enough
     assert not needed_of_mntr(text.replace("zk_digest", "zk_other").encode())

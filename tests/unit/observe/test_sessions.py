@@ -44,7 +44,7 @@ REPLIES: dict[str, tuple[Callable[[int], bytes], Outcome]] = {
 
 
 @pytest.mark.parametrize("reply", sorted(REPLIES))
-def test_a_session_whose_replies_are_odd(stubs: Stubs, reply: str) -> None:
+def test_each_odd_reply_of_a_session_has_its_outcome(stubs: Stubs, reply: str) -> None:
     make, expected = REPLIES[reply]
 
     async def handler(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -59,7 +59,7 @@ def test_a_session_whose_replies_are_odd(stubs: Stubs, reply: str) -> None:
     assert server.ledger.outcome is expected, server.ledger
 
 
-def test_a_look_asks_only_reading_operations(stubs: Stubs) -> None:
+def test_a_survey_sends_only_reading_operations(stubs: Stubs) -> None:
     seen: set[int] = set()
 
     async def handler(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -119,7 +119,7 @@ def test_the_znodes_that_any_client_can_write_are_named(stubs: Stubs) -> None:
         assert ledger is not None and ledger.open is not None and set(ledger.open) == opened_to_all
 
 
-def test_a_retired_server_is_told_of_once(stubs: Stubs) -> None:
+def test_a_retired_entry_under_another_id_is_left_out(stubs: Stubs) -> None:
     """Each entry is an address that later looks ask: a client could else name a thousand."""
     entry = znodes.RetiredDocument(id=9, host="zk9", client=HostPort("zk9", 2181)).encode()
     nodes = {"/zkprov": b"", "/zkprov/retired/9": entry, "/zkprov/retired/10": entry, "/zkprov/retired/x": entry}

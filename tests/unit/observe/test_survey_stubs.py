@@ -120,7 +120,7 @@ def test_a_whole_answer_before_a_reset_is_not_believed(stubs: Stubs) -> None:
     assert one(client=stubs.listen(half_then_reset)).srvr.outcome is Outcome.TRUNCATED
 
 
-def test_refused_unresolvable_and_nothing_to_ask() -> None:
+def test_refused_unresolvable_and_missing_addresses_have_their_outcomes() -> None:
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
@@ -134,7 +134,7 @@ def test_refused_unresolvable_and_nothing_to_ask() -> None:
     assert {f.outcome for f in facts_of(nothing)} == {Outcome.NOT_ASKED}
 
 
-def test_only_srvr_and_no_session(stubs: Stubs) -> None:
+def test_a_server_that_answers_only_srvr_keeps_that_fact(stubs: Stubs) -> None:
     async def handler(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         word = (await reader.read(4)).decode("latin-1")
         if word == "srvr":
@@ -150,7 +150,7 @@ def test_only_srvr_and_no_session(stubs: Stubs) -> None:
     assert server.serving
 
 
-def test_when_a_question_was_begun_and_when_its_answer_was_whole(stubs: Stubs) -> None:
+def test_a_fact_records_when_its_question_began_and_ended(stubs: Stubs) -> None:
     """The identity is asked for only when the session is open: what `srvr` told before was told before it was asked."""
     behave = tree({"/zkprov/ensemble": b""})
 
@@ -194,7 +194,7 @@ ADMINS: dict[str, tuple[bytes, Outcome]] = {
 
 
 @pytest.mark.parametrize("answer", sorted(ADMINS))
-def test_an_adminserver_that_answers_oddly(stubs: Stubs, answer: str) -> None:
+def test_each_odd_answer_of_an_adminserver_has_its_outcome(stubs: Stubs, answer: str) -> None:
     data, expected = ADMINS[answer]
 
     async def handler(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -285,13 +285,15 @@ def test_targets_of_one_endpoint_are_merged(stubs: Stubs) -> None:
         ("10.0.0.1", None, None),
     ],
 )
-def test_where_a_member_serves_clients(address: str, client: ClientAddress | None, expected: HostPort | None) -> None:
+def test_the_client_address_follows_from_the_server_line(
+    address: str, client: ClientAddress | None, expected: HostPort | None
+) -> None:
     at, why = client_of(Server(1, (ServerAddress(address, 2888, 3888),), client=client))
     assert at == expected
     assert bool(why) == (expected is None)
 
 
-def test_disks_that_fail_hang_or_answer() -> None:
+def test_a_disk_that_fails_hangs_or_answers_becomes_a_fact() -> None:
     stuck = threading.Event()
 
     def broken() -> Fact[Disk]:
@@ -313,7 +315,7 @@ def test_disks_that_fail_hang_or_answer() -> None:
     assert c.id == 3
 
 
-def test_nothing_is_left_behind(stubs: Stubs) -> None:
+def test_a_survey_leaves_nothing_open(stubs: Stubs) -> None:
     targets = [Target(n, at, at) for n, at in (("a", stubs.listen(deaf)), ("b", stubs.listen(tree(config()))))]
     before = (threading.active_count(), len(os.listdir("/proc/self/fd")))
     take_survey(targets, ensemble="t", timeout_s=paced(0.3))
@@ -343,7 +345,7 @@ def test_the_soft_limit_is_raised_where_the_hard_one_allows(monkeypatch: pytest.
     assert 4 <= sockets_at_once() < 512
 
 
-def test_a_static_list_without_client_ports(stubs: Stubs) -> None:
+def test_members_without_client_ports_are_tried_at_the_known_port(stubs: Stubs) -> None:
     """Most have one port for all members: one address is enough to find the others. One that is elsewhere counts as not asked."""
     lines = "".join(f"server.{n}=127.0.0.{n}:2888:3888:participant\n" for n in (1, 2, 3))
 

@@ -1,4 +1,4 @@
-"""Servers that nobody listed, found by who is connected to ours."""
+"""Servers that are in no inventory and no configuration are found by their connections to known servers."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def net(folder: Path, *lines: tuple[str, int, str, int, str]) -> str:
     return str(folder)
 
 
-def test_who_is_connected_by_the_ports_for_servers(tmp_path: Path) -> None:
+def test_peers_are_found_by_their_connections_to_server_ports(tmp_path: Path) -> None:
     folder = net(
         tmp_path,
         ("10.0.0.1", 3888, "10.0.0.9", 51234, "01"),  # it called us
@@ -69,7 +69,7 @@ def test_who_is_connected_by_the_ports_for_servers(tmp_path: Path) -> None:
     ]
 
 
-def test_where_there_is_no_such_file(tmp_path: Path) -> None:
+def test_without_the_socket_table_no_peer_is_found(tmp_path: Path) -> None:
     assert connected([3888], established([3888], str(tmp_path))) == []
 
 
@@ -83,7 +83,7 @@ async def server(reader: object, writer: object) -> None:
         writer.write(SRVR)  # type: ignore[attr-defined]
 
 
-def test_it_is_asked_at_the_ports_of_ours_and_told_why(stubs: Stubs) -> None:
+def test_a_connected_host_is_asked_at_the_known_ports_and_labelled(stubs: Stubs) -> None:
     at = stubs.listen(server)
     # the same port at another address of this machine: nobody listed it
     with socket.create_server(("127.0.0.3", at.port)) as other:
@@ -108,7 +108,7 @@ def test_it_is_asked_at_the_ports_of_ours_and_told_why(stubs: Stubs) -> None:
     assert found[0].srvr.value is not None and found[0].srvr.value.mode is Mode.LEADER
 
 
-def test_a_guess_that_leads_nowhere_is_not_made_at_each_look(stubs: Stubs) -> None:
+def test_a_failed_guess_is_not_repeated_in_each_survey(stubs: Stubs) -> None:
     at = stubs.listen(server)
     target = Target("zk1", at, disk=lambda: disk_with(Peer("127.0.0.4")))
     with Sessions(timeout_s=paced(5)) as sessions:
@@ -118,7 +118,7 @@ def test_a_guess_that_leads_nowhere_is_not_made_at_each_look(stubs: Stubs) -> No
 
 
 @pytest.mark.parametrize("known", ["connected to 2", "named by 2"])
-def test_who_talks_to_ours_is_no_mere_stranger(known: str) -> None:
+def test_an_unrelated_server_is_an_incident_only_if_it_is_connected(known: str) -> None:
     other = members((8, 9), version=5, host="10.9.0.1")
     found = serving(9, other, 9, identity=Outcome.ABSENT, known_as=(known,), host="10.9.0.9", name="10.9.0.9:2181")
     made = healthy(3).also(found)
@@ -183,7 +183,7 @@ def by_client_port(*at: HostPort) -> list[Target]:
 class TestWhereNoHostCanBeLookedAt:
     """Who has sessions on several servers at once is asked whether a server runs there."""
 
-    def test_a_server_that_tells_its_list_is_in_the_survey(self, stubs: Stubs) -> None:
+    def test_a_server_that_reports_its_configuration_is_in_the_survey(self, stubs: Stubs) -> None:
         one = stubs.listen(one_with_clients("127.0.0.5", "127.0.0.7"))
         two = stubs.listen(one_with_clients("127.0.0.5", "127.0.0.8"))
         with Counting(HostPort("127.0.0.5", one.port), {b"srvr": SRVR, b"conf": SERVES}):
@@ -199,14 +199,14 @@ class TestWhereNoHostCanBeLookedAt:
         [{}, {b"srvr": b"HTTP/1.1 400 Bad Request\r\n\r\n"}, {b"srvr": SRVR}],
         ids=["silent", "junk", "no list"],
     )
-    def test_what_answers_otherwise_is_none(self, stubs: Stubs, answers: dict[bytes, bytes]) -> None:
+    def test_a_host_that_reports_no_configuration_is_left_out(self, stubs: Stubs, answers: dict[bytes, bytes]) -> None:
         at = [stubs.listen(one_with_clients("127.0.0.5")) for _ in range(2)]
         with Counting(HostPort("127.0.0.5", at[0].port), answers) as there:
             seen = take_survey(by_client_port(*at), ensemble="x", timeout_s=paced(2.0))
             assert there.asked[:1] == [b"srvr"]
         assert [s.name for s in seen.servers] == ["zk1", "zk2"]
 
-    def test_it_is_asked_once_in_a_while_and_makes_no_look_longer(self, stubs: Stubs) -> None:
+    def test_a_client_host_is_asked_seldom_and_does_not_prolong_a_survey(self, stubs: Stubs) -> None:
         at = [stubs.listen(one_with_clients("127.0.0.5")) for _ in range(2)]
         with Counting(HostPort("127.0.0.5", at[0].port), {}) as there, Sessions(timeout_s=paced(5)) as sessions:
             for _ in range(3):
@@ -216,7 +216,7 @@ class TestWhereNoHostCanBeLookedAt:
                 assert [s.name for s in seen.servers] == ["zk1", "zk2"] and in_time(seen.took, 1.0)
             assert len(there.asked) == 1
 
-    def test_one_that_was_heard_is_in_each_look(self, stubs: Stubs) -> None:
+    def test_a_client_host_that_has_answered_is_in_each_survey(self, stubs: Stubs) -> None:
         at = [stubs.listen(one_with_clients("127.0.0.5")) for _ in range(2)]
         listening = Counting(HostPort("127.0.0.5", at[0].port), {b"srvr": SRVR, b"conf": SERVES})
         with listening, Sessions(timeout_s=paced(5)) as sessions:
@@ -226,7 +226,7 @@ class TestWhereNoHostCanBeLookedAt:
                 )
                 assert len([s for s in seen.servers if s.known_as == ("client of zk1, zk2",)]) == 1
 
-    def test_where_a_disk_is_read_its_sockets_tell_more(self, stubs: Stubs) -> None:
+    def test_client_hosts_are_not_asked_if_a_disk_is_read(self, stubs: Stubs) -> None:
         at = [stubs.listen(one_with_clients("127.0.0.5")) for _ in range(2)]
         targets = by_client_port(*at)
         targets[0] = Target("zk1", at[0], disk=disk_with)
@@ -235,7 +235,7 @@ class TestWhereNoHostCanBeLookedAt:
             assert not there.asked
 
 
-def test_the_hosts_of_most_servers_first_and_not_too_many() -> None:
+def test_a_limited_number_of_client_hosts_is_asked_with_most_sessions_first() -> None:
     cons = {
         "zk1": [f"10.0.1.{n}" for n in range(1, 60)],
         "zk2": [f"10.0.1.{n}" for n in range(1, 60)],

@@ -106,7 +106,7 @@ class _DiskReading:
             names = sorted(list_folder(self.config))
         except OSError:
             return ZOO_CFG
-        candidates = [n for n in names if n.endswith(NAMES) and n != SAMPLE and self._looks_like_zoo_cfg(n)]
+        candidates = [n for n in names if n.endswith(NAMES) and n != SAMPLE and self._could_be_zoo_cfg(n)]
         if ZOO_CFG in names or not candidates:
             return ZOO_CFG
         if len(candidates) > 1:
@@ -116,7 +116,7 @@ class _DiskReading:
             return ZOO_CFG
         return candidates[0]
 
-    def _looks_like_zoo_cfg(self, name: str) -> bool:
+    def _could_be_zoo_cfg(self, name: str) -> bool:
         try:
             cfg = scan_zoo_cfg(self.files.read(self.config / name).decode("latin-1"), name)
         except (OSError, NotRead, BadInput):

@@ -1,4 +1,4 @@
-"""Who a host is, and who asks: host keys that are not known, and own keys that are not accepted."""
+"""Host keys that are not known, and login keys that are not accepted."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_an_unknown_host_key_is_never_accepted(connections: Connections, keys: K
     assert sshd.tried == 0
 
 
-def test_a_changed_host_key_is_told_with_its_line(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_changed_host_key_is_reported_with_its_line(connections: Connections, keys: Keys, sshds: Make) -> None:
     sshd = sshds(known=False)
     keys.know(sshd, "another")
     found = refusal(connections, keys.host(sshd))
@@ -125,7 +125,7 @@ def test_a_host_key_alias_names_the_key(connections: Connections, keys: Keys, ss
     assert refusal(connections, keys.host(sshd)).outcome == Outcome.DENIED
 
 
-def test_a_key_that_is_not_accepted(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_rejected_key_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     only = (("IdentitiesOnly", "yes"),)
     found = refusal(connections, keys.host(sshds(), key_file=str(keys("stranger")), options=only))
     assert found.outcome == Outcome.DENIED
@@ -146,7 +146,7 @@ def test_a_key_that_is_not_accepted(connections: Connections, keys: Keys, sshds:
         (lambda file: file.mkdir(mode=0o700), "{file}: it is a folder, not a file"),
     ],
 )
-def test_a_key_file_that_is_none(
+def test_an_unusable_key_file_is_reported(
     connections: Connections, keys: Keys, sshds: Make, lay: Callable[[Path], object], note: str
 ) -> None:
     file = keys.folder / "odd"
@@ -230,7 +230,7 @@ def agent(keys: Keys, monkeypatch: pytest.MonkeyPatch, key: Path, passphrase: st
         process.wait()
 
 
-def test_an_sshd_that_takes_no_keys(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_an_sshd_that_accepts_no_keys_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     sshd = sshds()
     sshd.takes = "password"
     sshd.authorized = set()

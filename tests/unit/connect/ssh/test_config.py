@@ -1,4 +1,4 @@
-"""How a host is reached: the inventory's word first, `~/.ssh/config` for the rest, as `ssh` itself would have it."""
+"""How a host is reached: by the inventory first, then by `~/.ssh/config`, as `ssh` does it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def config(tmp_path: Path) -> Write:
     return write
 
 
-def test_without_a_word_the_defaults_of_ssh_hold(config: Write, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_settings_the_defaults_of_ssh_apply(config: Write, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SSH_AUTH_SOCK", "/run/agent")
     target = target_of_access(Access("zk1"), config(""))
     assert (target.name, target.host, target.port, target.user) == ("zk1", "zk1", 22, ME.pw_name)
@@ -58,7 +58,7 @@ def test_the_configuration_fills_what_the_inventory_leaves_open(config: Write) -
     assert target.identity_files[0] == "/key"
 
 
-def test_what_only_ssh_itself_follows(config: Write, tmp_path: Path) -> None:
+def test_match_rules_of_the_ssh_configuration_apply(config: Write, tmp_path: Path) -> None:
     (tmp_path / "more").write_text("Host zk*\n Port 2022\n")
     path = config(f'Include {tmp_path}/mo*\nMatch host zk1 exec "test %n = zk1"\n User matched\n')
     target = target_of_access(Access("zk1"), path)
@@ -66,7 +66,7 @@ def test_what_only_ssh_itself_follows(config: Write, tmp_path: Path) -> None:
     assert target_of_access(Access("zk2"), path).user == ME.pw_name
 
 
-def test_words_with_blanks_stay_whole(config: Write) -> None:
+def test_values_with_blanks_are_not_split(config: Write) -> None:
     access = Access("zk1", key_file="/my keys/one", options=(("UserKnownHostsFile", '"/my hosts/known"'),))
     target = target_of_access(access, config(""))
     assert target.identity_files[0] == "/my keys/one"
@@ -81,7 +81,9 @@ def test_words_with_blanks_stay_whole(config: Write) -> None:
     ("text", "agent"),
     [("none", ""), ("SSH_AUTH_SOCK", "/run/agent"), ("$OTHER", "/run/other"), ("/run/%u", f"/run/{ME.pw_name}")],
 )
-def test_the_agent(config: Write, monkeypatch: pytest.MonkeyPatch, text: str, agent: str) -> None:
+def test_identity_agent_names_the_socket_of_the_agent(
+    config: Write, monkeypatch: pytest.MonkeyPatch, text: str, agent: str
+) -> None:
     monkeypatch.setenv("SSH_AUTH_SOCK", "/run/agent")
     monkeypatch.setenv("OTHER", "/run/other")
     assert target_of_access(Access("zk1", options=(("IdentityAgent", text),)), config("")).agent == agent
@@ -109,7 +111,7 @@ def test_jump_hosts_are_reached_by_their_own_configuration(config: Write) -> Non
     assert target_of_access(Access("zk1", options=(("ProxyJump", "none"),)), path).via is None
 
 
-def test_a_proxy_command(config: Write) -> None:
+def test_a_proxy_command_is_read_from_the_configuration(config: Write) -> None:
     command = "nc -x 'a b' %h %p %r %n 100%%"
     target = target_of_access(
         Access("zk1", port=99, user="ops"), config(f"Host zk1\n HostName 10.0.0.1\n ProxyCommand {command}\n")
@@ -128,18 +130,20 @@ def test_a_proxy_command(config: Write) -> None:
         ("Host a\n ProxyJump b\nHost b\n ProxyJump a\n", (("ProxyJump", "a"),), "a loop"),
     ],
 )
-def test_what_ssh_refuses(config: Write, text: str, options: tuple[tuple[str, str], ...], words: str) -> None:
+def test_a_configuration_that_ssh_rejects_is_refused(
+    config: Write, text: str, options: tuple[tuple[str, str], ...], words: str
+) -> None:
     with pytest.raises(ConfigRefused, match=words):
         target_of_access(Access("zk1", options=options), config(text))
 
 
-def test_no_ssh_on_this_machine(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_ssh_program_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nonexistent")
     with pytest.raises(ConfigRefused, match="this machine has no `ssh`"):
         target_of_access(Access("zk1"))
 
 
-def test_an_ssh_that_does_not_end(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_an_ssh_program_that_hangs_times_out(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "ssh").write_text("#!/bin/sh\nexec sleep 60\n")
     (tmp_path / "ssh").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
@@ -156,11 +160,11 @@ def test_an_answer_of_an_old_ssh_is_enough() -> None:
     assert target_from_options("zk1", with_all, via) == SshTarget("zk1", "h", 7, "u", agent=target.agent, via=via)
 
 
-def test_tokens() -> None:
+def test_percent_tokens_are_expanded() -> None:
     assert expanded("%h:%p %% %x %", {"h": "host", "p": "22", "%": "%"}) == "host:22 % %x %"
 
 
-def test_which_names_a_known_key_may_have(tmp_path: Path) -> None:
+def test_a_known_key_matches_only_the_names_in_its_line(tmp_path: Path) -> None:
     key = "AAAAC3NzaC1lZDI1NTE5AAAAIJ3bXGVYbkVpaAoBSkAaHNzKd4EVWbbTtz3K2RRdfYwe"
     file = tmp_path / "known_hosts"
     file.write_text(f"ZK1,10.0.0.1 ssh-ed25519 {key}\n")
@@ -172,7 +176,7 @@ def test_which_names_a_known_key_may_have(tmp_path: Path) -> None:
     assert known_host("zk1", 2222, [str(file)], alias=True).names == ("zk1",)
 
 
-def test_how_keys_are_called() -> None:
+def test_fingerprints_and_key_types_are_named_as_by_openssh() -> None:
     assert fingerprint(b"") == "SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"
     kinds = ["ssh-ed25519", "ssh-rsa", "ecdsa-sha2-nistp384", "rsa-sha2-512"]
     assert [short(kind) for kind in kinds] == ["ed25519", "rsa", "ecdsa", "rsa"]

@@ -1,4 +1,4 @@
-"""Questions over SSH: each way in which one can fail, told with its outcome and its remedy; and what comes after it."""
+"""Each failure of a question over SSH has its outcome and its remedy, and later questions still work."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_threads_share_a_connection(connections: Connections, keys: Keys, sshds:
     assert sshd.accepted == 1
 
 
-def test_a_program_says_when_it_is_ready(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
+def test_a_program_signals_when_it_is_ready(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
     program = """
 import os, time
 print(flush=True)
@@ -78,7 +78,7 @@ def test_what_a_shell_prints_at_its_start_is_no_part_of_the_answer(
     assert connections.run(keys.host(sshd), ECHO, {"a": 1}) == {"a": 1}
 
 
-def test_nothing_listens(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_closed_ssh_port_is_refused(connections: Connections, keys: Keys, sshds: Make) -> None:
     host = keys.host(sshds())
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
@@ -88,13 +88,13 @@ def test_nothing_listens(connections: Connections, keys: Keys, sshds: Make) -> N
     assert connections.run(host, ECHO, {}) == {}
 
 
-def test_a_name_that_does_not_resolve(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_name_that_does_not_resolve_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     found = refusal(connections, keys.host(sshds(), options=(("HostName", "nowhere.invalid"),)))
     assert found.outcome == Outcome.REFUSED
     assert "nowhere.invalid does not resolve" in str(found)
 
 
-def test_an_address_that_does_not_answer(keys: Keys, sshds: Make) -> None:
+def test_an_address_that_does_not_answer_is_reported(keys: Keys, sshds: Make) -> None:
     """A full backlog drops what comes, as a firewall does."""
     with socket.socket() as full:
         full.bind(("127.0.0.1", 0))
@@ -124,7 +124,9 @@ def test_an_address_that_does_not_answer(keys: Keys, sshds: Make) -> None:
         (b"SSH-2.0-x\r\n" + os.urandom(2000), Outcome.TRUNCATED, ""),
     ],
 )
-def test_what_is_no_sshd(keys: Keys, sshds: Make, greeting: bytes, outcome: Outcome, words: str) -> None:
+def test_a_server_of_another_protocol_is_reported(
+    keys: Keys, sshds: Make, greeting: bytes, outcome: Outcome, words: str
+) -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
         Connections(timeout_s=paced(5.0), config="/dev/null") as connections,
@@ -146,7 +148,7 @@ def test_what_is_no_sshd(keys: Keys, sshds: Make, greeting: bytes, outcome: Outc
     assert words in str(found)
 
 
-def test_an_sshd_that_says_nothing(keys: Keys, sshds: Make) -> None:
+def test_a_silent_sshd_times_out(keys: Keys, sshds: Make) -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as silent,
         Connections(timeout_s=paced(0.5), config="/dev/null") as connections,
@@ -174,9 +176,7 @@ def test_a_connection_lost_in_the_middle_is_replaced_by_the_next_question(
     assert sshd.accepted == 2
 
 
-def test_a_kept_connection_that_is_gone_is_replaced_without_a_word(
-    connections: Connections, keys: Keys, sshds: Make
-) -> None:
+def test_a_lost_idle_connection_is_replaced_without_an_error(connections: Connections, keys: Keys, sshds: Make) -> None:
     sshd = sshds()
     for _ in range(3):
         assert connections.run(keys.host(sshd), ECHO, {}) == {}
@@ -185,7 +185,7 @@ def test_a_kept_connection_that_is_gone_is_replaced_without_a_word(
     assert len(sshd.commands) == 3
 
 
-def test_a_late_answer(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_late_answer_times_out_and_the_next_question_works(connections: Connections, keys: Keys, sshds: Make) -> None:
     ended = threading.Event()
 
     def wait(channel: paramiko.Channel, command: str) -> None:
@@ -204,7 +204,7 @@ def test_a_late_answer(connections: Connections, keys: Keys, sshds: Make) -> Non
     ended.set()
 
 
-def test_who_is_answered_is_not_disturbed_by_who_is_not(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_an_unanswered_question_does_not_disturb_another_one(connections: Connections, keys: Keys, sshds: Make) -> None:
     """The connection that a late answer makes doubtful carries another question to its end."""
     reached = threading.Event()
     go = threading.Event()
@@ -226,7 +226,7 @@ def test_who_is_answered_is_not_disturbed_by_who_is_not(connections: Connections
     assert sshd.accepted == 2
 
 
-def test_an_answer_without_end(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_an_endless_answer_is_too_large(connections: Connections, keys: Keys, sshds: Make) -> None:
     sent = 0
 
     def pour(channel: paramiko.Channel, command: str) -> None:
@@ -244,12 +244,12 @@ def test_an_answer_without_end(connections: Connections, keys: Keys, sshds: Make
     assert sshd.accepted == 1
 
 
-def test_errors_without_end_are_read_and_not_kept(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_endless_stderr_is_read_but_not_kept(connections: Connections, keys: Keys, sshds: Make) -> None:
     program = "import sys\nfor _ in range(400): sys.stderr.write('e' * 10000)\nprint('[1]')"
     assert connections.run(keys.host(sshds()), program, {}) == [1]
 
 
-def test_a_large_argument_and_a_large_answer(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_large_arguments_and_answers_arrive_complete(connections: Connections, keys: Keys, sshds: Make) -> None:
     given = {"text": "\u00e9" * 400_000}
     assert connections.run(keys.host(sshds()), ECHO, given) == given
 
@@ -266,13 +266,15 @@ def test_a_large_argument_and_a_large_answer(connections: Connections, keys: Key
         ("not a word of Python", "SyntaxError"),
     ],
 )
-def test_a_program_that_goes_wrong(connections: Connections, keys: Keys, sshds: Make, program: str, words: str) -> None:
+def test_a_program_that_fails_is_reported(
+    connections: Connections, keys: Keys, sshds: Make, program: str, words: str
+) -> None:
     found = refusal(connections, keys.host(sshds()), program)
     assert found.outcome == Outcome.JUNK
     assert words in str(found)
 
 
-def test_no_python(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
+def test_a_host_without_python_is_reported(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
     sshd = sshds(lambda channel, command: run_here(channel, command, path="/nonexistent:/usr/bin"))
     found = refusal(connections, keys.host(sshd, python="python9.9"))
     assert found.outcome == Outcome.JUNK
@@ -284,7 +286,7 @@ def test_no_python(connections: Connections, keys: Keys, sshds: Make, tmp_path: 
 
 
 @pytest.mark.parametrize("sudo", [False, True])
-def test_another_python_where_there_is_no_python3(
+def test_another_python_is_used_if_python3_is_missing(
     connections: Connections, keys: Keys, sshds: Make, tmp_path: Path, sudo: bool
 ) -> None:
     for name, program in (("env", "/usr/bin/env"), ("sh", "/bin/sh"), ("python3.9", sys.executable)):
@@ -306,7 +308,7 @@ SUDOS = {
 
 
 @pytest.mark.parametrize("how", SUDOS)
-def test_a_sudo_that_does_not_serve(
+def test_a_failing_sudo_is_reported_with_a_remedy(
     connections: Connections, keys: Keys, sshds: Make, tmp_path: Path, how: str
 ) -> None:
     script, outcome, remedy = SUDOS[how]
@@ -318,7 +320,7 @@ def test_a_sudo_that_does_not_serve(
     assert "NOPASSWD: ALL" not in found.remedy, "no more rights than zkprov needs"
 
 
-def test_a_sudo_that_serves(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
+def test_a_program_runs_through_sudo(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
     path = fake_sudo(tmp_path, 'test "$1 $2" = "-n --" && shift 2 && exec "$@"')
     sshd = sshds(lambda channel, command: run_here(channel, command, path=path))
     assert connections.run(keys.host(sshd, sudo=True, python=sys.executable), ECHO, {"a": 1}) == {"a": 1}
@@ -336,7 +338,7 @@ def fake_sudo(folder: Path, script: str | None) -> str:
     return str(tools)
 
 
-def test_an_sshd_without_room_for_a_session(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_an_sshd_that_opens_no_session_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     sshd = sshds()
     sshd.opens = False
     found = refusal(connections, keys.host(sshd))
@@ -344,7 +346,9 @@ def test_an_sshd_without_room_for_a_session(connections: Connections, keys: Keys
     assert "MaxSessions" in found.remedy
 
 
-def test_other_connections_are_not_asked(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_hosts_with_another_connection_than_ssh_are_not_asked(
+    connections: Connections, keys: Keys, sshds: Make
+) -> None:
     import msgspec
 
     host = msgspec.structs.replace(keys.host(sshds()), connection="community.docker.docker")
@@ -353,7 +357,7 @@ def test_other_connections_are_not_asked(connections: Connections, keys: Keys, s
     assert refusal(connections, bare).outcome == Outcome.NOT_ASKED
 
 
-def test_a_config_that_ssh_refuses(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_rejected_ssh_configuration_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     found = refusal(connections, keys.host(sshds(), options=(("Bogus", "yes"),)))
     assert found.outcome == Outcome.REFUSED
     assert "Bad configuration option: bogus" in str(found)
@@ -369,7 +373,7 @@ def test_closed_connections_ask_nothing(keys: Keys, sshds: Make) -> None:
     assert sshd.accepted == 1
 
 
-def test_closing_ends_what_is_asked(keys: Keys, sshds: Make) -> None:
+def test_closing_ends_the_questions_in_progress(keys: Keys, sshds: Make) -> None:
     reached = threading.Event()
     ended = threading.Event()
 
@@ -386,7 +390,7 @@ def test_closing_ends_what_is_asked(keys: Keys, sshds: Make) -> None:
         ended.set()
 
 
-def test_no_thread_and_no_line_is_left(keys: Keys, sshds: Make, caplog: pytest.LogCaptureFixture) -> None:
+def test_closing_leaves_no_thread_and_no_output(keys: Keys, sshds: Make, caplog: pytest.LogCaptureFixture) -> None:
     """Of paramiko's: it reports at levels that Python prints where nobody listens."""
     sshd = sshds(known=False)
     with Connections(config="/dev/null") as connections:

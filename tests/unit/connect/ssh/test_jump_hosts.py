@@ -1,4 +1,4 @@
-"""The way to a host: by jump hosts, each checked, and by commands of the operator."""
+"""Hosts that are reached through jump hosts, or through a ProxyCommand."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def jumped(jump: str, **access: Any) -> InventoryHost:
 
 
 @pytest.mark.parametrize("jump", ["one", "two,one", "op@one", "ssh://op@two"])
-def test_jump_hosts(jumps: tuple[list[Sshd], Connections], jump: str) -> None:
+def test_a_host_is_reached_through_jump_hosts(jumps: tuple[list[Sshd], Connections], jump: str) -> None:
     (one, two, target), connections = jumps
     with connections:
         for _ in range(2):
@@ -65,7 +65,7 @@ def test_hosts_share_the_connection_to_their_jump_host(jumps: tuple[list[Sshd], 
     assert (one.accepted, two.accepted, target.accepted) == (1, 1, 1)
 
 
-def test_each_hops_host_key_is_checked(jumps: tuple[list[Sshd], Connections], keys: Keys) -> None:
+def test_the_host_key_of_each_jump_host_is_checked(jumps: tuple[list[Sshd], Connections], keys: Keys) -> None:
     (one, _, target), connections = jumps
     lines = keys.known_hosts.read_text().splitlines()
     with connections:
@@ -83,7 +83,7 @@ def test_each_hops_host_key_is_checked(jumps: tuple[list[Sshd], Connections], ke
         assert target.tried == 0
 
 
-def test_a_jump_host_that_is_dead(jumps: tuple[list[Sshd], Connections]) -> None:
+def test_a_jump_host_that_is_down_is_reported(jumps: tuple[list[Sshd], Connections]) -> None:
     (one, _, _), connections = jumps
     one.close()
     with connections:
@@ -93,7 +93,7 @@ def test_a_jump_host_that_is_dead(jumps: tuple[list[Sshd], Connections]) -> None
     assert "Connection refused" in str(found)
 
 
-def test_a_jump_host_that_does_not_reach_the_host(jumps: tuple[list[Sshd], Connections]) -> None:
+def test_a_jump_host_that_does_not_reach_the_host_is_reported(jumps: tuple[list[Sshd], Connections]) -> None:
     (one, _, target), connections = jumps
     with connections:
         one.forwards = False
@@ -109,7 +109,7 @@ def test_a_jump_host_that_does_not_reach_the_host(jumps: tuple[list[Sshd], Conne
 
 
 @pytest.mark.parametrize("noticed", [True, False])
-def test_a_jump_host_that_is_lost_and_back(
+def test_a_lost_connection_to_a_jump_host_is_opened_again(
     jumps: tuple[list[Sshd], Connections], noticed: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (one, _, _), connections = jumps
@@ -123,7 +123,7 @@ def test_a_jump_host_that_is_lost_and_back(
     assert one.accepted == 2
 
 
-def test_jump_hosts_in_a_circle(connections: Connections, keys: Keys, tmp_path: Path) -> None:
+def test_a_loop_of_jump_hosts_is_refused(connections: Connections, keys: Keys, tmp_path: Path) -> None:
     config = tmp_path / "circle"
     config.write_text("Host a\n ProxyJump b\nHost b\n ProxyJump a\n")
     with Connections(config=str(config)) as connections:
@@ -139,7 +139,9 @@ RELAY += (
 RELAY += "[s.sendall(d) for d in iter(lambda: os.read(0, 65536), b'')]"
 
 
-def test_a_proxy_command(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
+def test_a_host_is_reached_through_a_proxy_command(
+    connections: Connections, keys: Keys, sshds: Make, tmp_path: Path
+) -> None:
     sshd = sshds()
     relay = tmp_path / "relay.py"
     relay.write_text("import sys; H, P = sys.argv[1], int(sys.argv[2]); " + RELAY)
@@ -152,7 +154,7 @@ def test_a_proxy_command(connections: Connections, keys: Keys, sshds: Make, tmp_
     assert not children.stdout.split()
 
 
-def test_a_proxy_command_that_fails(connections: Connections, keys: Keys, sshds: Make) -> None:
+def test_a_failing_proxy_command_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     command = "sh -c 'echo no way to %h >&2; exit 1'"
     began = time.monotonic()
     found = refusal(connections, keys.host(sshds(), options=(("ProxyCommand", command),)))

@@ -37,7 +37,7 @@ def read(folder: Path, files: dict[str, str | bytes]) -> Disk:
     return fact.value
 
 
-def test_a_static_list(tmp_path: Path) -> None:
+def test_a_static_configuration_is_read(tmp_path: Path) -> None:
     disk = read(tmp_path, {"zoo.cfg": STATIC, "myid": "1\n"})
     assert disk.my_id == 1
     assert disk.acting
@@ -84,7 +84,7 @@ def test_a_dynamic_file_is_found_beside_zoo_cfg_wherever_it_was(tmp_path: Path, 
     assert disk.problems == ()
 
 
-def test_a_zoo_cfg_of_another_name(tmp_path: Path) -> None:
+def test_a_zoo_cfg_with_another_name_is_used_if_it_is_the_only_one(tmp_path: Path) -> None:
     logging = {"log4j.properties": "log4j.rootLogger=INFO\n", "zoo_sample.cfg": "dataDir=/tmp/zookeeper\n"}
     disk = read(tmp_path, {"zookeeper.properties": STATIC, "myid": "1", **logging})
     assert disk.acting
@@ -97,11 +97,11 @@ def test_a_zoo_cfg_of_another_name(tmp_path: Path) -> None:
     assert both.acting.members.ids == {1, 2, 4}
 
 
-def test_a_next_beside_a_static_list_is_not_read_by_zookeeper(tmp_path: Path) -> None:
+def test_a_next_file_beside_a_static_configuration_is_ignored(tmp_path: Path) -> None:
     assert read(tmp_path, {"zoo.cfg": STATIC, "zoo.cfg.dynamic.next": THREE}).next is None
 
 
-def test_no_list_at_all_is_a_standalone_server(tmp_path: Path) -> None:
+def test_no_server_lines_mean_a_standalone_server(tmp_path: Path) -> None:
     disk = read(tmp_path, {"zoo.cfg": "dataDir=/d\nclientPort=2181\n"})
     assert disk.acting
     assert disk.acting.members == Members(())
@@ -192,14 +192,14 @@ def test_a_junk_version_is_the_version_that_zookeeper_takes(tmp_path: Path) -> N
     assert disk.acting.members.version == 0
 
 
-def test_nothing_there_is_absent(tmp_path: Path) -> None:
+def test_a_folder_without_files_is_absent(tmp_path: Path) -> None:
     assert read_folder(tmp_path / "none", "zk1").outcome is Outcome.ABSENT
     (tmp_path / "empty").mkdir()
     assert read_folder(tmp_path / "empty", "zk1").outcome is Outcome.ABSENT
     assert read_folder(lay(tmp_path / "other", {"README": "x"}), "zk1").outcome is Outcome.ABSENT
 
 
-def test_what_is_no_file_is_not_waited_for(tmp_path: Path) -> None:
+def test_a_path_that_is_not_a_regular_file_does_not_block(tmp_path: Path) -> None:
     os.mkfifo(lay(tmp_path, {"myid": "1\n"}) / "zoo.cfg")
     fact = read_folder(tmp_path, "zk1")
     assert fact.value
@@ -222,7 +222,7 @@ def read_by_one_who_is_bound(folder: Path) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
 
-def test_what_may_not_be_read(tmp_path: Path) -> None:
+def test_a_file_without_read_permission_is_reported(tmp_path: Path) -> None:
     (lay(tmp_path, {"zoo.cfg": STATIC, "myid": "1"}) / "zoo.cfg").chmod(0)
     assert read_by_one_who_is_bound(tmp_path) == "ok|zk1/zoo.cfg: cannot be read (Permission denied)"
     tmp_path.chmod(0)
@@ -248,7 +248,7 @@ def host(tmp_path: Path, **changes: str) -> InventoryHost:
     return InventoryHost("zk1", "127.0.0.1", connection="local", **(folders | changes))
 
 
-def test_a_host(tmp_path: Path) -> None:
+def test_the_files_of_a_host_are_read_from_the_folders_of_its_inventory(tmp_path: Path) -> None:
     conf = tmp_path / "conf"
     cfg = f"dataDir={tmp_path}/data\ndataLogDir={tmp_path}/log\ndynamicConfigFile={conf}/zoo.cfg.dynamic.1a\n"
     lay(conf, {"zoo.cfg": cfg, "zoo.cfg.dynamic.1a": THREE})
@@ -267,7 +267,7 @@ def test_a_host(tmp_path: Path) -> None:
     assert again.has_data
 
 
-def test_initialize_in_data_dir_is_of_no_use(tmp_path: Path) -> None:
+def test_initialize_in_data_dir_has_no_effect(tmp_path: Path) -> None:
     lay(tmp_path, {"conf/zoo.cfg": f"dataDir={tmp_path}/data\ndataLogDir={tmp_path}/log\n", "data/initialize": ""})
     disk = read_host(host(tmp_path)).value
     assert disk
@@ -275,7 +275,7 @@ def test_initialize_in_data_dir_is_of_no_use(tmp_path: Path) -> None:
     assert "no effect here" in disk.problems[0]
 
 
-def test_data_elsewhere_than_in_the_inventory_is_found_and_told(tmp_path: Path) -> None:
+def test_data_elsewhere_than_in_the_inventory_is_found_and_reported(tmp_path: Path) -> None:
     lay(tmp_path, {"conf/zoo.cfg": f"dataDir={tmp_path}/other\n", "other/version-2/log.1": "x", "other/myid": "7"})
     disk = read_host(host(tmp_path)).value
     assert disk
@@ -291,7 +291,7 @@ def test_data_without_a_config_is_no_empty_host(tmp_path: Path) -> None:
     assert disk.problems == (f"{tmp_path}/conf/zoo.cfg: missing",)
 
 
-def test_a_next_beside_it_does_not_hide_that_the_config_is_missing(tmp_path: Path) -> None:
+def test_a_next_file_does_not_hide_that_zoo_cfg_is_missing(tmp_path: Path) -> None:
     lay(tmp_path, {"data/version-2/log.1": "x", "conf/zoo.cfg.dynamic.next": THREE + "version=900000001\n"})
     disk = read_host(host(tmp_path)).value
     assert disk

@@ -1,4 +1,4 @@
-"""How far the history on a disk goes: by two small files, by names, and by the log of a server that does not run."""
+"""The history on a disk is read from the epoch files, the file names, and the log of a stopped server."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ def log_of(*zxids: int, tail: bytes = b"\0" * 4096, body: int = 100) -> bytes:
     return data + tail
 
 
-def test_the_last_whole_transaction(tmp_path: Path) -> None:
+def test_the_last_zxid_is_that_of_the_last_complete_transaction(tmp_path: Path) -> None:
     file = tmp_path / "log.1"
     file.write_bytes(log_of(1, 2, 0x100000007))
     assert last_zxid(os.fsencode(file)) == 0x100000007
 
 
 @pytest.mark.parametrize("cut", [1, 20, 60, 120])
-def test_one_that_is_cut_off_ends_before(tmp_path: Path, cut: int) -> None:
+def test_a_truncated_transaction_does_not_count(tmp_path: Path, cut: int) -> None:
     file = tmp_path / "log.1"
     whole = log_of(1, 2, 3, tail=b"")
     file.write_bytes(whole[:-cut])
@@ -36,13 +36,13 @@ def test_one_that_is_cut_off_ends_before(tmp_path: Path, cut: int) -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"ZKLG", b"nothing of the kind", log_of()])
-def test_of_nothing(tmp_path: Path, data: bytes) -> None:
+def test_a_log_without_transactions_has_no_last_zxid(tmp_path: Path, data: bytes) -> None:
     file = tmp_path / "log.1"
     file.write_bytes(data)
     assert last_zxid(os.fsencode(file)) is None
 
 
-def test_names_epochs_and_times(tmp_path: Path) -> None:
+def test_the_history_has_file_names_epochs_and_times(tmp_path: Path) -> None:
     data = tmp_path / "data"
     logs = tmp_path / "logs"
     for folder in (data, logs):
@@ -67,12 +67,12 @@ def test_names_epochs_and_times(tmp_path: Path) -> None:
     assert "last" not in history_at(str(data), str(logs), False), "a server writes to it"
 
 
-def test_of_a_folder_that_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_folder_has_no_history(tmp_path: Path) -> None:
     assert history_at(str(tmp_path / "a"), str(tmp_path / "b\0"), True) == {"snapshots": [], "logs": []}
 
 
 @pytest.mark.parametrize("text", ["", "x", "-1", "1" * 30])
-def test_an_epoch_that_is_junk(tmp_path: Path, text: str) -> None:
+def test_an_invalid_epoch_is_left_out(tmp_path: Path, text: str) -> None:
     (tmp_path / "acceptedEpoch").write_text(text)
     found = history_at(str(tmp_path), str(tmp_path), False)
     assert "accepted" not in found

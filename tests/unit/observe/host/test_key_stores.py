@@ -1,4 +1,4 @@
-"""Key and trust stores are read as they lie on a host, by the program for hosts: every form, every damage, and never a private key."""
+"""The program for hosts reads key and trust stores in every form, reports damage, and never sends a private key."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def read(tmp_path: Path, *parts: str | bytes, trust: str | bytes = CA.pem) -> tu
     return found.quorum_keys, found.quorum_trust
 
 
-def test_a_whole_pair(tmp_path: Path) -> None:
+def test_a_key_with_its_certificate_is_read(tmp_path: Path) -> None:
     keys, trust = read(tmp_path, key_pem(key("server")), CERT)
     assert (keys.form, keys.matches, keys.damage, keys.problem, keys.pem) == (KeyForm.PKCS8, True, "", "", CERT)
     assert keys.leaf is not None
@@ -66,7 +66,7 @@ def test_a_whole_pair(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("order", [1, -1])
-def test_where_the_key_stands_does_not_matter(tmp_path: Path, order: int) -> None:
+def test_the_position_of_the_key_in_the_file_does_not_matter(tmp_path: Path, order: int) -> None:
     keys, _ = read(tmp_path, *[key_pem(key("server")), CERT][::order])
     assert keys.matches is True
 
@@ -91,13 +91,15 @@ def test_where_the_key_stands_does_not_matter(tmp_path: Path, order: int) -> Non
         ),
     ],
 )
-def test_forms_of_keys(tmp_path: Path, written: str, private: Any, form: KeyForm, matches: bool | None) -> None:
+def test_each_form_of_key_is_recognized(
+    tmp_path: Path, written: str, private: Any, form: KeyForm, matches: bool | None
+) -> None:
     keys, _ = read(tmp_path, written, CA.certificate_of("zk1", private=private))
     assert (keys.form, keys.matches) == (form, matches)
     assert keys.leaf is not None
 
 
-def test_a_label_that_lies(tmp_path: Path) -> None:
+def test_a_key_with_a_false_label_has_the_form_of_its_label(tmp_path: Path) -> None:
     """PKCS#1 under PKCS#8's name: OpenSSL does not take it, nor would Java."""
     lying = key_pem(rsa_key("server"), PKCS1).replace("RSA PRIVATE", "PRIVATE")
     keys, _ = read(tmp_path, lying, CA.certificate_of("zk1", private=rsa_key("server")))
@@ -105,7 +107,7 @@ def test_a_label_that_lies(tmp_path: Path) -> None:
     assert keys.matches is True or keys.damage.startswith("OpenSSL does not take its key")
 
 
-def test_a_chain_with_an_intermediate(tmp_path: Path) -> None:
+def test_a_chain_with_an_intermediate_is_read(tmp_path: Path) -> None:
     between = Authority("between", by=CA)
     keys, _ = read(tmp_path, "Bag Attributes\n", key_pem(key("server")), between.certificate_of("zk1"), between.pem)
     assert [c.subject for c in keys.chain] == ["CN=zk1,O=Kafka", "CN=between"]
@@ -132,7 +134,7 @@ def test_a_chain_with_an_intermediate(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_damage_is_told_with_its_line(tmp_path: Path, content: str, damage: str) -> None:
+def test_damage_is_reported_with_its_line(tmp_path: Path, content: str, damage: str) -> None:
     keys, trust = read(tmp_path, content, trust=content)
     assert damage in keys.damage
     assert damage in trust.damage
@@ -146,19 +148,19 @@ def test_a_java_key_store_is_not_looked_into(tmp_path: Path) -> None:
     assert (trust.pem_file, trust.certificates, trust.damage) == (False, (), "")
 
 
-def test_a_real_pkcs12_is_told_apart(tmp_path: Path) -> None:
+def test_a_real_pkcs12_store_is_recognized(tmp_path: Path) -> None:
     p12 = pkcs12.serialize_key_and_certificates(b"CA", CA.key, CA.certificate, None, NoEncryption())
     keys, _ = read(tmp_path, p12)
     assert keys.form is KeyForm.NOT_PEM
 
 
 @pytest.mark.parametrize("junk", [b"", b"\0" * 4000, bytes(range(256)) * 40, b"hello\n", b"-----BEGIN -----\n"])
-def test_junk(tmp_path: Path, junk: bytes) -> None:
+def test_a_file_of_junk_has_no_key_and_no_certificate(tmp_path: Path, junk: bytes) -> None:
     keys, trust = read(tmp_path, junk, trust=junk)
     assert (keys.form, keys.chain, keys.problem, trust.certificates) == (KeyForm.NONE, (), "", ())
 
 
-def test_what_is_too_large_missing_or_no_file(tmp_path: Path) -> None:
+def test_a_store_that_is_too_large_missing_or_not_a_file_is_a_problem(tmp_path: Path) -> None:
     read(tmp_path)
     with (tmp_path / "keys.pem").open("wb") as file:
         file.truncate(50_000_000)
@@ -189,7 +191,7 @@ print(keys.problem, keys.missing)
 """
 
 
-def test_what_may_not_be_read(tmp_path: Path) -> None:
+def test_a_file_without_read_permission_is_reported(tmp_path: Path) -> None:
     lay(tmp_path, "keys.pem", CERT).chmod(0)
     command = [*BOUND, sys.executable, "-c", CLOSED, str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, check=True, cwd=Path(__file__).parents[4])
@@ -197,7 +199,7 @@ def test_what_may_not_be_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("location", ["{}/keys.pem", "./../keys.pem", "{}/\\u006beys.pem"])
-def test_the_hosts_own_zoo_cfg_names_them(tmp_path: Path, location: str) -> None:
+def test_the_stores_in_the_zoo_cfg_of_the_host_are_read(tmp_path: Path, location: str) -> None:
     """Here and there alike (`same`), also written as properties may be."""
     lay(tmp_path, "keys.pem", key_pem(key("server")), CERT)
     lay(tmp_path, "trust.pem", CA.pem)
@@ -287,7 +289,7 @@ def test_no_byte_of_a_private_key_leaves_the_host(tmp_path: Path, pem: str) -> N
         assert not [p for p in secret_parts(pem) if p in said], (number, content)
 
 
-def test_what_is_sent_is_bounded(tmp_path: Path) -> None:
+def test_the_size_of_the_answer_is_limited(tmp_path: Path) -> None:
     path = lay(tmp_path, "trust.pem", CA.pem * 1500)
     keys = lay(tmp_path, "keys.pem", key_pem(key("server")), CERT)
     lay(tmp_path / "conf", "zoo.cfg", "#" * 990_000 + "\n")
@@ -303,7 +305,7 @@ def test_what_is_sent_is_bounded(tmp_path: Path) -> None:
 @given(
     st.binary(max_size=60) | st.lists(st.sampled_from([0x30, 0x03, 0x82, 0x80, 0, 1, 2, 0xFF]), max_size=40).map(bytes)
 )
-def test_any_bytes_are_no_exception(der: bytes) -> None:
+def test_arbitrary_bytes_raise_no_exception(der: bytes) -> None:
     assert is_certificate(der) in (True, False)
     blocks(der.decode("latin-1"))
 
@@ -341,7 +343,7 @@ def test_ssl_is_imported_only_for_a_key_store(tmp_path: Path) -> None:
     assert not loaded("")
 
 
-def test_a_reading_is_a_value(tmp_path: Path) -> None:
+def test_a_store_survives_encoding_as_json(tmp_path: Path) -> None:
     keys, trust = read(tmp_path, key_pem(key("server")), CERT)
     assert msgspec.json.decode(msgspec.json.encode(keys), type=KeyStore) == keys
     assert msgspec.json.decode(msgspec.json.encode(trust), type=TrustStore) == trust

@@ -12,7 +12,8 @@ import msgspec
 
 from zkprov.remote.files.history import history_at
 from zkprov.remote.files.safe_files import Refused, list_folder, may_read, open_file, status_of
-from zkprov.remote.read.key_stores import store_at
+from zkprov.remote.read.answer_budget import AnswerBudget
+from zkprov.remote.read.key_stores import read_store
 
 MAX_BYTES = 1_000_000  # bytes; ZooKeeper's own files are far smaller, and larger ones are not read
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.EBADF, errno.ELOOP)
@@ -105,7 +106,8 @@ class LocalFiles:
             raise NotRead(error.advice) from None
 
     def store(self, path: Path, *, keys: bool) -> StoreFile:
-        return msgspec.convert(store_at(str(path), keys, MAX_BYTES, [MAX_BYTES]), StoreFile)
+        budget = AnswerBudget(MAX_BYTES, left=MAX_BYTES)
+        return msgspec.convert(read_store(str(path), keys, budget), StoreFile)
 
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         return msgspec.convert(history_at(str(data), str(logs), self.walk), DataDirFacts)

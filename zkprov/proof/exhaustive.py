@@ -8,12 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cache
-from typing import TYPE_CHECKING
 
 from zkprov.proof.partition import Budget, QuorumTest, bits, union
-
-if TYPE_CHECKING:
-    from zkprov.proof.search import Voter
+from zkprov.proof.voters import Voter
 
 FEW = 10  # 1024 sets, about 50 ms at worst
 
@@ -23,18 +20,25 @@ def two_sets(actors: Sequence[Voter], lists: Sequence[QuorumTest], budget: Budge
 
     A set is a bit mask of positions in `actors`.
     """
-    acting = [i for i, a in enumerate(actors) if a.choices]
+    acting = [i for i, actor in enumerate(actors) if actor.choices]
     can_elect = _elector(actors, lists)
-    # set → a part of it that can elect a leader: that of a smaller set, or the set itself
-    part: dict[int, int] = {0: 0}
-    everyone = sum(1 << i for i in acting)
+
+    # set → a part of it that can elect a leader: that of a smaller set, or the set itself; 0 if none
+    electing_part: dict[int, int] = {0: 0}
     for index in range(1, 1 << len(acting)):
         budget.spend()
         group = sum(1 << i for n, i in enumerate(acting) if index >> n & 1)
-        found = next((p for one in bits(group) if (p := part[group & ~one])), 0)
-        part[group] = found or (group if can_elect(group) else 0)
-    for group, mine in part.items():
-        if mine and (theirs := part[everyone & ~group]):
+        for server in bits(group):
+            if part := electing_part[group & ~server]:
+                electing_part[group] = part
+                break
+        else:
+            electing_part[group] = group if can_elect(group) else 0
+
+    everyone = sum(1 << i for i in acting)
+    for group, mine in electing_part.items():
+        theirs = electing_part[everyone & ~group]
+        if mine and theirs:
             return mine, theirs
     return None
 
@@ -45,6 +49,7 @@ def _elector(actors: Sequence[Voter], lists: Sequence[QuorumTest]) -> Callable[[
 
     @cache
     def held_by(ids: int) -> int:
+        """The configurations (as bits) of which these ids are a quorum."""
         return sum(1 << n for n, test in enumerate(lists) if test.held_by(ids))
 
     @cache
@@ -56,16 +61,19 @@ def _elector(actors: Sequence[Voter], lists: Sequence[QuorumTest]) -> Callable[[
         return union(choice.knows for choice in actors[i].choices if not choice.needs & ~held)
 
     def can_elect(group: int) -> bool:
-        members = [b.bit_length() - 1 for b in bits(group)]
+        members = [bit.bit_length() - 1 for bit in bits(group)]
         held = held_by(union(actors[i].id_bit for i in members))
-        known = [knows(i, held & needs[i]) for i in members]
-        for n, i in enumerate(members):
-            me = actors[i].id_bit
-            if not all(ids & me for m, ids in enumerate(known) if m != n):
+        known = {i: knows(i, held & needs[i]) for i in members}
+        for leader in members:
+            leader_id = actors[leader].id_bit
+            if not all(known[i] & leader_id for i in members if i != leader):
                 continue
-            others = union(actors[m].id_bit for m in members if m != i)
-            if any(c.leads & me and not c.needs & ~held and not others & ~c.knows for c in actors[i].choices):
-                return True
+            follower_ids = union(actors[i].id_bit for i in members if i != leader)
+            for choice in actors[leader].choices:
+                has_quorums = not choice.needs & ~held
+                knows_followers = not follower_ids & ~choice.knows
+                if choice.leads & leader_id and has_quorums and knows_followers:
+                    return True
         return False
 
     return can_elect

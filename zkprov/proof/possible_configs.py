@@ -91,20 +91,22 @@ class Option(msgspec.Struct, frozen=True):
 
 def options_of(servers: Sequence[ServerUnderProof]) -> list[tuple[Option, ...]]:
     """For each server, all configurations that it may use, its own first."""
+    existing = [server for server in servers if not server.gone]
     committed = _distinct(
-        ObservedConfig(x.members, x.source) for s in servers if not s.gone for x in (*s.lists, *s.supposed)
+        ObservedConfig(config.members, config.source)
+        for server in existing
+        for config in (*server.lists, *server.supposed)
     )
     everything = all_configs(servers)
-    return [() if s.gone else tuple(_options(s, committed, everything)) for s in servers]
+    return [() if server.gone else tuple(_options(server, committed, everything)) for server in servers]
 
 
 def all_configs(servers: Sequence[ServerUnderProof]) -> list[ObservedConfig]:
     """Every configuration seen: with its `.next`, without it, and the `.next` as if it were committed."""
-    lists = [seen for s in servers if not s.gone for seen in s.lists]
-    alone = [ObservedConfig(x.members, x.source) for x in lists] + [
-        ObservedConfig(x.next, x.next_source) for x in lists if x.next
-    ]
-    return _distinct([*lists, *alone])
+    configs = [config for server in servers if not server.gone for config in server.lists]
+    without_next = [ObservedConfig(config.members, config.source) for config in configs]
+    next_committed = [ObservedConfig(config.next, config.next_source) for config in configs if config.next]
+    return _distinct([*configs, *without_next, *next_committed])
 
 
 def _options(
@@ -118,15 +120,15 @@ def _options(
                 if sent.members.version > own.members.version:
                     yield Option(ObservedConfig.of(sent.members, sent.source, own.next, own.next_source), How.ADOPTED)
     if not server.seen:
-        recent = [seen for seen in everything if seen.members.version >= server.confirmed]
+        recent = [config for config in everything if config.members.version >= server.confirmed]
         # if none is as new as the one confirmed there, the server may use any configuration
-        for seen in (*(recent or everything), *server.supposed):
-            yield Option(seen, How.ASSUMED)
+        for config in (*(recent or everything), *server.supposed):
+            yield Option(config, How.ASSUMED)
 
 
-def _distinct(lists: Iterable[ObservedConfig]) -> list[ObservedConfig]:
+def _distinct(configs: Iterable[ObservedConfig]) -> list[ObservedConfig]:
     """Each configuration once, by content and version, with its first source."""
-    found: dict[object, ObservedConfig] = {}
-    for seen in lists:
-        found.setdefault(seen.content, seen)
-    return list(found.values())
+    by_content: dict[object, ObservedConfig] = {}
+    for config in configs:
+        by_content.setdefault(config.content, config)
+    return list(by_content.values())

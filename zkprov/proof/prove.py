@@ -95,15 +95,20 @@ def prove(
 
 @lru_cache(maxsize=256)
 def _prove_in_steps(servers: tuple[ServerUnderProof, ...], steps: int) -> Proof:
-    """Without a clock, the answer depends only on the arguments. Most surveys show the same servers as the one before."""
-    return _prove(servers, Budget(steps, None, None))
+    """Without a clock, the answer depends only on the arguments.
+
+    It is cached, because most surveys show the same servers as the one before.
+    """
+    return _prove(servers, Budget(steps))
 
 
 def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
     case = ProofCase(servers)
-    unread = tuple(s.to_fetch() for s in case.servers if not s.seen)
-    if unread and not any(s.lists or s.supposed for s in case.servers):
-        return Proof(Verdict.UNKNOWN, None, "no configuration could be read from any server", unread, len(case.servers))
+    unread = tuple(server.to_fetch() for server in case.servers if not server.seen)
+    if unread and not any(server.lists or server.supposed for server in case.servers):
+        reason = "no configuration could be read from any server"
+        return Proof(Verdict.UNKNOWN, reason=reason, fetch=unread, servers=len(case.servers))
+
     witness: Witness | None = None
     verdict = Verdict.SAFE
     reason = ""
@@ -120,9 +125,18 @@ def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
                 break
         if witness and witness.assumed:
             reason = f"the files of {', '.join(witness.assumed)} were not read"
-    except OutOfBudget as spent:
+    except OutOfBudget as limit:
         verdict = Verdict.UNKNOWN
-        reason = f"the search reached its limit ({spent}) after {budget.spent} steps"
+        reason = f"the search reached its limit ({limit}) after {budget.spent} steps"
+
     assumed = witness.assumed if witness else ()
-    fetch = tuple(s.to_fetch() for s in case.servers if s.name in assumed)
-    return Proof(verdict, witness, reason, fetch, len(case.servers), len(case.lists), budget.spent, not budget.ended)
+    return Proof(
+        verdict=verdict,
+        witness=witness,
+        reason=reason,
+        fetch=tuple(server.to_fetch() for server in case.servers if server.name in assumed),
+        servers=len(case.servers),
+        lists=len(case.lists),
+        steps=budget.spent,
+        smallest=not budget.ended,
+    )

@@ -9,6 +9,9 @@ a contradiction.
 When each configuration is decided, the servers are divided between the sides (`partition.py`).
 Leaders are checked last. Without them the search allows more than the rule does, so what it finds
 impossible is impossible.
+
+For speed, every set is a bit mask, and the inner loops turn a bit into its position with
+`bit.bit_length() - 1` instead of calling a function. A pair has one value for each side, 0 and 1.
 """
 
 from __future__ import annotations
@@ -18,33 +21,12 @@ from typing import NamedTuple
 
 from zkprov.proof import exhaustive
 from zkprov.proof.partition import Budget, GaveUp, QuorumTest, Shares, bits, fits, share_out, union
+from zkprov.proof.voters import ElectionChoice, Voter
 
 EASY = 40  # steps of this search before few servers are tested set by set
+EASY_PATIENCE = 20  # steps for one division during these steps
 FEW = 16  # pairs of electorates that are tested one by one
-
-
-class ElectionChoice(NamedTuple):
-    """One configuration that a server may use, as bit masks.
-
-    `needs`: configurations that must each have a quorum
-    `knows`: ids that the server accepts as voters
-    `leads`: ids that may lead under this configuration
-    """
-
-    needs: int
-    knows: int
-    leads: int
-
-    def beats(self, other: ElectionChoice) -> bool:
-        """Whether this choice allows everything that `other` allows."""
-        return not self.needs & ~other.needs and not other.knows & ~self.knows and not other.leads & ~self.leads
-
-
-class Voter(NamedTuple):
-    """A physical server: the bit of its id, and its choices."""
-
-    id_bit: int
-    choices: tuple[ElectionChoice, ...]
+NO_LIMIT = 2**62
 
 
 class _Node(NamedTuple):
@@ -58,29 +40,38 @@ class Search:
     """The search for one set of servers and configurations."""
 
     def __init__(self, actors: list[Voter], lists: list[QuorumTest], budget: Budget) -> None:
-        self.actors = [Voter(a.id_bit, _best(a.choices)) for a in actors]
+        self.actors = [Voter(actor.id_bit, _best(actor.choices)) for actor in actors]
         self.lists = lists
         self.budget = budget
         self._every_list = (1 << len(lists)) - 1
-        self._single = [sum({c.needs for c in a.choices if c.needs.bit_count() == 1}) for a in self.actors]
-        self._several = [sorted({c.needs for c in a.choices if c.needs.bit_count() > 1}) for a in self.actors]
-        positions: dict[int, int] = {}
-        for i, a in enumerate(self.actors):
-            positions[a.id_bit] = positions.get(a.id_bit, 0) | 1 << i
-        self._twins = [p for p in positions.values() if p.bit_count() > 1]
-        self._plain = all(a.id_bit == 1 << i for i, a in enumerate(self.actors))
-        self._pairs: dict[tuple[int, int, Shares], bool] = {}
-        self._patience = 0
+
+        # For speed, all choices of a server that need a single configuration are one mask.
+        # Only a choice with a `.next` needs several.
+        self._single: list[int] = []
+        self._several: list[list[int]] = []
+        for actor in self.actors:
+            needs = {choice.needs for choice in actor.choices}
+            self._single.append(sum(mask for mask in needs if mask.bit_count() == 1))
+            self._several.append(sorted(mask for mask in needs if mask.bit_count() > 1))
+
+        servers_by_id: dict[int, int] = {}
+        for i, actor in enumerate(self.actors):
+            servers_by_id[actor.id_bit] = servers_by_id.get(actor.id_bit, 0) | 1 << i
+        self._twins = [servers for servers in servers_by_id.values() if servers.bit_count() > 1]
+        self._ids_are_positions = all(actor.id_bit == 1 << i for i, actor in enumerate(self.actors))
+
+        self._can_share_cache: dict[tuple[int, int, Shares], bool] = {}
+        self._patience = 0  # steps for one division
         self._gave_up = False
-        self._until = 2**62
+        self._until = NO_LIMIT
 
     def find(self) -> tuple[int, int] | None:
         """Two disjoint sets of servers that can each elect a leader, or None."""
-        if sum(bool(a.choices) for a in self.actors) <= exhaustive.FEW:
+        if sum(bool(actor.choices) for actor in self.actors) <= exhaustive.FEW:
             return self._find_few()
         # a hard division must not delay the easy ones: each gets a few steps first, and more only
         # if nothing was found
-        for patience in (60, 1000, 2**62):
+        for patience in (60, 1000, NO_LIMIT):
             self._patience = patience
             self._gave_up = False
             sides = self._find()
@@ -89,7 +80,9 @@ class Search:
         raise AssertionError("without a limit nothing is given up")
 
     def _find_few(self) -> tuple[int, int] | None:
-        self._patience, self._until = 20, self.budget.spent + EASY
+        """Search for a few steps. If that decides nothing, test every set of servers."""
+        self._patience = EASY_PATIENCE
+        self._until = self.budget.spent + EASY
         try:
             sides = self._find()
         except GaveUp:
@@ -101,30 +94,32 @@ class Search:
 
     def _find(self) -> tuple[int, int] | None:
         # an explicit stack, because no input may exceed Python's recursion limit
-        stack = [_Node((0, 0), (0, 0))]
+        stack = [_Node(out=(0, 0), into=(0, 0))]
         while stack:
             self.budget.spend()
             if self.budget.spent > self._until:
                 raise GaveUp
-            found = self._narrow(stack.pop())
-            if found is None:
+            narrowed = self._narrow(stack.pop())
+            if narrowed is None:
                 continue
-            node, fit = found
-            wide = [self._electorates(self._every_list & ~node.out[n], node.into[n], fit[n]) for n in (0, 1)]
-            if not all(wide) or (any(node.into) and not self._could_share(node, *wide)):
+            node, fit = narrowed
+
+            first = self._electorates(self._every_list & ~node.out[0], node.into[0], fit[0])
+            second = self._electorates(self._every_list & ~node.out[1], node.into[1], fit[1])
+            if not first or not second:
                 continue
-            fit = (union(wide[0]), union(wide[1]))
+            if any(node.into) and not self._could_share(node, first, second):
+                continue
+
+            # the servers that a side may have, and those that can use a configuration that is in
+            fit = (union(first), union(second))
             sure = (self._fit(~node.into[0])[0], self._fit(~node.into[1])[0])
             if all(node.into) and (sides := self._settle(node, *sure)):
                 return sides
-            side, chosen = self._next(node, fit, sure)
-            if not chosen:
-                continue
-            symmetric = not any(node.into) and node.out[0] == node.out[1]
-            # while both sides are equal, "in on the other side only" mirrors the branch below, so
-            # this one means "out of both"
-            stack.append(_Node(_with(node.out, side, chosen, both=symmetric), node.into))
-            stack.append(_Node(node.out, _with(node.into, side, chosen)))
+
+            side, config = self._next(node, fit, sure)
+            if config:
+                stack.extend(_branches(node, side, config))
         return None
 
     # -- consequences of the decisions
@@ -133,22 +128,26 @@ class Search:
         """The servers that can still use a configuration, and the configurations that they may need."""
         fit = useful = 0
         for i, single in enumerate(self._single):
-            ways = single & ~out
+            configs = single & ~out
             for needs in self._several[i]:
                 if not needs & out:
-                    ways |= needs
-            if ways:
+                    configs |= needs
+            if configs:
                 fit |= 1 << i
-                useful |= ways
+                useful |= configs
         return fit, useful
 
     def _ids(self, actors: int) -> int:
-        if self._plain:
+        """The ids of these servers."""
+        if self._ids_are_positions:
             return actors
-        return union(self.actors[b.bit_length() - 1].id_bit for b in bits(actors))
+        return union(self.actors[server.bit_length() - 1].id_bit for server in bits(actors))
 
     def _narrow(self, node: _Node) -> tuple[_Node, tuple[int, int]] | None:
-        """Apply all consequences until nothing changes; None for a contradiction."""
+        """Apply all consequences until nothing changes; None for a contradiction.
+
+        Returns the decisions that follow, and the servers that each side may still have.
+        """
         out = list(node.out)
         into = node.into
         while True:
@@ -159,6 +158,9 @@ class Search:
                     return None
                 out[side], able = narrowed
                 fit.append(able)
+
+            # a configuration that is in on one side excludes, on the other side, each one whose
+            # quorum needs the same servers
             before = tuple(out)
             shares = self._shares(fit[0], fit[1])
             for side in (0, 1):
@@ -183,9 +185,9 @@ class Search:
             useful |= into
             ids = self._ids(fit)
             lost = self._every_list & ~out & ~useful
-            for one in bits(useful & ~out):
-                if not self.lists[one.bit_length() - 1].held_by(ids):
-                    lost |= one
+            for config in bits(useful & ~out):
+                if not self.lists[config.bit_length() - 1].held_by(ids):
+                    lost |= config
             if lost & into or not self._every_list & ~out & ~lost:
                 return None
             if not lost:
@@ -193,26 +195,27 @@ class Search:
             out |= lost
 
     def _shares(self, mine: int, theirs: int) -> Shares:
-        first = self._ids(mine & ~theirs)
-        second = self._ids(theirs & ~mine)
+        """How the ids can be divided if the sides may have these servers."""
+        only_mine = self._ids(mine & ~theirs)
+        only_theirs = self._ids(theirs & ~mine)
         common = mine & theirs
-        ids = self._ids(common)
+        common_ids = self._ids(common)
         # if two servers have one id, each side can have one of them
-        twice = union(self._ids(t) for t in self._twins if (t & common).bit_count() > 1)
-        a = first | twice | ids & second
-        b = second | twice | ids & first
-        return Shares((a, b), ids & ~a & ~b)
+        twice = union(self._ids(twins) for twins in self._twins if (twins & common).bit_count() > 1)
+        my_free = only_mine | twice | (common_ids & only_theirs)
+        their_free = only_theirs | twice | (common_ids & only_mine)
+        return Shares(free=(my_free, their_free), contested=common_ids & ~my_free & ~their_free)
 
     def _can_share(self, mine: int, theirs: int, shares: Shares) -> bool:
         """Whether each side can have a quorum of one configuration, `mine` and `theirs`."""
-        x = self.lists[mine.bit_length() - 1]
-        y = self.lists[theirs.bit_length() - 1]
-        if x.majority and y.majority:
-            return fits(x, y, shares.free[0], shares.free[1], shares.contested)
+        my_rule = self.lists[mine.bit_length() - 1]
+        their_rule = self.lists[theirs.bit_length() - 1]
+        if my_rule.majority and their_rule.majority:
+            return fits(my_rule, their_rule, shares.free[0], shares.free[1], shares.contested)
         key = (mine, theirs, shares)
-        if key not in self._pairs:
-            self._pairs[key] = not self._cannot_share(mine, theirs, shares)
-        return self._pairs[key]
+        if key not in self._can_share_cache:
+            self._can_share_cache[key] = not self._cannot_share(mine, theirs, shares)
+        return self._can_share_cache[key]
 
     def _cannot_share(self, mine: int, theirs: int, shares: Shares) -> bool:
         """Whether the configurations of the two sides certainly exclude each other."""
@@ -225,24 +228,26 @@ class Search:
 
     def _next(self, node: _Node, fit: tuple[int, int], sure: tuple[int, int]) -> tuple[int, int]:
         """The side and configuration on which most undecided servers depend; (0, 0) if nothing is open."""
-        best = (-1, 0, 0)
+        best = (0, 0)
+        best_gain = -1
         for side in (0, 1):
             open_lists = self._every_list & ~node.out[side] & ~node.into[side]
             if not open_lists:
                 continue
             gains = dict.fromkeys(bits(open_lists), 0)
-            for b in bits(fit[side] & ~sure[side]):
-                i = b.bit_length() - 1
-                ways = self._single[i] & open_lists
+            for server in bits(fit[side] & ~sure[side]):
+                i = server.bit_length() - 1
+                configs = self._single[i] & open_lists
                 for needs in self._several[i]:
                     if not needs & node.out[side]:
-                        ways |= needs & open_lists
-                for one in bits(ways):
-                    gains[one] += 1
-            one, gain = max(gains.items(), key=lambda item: item[1])
-            if gain > best[0]:
-                best = (gain, side, one)
-        return best[1], best[2]
+                        configs |= needs & open_lists
+                for needed in bits(configs):
+                    gains[needed] += 1
+            config = max(gains, key=gains.__getitem__)
+            if gains[config] > best_gain:
+                best_gain = gains[config]
+                best = (side, config)
+        return best
 
     # -- the test when enough is decided
 
@@ -267,20 +272,26 @@ class Search:
         second = self._electorates(node.into[1], node.into[1], theirs)
         if not self._could_share(node, first, second):
             return None
-        pairs = sorted(((a, b) for a in first for b in second), key=lambda p: -p[0].bit_count() - p[1].bit_count())
+
+        pairs = [(a, b) for a in first for b in second]
+        pairs.sort(key=lambda pair: -pair[0].bit_count() - pair[1].bit_count())  # the largest first
         if len(pairs) > self._patience:
             pairs = pairs[: self._patience]
             self._gave_up = True
-        for a, b in pairs:
-            sides = self._share(node, a, b)
+
+        for my_electorate, their_electorate in pairs:
+            sides = self._share(node, my_electorate, their_electorate)
             if sides is None:
                 continue
-            if sides[0] & first[a] and sides[1] & second[b]:
+            my_leaders = first[my_electorate]
+            their_leaders = second[their_electorate]
+            if sides[0] & my_leaders and sides[1] & their_leaders:
                 return sides
-            for la in bits(first[a]):
-                for lb in bits(second[b] & ~la):
+            # this division left a side without a leader, so reserve one for each side
+            for my_leader in bits(my_leaders):
+                for their_leader in bits(their_leaders & ~my_leader):
                     self.budget.spend()
-                    if sides := self._share(node, a & ~lb, b & ~la):
+                    if sides := self._share(node, my_electorate & ~their_leader, their_electorate & ~my_leader):
                         return sides
         return None
 
@@ -290,20 +301,32 @@ class Search:
         A leader uses a configuration in `usable`. Only sets with a quorum of each configuration in
         `into` are returned.
         """
-        ways = {b: [c for c in self.actors[b.bit_length() - 1].choices if not c.needs & ~usable] for b in bits(fit)}
-        knows = {b: union(c.knows for c in choices) for b, choices in ways.items()}
-        found: dict[int, int] = {}
-        needed = [self.lists[b.bit_length() - 1] for b in bits(into)]
-        for b, choices in ways.items():
-            me = self.actors[b.bit_length() - 1].id_bit
-            admirers = sum(other for other, known in knows.items() if known & me)
-            for voters in {c.knows for c in choices if c.leads & me}:
-                group = b | admirers & self._actors_of(voters)
-                found[group] = found.get(group, 0) | b
-        return {g: leaders for g, leaders in found.items() if all(x.held_by(self._ids(g)) for x in needed)}
+        usable_choices: dict[int, list[ElectionChoice]] = {}
+        knows: dict[int, int] = {}
+        for server in bits(fit):
+            actor = self.actors[server.bit_length() - 1]
+            choices = [choice for choice in actor.choices if not choice.needs & ~usable]
+            usable_choices[server] = choices
+            knows[server] = union(choice.knows for choice in choices)
+
+        leaders_of: dict[int, int] = {}
+        for leader, choices in usable_choices.items():
+            leader_id = self.actors[leader.bit_length() - 1].id_bit
+            accept_leader = sum(server for server, known in knows.items() if known & leader_id)
+            for voters in {choice.knows for choice in choices if choice.leads & leader_id}:
+                group = leader | (accept_leader & self._actors_of(voters))
+                leaders_of[group] = leaders_of.get(group, 0) | leader
+
+        needed = self._rules(into)
+        return {
+            group: leaders
+            for group, leaders in leaders_of.items()
+            if all(rule.held_by(self._ids(group)) for rule in needed)
+        }
 
     def _actors_of(self, ids: int) -> int:
-        if self._plain:
+        """The servers that have these ids."""
+        if self._ids_are_positions:
             return ids
         return sum(1 << i for i, actor in enumerate(self.actors) if actor.id_bit & ids)
 
@@ -316,44 +339,58 @@ class Search:
             return None
         if ids is None:
             return None
-        a = mine & ~theirs
-        b = theirs & ~mine
+        first = mine & ~theirs
+        second = theirs & ~mine
         for i, actor in enumerate(self.actors):
-            one = 1 << i
-            if not one & mine & theirs:
+            server = 1 << i
+            if not server & mine & theirs:
                 continue
             # a server goes to the first side if its id belongs there and is still missing
-            if actor.id_bit & ids[0] & ~self._ids(a):
-                a |= one
+            if actor.id_bit & ids[0] & ~self._ids(first):
+                first |= server
             else:
-                b |= one
-        return a, b
+                second |= server
+        return first, second
 
     def _share_out(self, mine: int, theirs: int, shares: Shares) -> tuple[int, int] | None:
-        first = [self.lists[b.bit_length() - 1] for b in bits(mine)]
-        second = [self.lists[b.bit_length() - 1] for b in bits(theirs)]
-        return share_out(first, second, shares, self.budget, self._patience)
+        return share_out(self._rules(mine), self._rules(theirs), shares, self.budget, self._patience)
+
+    def _rules(self, configs: int) -> list[QuorumTest]:
+        return [self.lists[config.bit_length() - 1] for config in bits(configs)]
 
 
 def _largest(sets: Iterable[int]) -> list[int]:
     """The sets that are not part of another one."""
     kept: list[int] = []
-    for one in sorted(sets, key=lambda s: -s.bit_count()):
-        if not any(not one & ~other for other in kept):
-            kept.append(one)
+    for candidate in sorted(sets, key=int.bit_count, reverse=True):
+        if all(candidate & ~larger for larger in kept):
+            kept.append(candidate)
     return kept
 
 
-def _with(pair: tuple[int, int], side: int, bit: int, both: bool = False) -> tuple[int, int]:
+def _branches(node: _Node, side: int, config: int) -> tuple[_Node, _Node]:
+    """The two ways to decide a configuration for a side: out, and in."""
+    out = _with(node.out, side, config)
+    symmetric = not any(node.into) and node.out[0] == node.out[1]
+    if symmetric:
+        # "in on the other side only" mirrors the branch "in", so this one means "out of both"
+        out = _with(out, 1 - side, config)
+    return _Node(out, node.into), _Node(node.out, _with(node.into, side, config))
+
+
+def _with(pair: tuple[int, int], side: int, bit: int) -> tuple[int, int]:
+    """`pair` with `bit` added on one side."""
     first, second = pair
-    return (first | bit if side == 0 or both else first, second | bit if side == 1 or both else second)
+    if side == 0:
+        return first | bit, second
+    return first, second | bit
 
 
 def _best(choices: tuple[ElectionChoice, ...]) -> tuple[ElectionChoice, ...]:
     """The choices without those that another one beats, because these make nothing else possible."""
     kept: list[ElectionChoice] = []
     for choice in sorted(set(choices), key=lambda c: c.needs.bit_count()):
-        if not any(k.beats(choice) for k in kept):
-            kept = [k for k in kept if not choice.beats(k)]
+        if not any(other.beats(choice) for other in kept):
+            kept = [other for other in kept if not choice.beats(other)]
             kept.append(choice)
     return tuple(kept)

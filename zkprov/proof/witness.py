@@ -12,7 +12,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import Majority, format_ids
 from zkprov.proof.partition import Budget, OutOfBudget, QuorumTest, bits, union
 from zkprov.proof.possible_configs import How, Option, ServerUnderProof, options_of
-from zkprov.proof.search import ElectionChoice, Voter
+from zkprov.proof.voters import ElectionChoice, Voter
 
 BY_ORACLE = " by its oracle"
 
@@ -75,14 +75,15 @@ class Witness(msgspec.Struct, frozen=True):
 
     def lines(self) -> list[str]:
         """One line a side: `{1,2}    can elect zk2 with config {1,2,3}         zk1/zoo.cfg:9, zk2/zoo.cfg:9`."""
-        who = [format_ids(side.ids) for side in self.sides]
-        what = [str(side) for side in self.sides]
-        first = max(map(len, who))
-        second = max(map(len, what))
-        return [
-            f"{w:<{first}}  {e:<{second}}  {', '.join(s.source_text() for s in side.servers)}"
-            for w, e, side in zip(who, what, self.sides, strict=True)
-        ]
+        ids_width = max(len(format_ids(side.ids)) for side in self.sides)
+        claim_width = max(len(str(side)) for side in self.sides)
+        lines = []
+        for side in self.sides:
+            ids = format_ids(side.ids).ljust(ids_width)
+            claim = str(side).ljust(claim_width)
+            sources = ", ".join(server.source_text() for server in side.servers)
+            lines.append(f"{ids}  {claim}  {sources}")
+        return lines
 
     def __str__(self) -> str:
         return "\n".join(self.lines())
@@ -90,7 +91,9 @@ class Witness(msgspec.Struct, frozen=True):
     @property
     def assumed(self) -> tuple[str, ...]:
         """The servers whose configuration the counterexample only assumes."""
-        return tuple(sorted({s.server for side in self.sides for s in side.servers if s.how is How.ASSUMED}))
+        standings = (*self.first.servers, *self.second.servers)
+        names = {standing.server for standing in standings if standing.how is How.ASSUMED}
+        return tuple(sorted(names))
 
 
 class _Election(NamedTuple):
@@ -106,6 +109,24 @@ class _Election(NamedTuple):
     under: dict[int, Option]
 
 
+class _Candidate(NamedTuple):
+    """A configuration that a server may use: for the reader (`option`), and for the search (`choice`)."""
+
+    option: Option
+    choice: ElectionChoice
+
+
+class _CompiledConfig(NamedTuple):
+    """A configuration for the search: the bit of its quorum rule, and its voters as bits of ids.
+
+    `members` is only kept alive, because Python could reuse its id() for another object.
+    """
+
+    members: Members
+    rule: int
+    voters: int
+
+
 class ProofCase:
     """Servers prepared for the search: each quorum rule once, each id a bit, each option a choice.
 
@@ -113,70 +134,72 @@ class ProofCase:
     """
 
     def __init__(self, servers: Sequence[ServerUnderProof]) -> None:
-        self.servers = [s for s in servers if not s.gone]
-        self._bit_of = {i: 1 << n for n, i in enumerate(dict.fromkeys(s.id for s in self._unique_first()))}
+        self.servers = _repeated_ids_last([server for server in servers if not server.gone])
+        distinct_ids = dict.fromkeys(server.id for server in self.servers)
+        self._bit_of = {server_id: 1 << n for n, server_id in enumerate(distinct_ids)}
+        self._any_oracle = any(server.oracle for server in self.servers)
+
+        # `_compile` fills these three
         self.lists: list[QuorumTest] = []
-        self._index: dict[object, int] = {}
-        self._compiled: dict[tuple[int, bool], tuple[Members, int, int]] = {}
-        self._any_oracle = any(s.oracle for s in self.servers)
-        self._ways: list[list[tuple[Option, ElectionChoice]]] = [
-            self._ways_of(server, options) if server.may_vote else []
+        self._rule_index: dict[object, int] = {}
+        self._compiled: dict[tuple[int, bool], _CompiledConfig] = {}
+
+        self._candidates = [
+            self._distinct_candidates(server, options) if server.may_vote else []
             for server, options in zip(self.servers, options_of(self.servers), strict=True)
         ]
 
-    def _ways_of(self, server: ServerUnderProof, options: Sequence[Option]) -> list[tuple[Option, ElectionChoice]]:
+    def _distinct_candidates(self, server: ServerUnderProof, options: Sequence[Option]) -> list[_Candidate]:
         """Of options with the same effect, only the first."""
         first: dict[ElectionChoice, Option] = {}
         for option in options:
-            first.setdefault(self._choice(option, self._oracle(server, option)), option)
-        return [(option, choice) for choice, option in first.items()]
+            choice = self._choice(option, self._may_have_oracle(server, option))
+            first.setdefault(choice, option)
+        return [_Candidate(option, choice) for choice, option in first.items()]
 
-    def _oracle(self, server: ServerUnderProof, option: Option) -> bool:
-        """Whether the server may have an oracle.
-
-        If its files were not read, it may have one if another server does.
-        """
+    def _may_have_oracle(self, server: ServerUnderProof, option: Option) -> bool:
+        """A server whose files were not read may have an oracle if another server has one."""
         return server.oracle or (option.how is How.ASSUMED and self._any_oracle)
 
-    def _unique_first(self) -> list[ServerUnderProof]:
-        """The servers, with repeated ids at the end.
-
-        So a server's position is mostly the bit of its id.
-        """
-        seen: set[int] = set()
-        twins = [s for s in self.servers if s.id in seen or seen.add(s.id)]  # type: ignore[func-returns-value]
-        self.servers = [s for s in self.servers if not any(s is t for t in twins)] + twins
-        return self.servers
-
-    def _compile(self, members: Members, oracle: bool) -> tuple[int, int]:
-        """Index of the configuration's quorum rule in `lists`, and its voters as bits of ids."""
-        known = self._compiled.get((id(members), oracle))
-        if known is None:
+    def _compile(self, members: Members, oracle: bool) -> _CompiledConfig:
+        key = (id(members), oracle)  # for speed: hashing a configuration reads all its servers
+        if key not in self._compiled:
             voters = members.voters
             quorums = Majority(voters, oracle=len(voters) == 2) if oracle else members.quorums
-            if quorums not in self._index:
-                self._index[quorums] = len(self.lists)
+            if quorums not in self._rule_index:
+                self._rule_index[quorums] = len(self.lists)
                 self.lists.append(QuorumTest(quorums, self._bit_of))
-            # keeps `members` alive, because Python could reuse its id() for another object
-            known = (members, self._index[quorums], sum(self._bit_of.get(i, 0) for i in voters))
-            self._compiled[id(members), oracle] = known
-        return known[1], known[2]
+            voter_bits = sum(self._bit_of.get(i, 0) for i in voters)
+            self._compiled[key] = _CompiledConfig(members, rule=1 << self._rule_index[quorums], voters=voter_bits)
+        return self._compiled[key]
 
     def _choice(self, option: Option, oracle: bool) -> ElectionChoice:
-        number, voters = self._compile(option.list.members, oracle)
-        needs = 1 << number
-        knows = voters
+        current = self._compile(option.list.members, oracle)
+        needs = current.rule
+        knows = current.voters
         if option.list.next is not None:
-            number, more = self._compile(option.list.next, oracle)
-            needs = needs | 1 << number
-            knows = knows | more
-        return ElectionChoice(needs, knows, voters)
+            following = self._compile(option.list.next, oracle)
+            needs |= following.rule
+            knows |= following.voters
+        return ElectionChoice(needs, knows, current.voters)
+
+    def _id_bit(self, position: int) -> int:
+        return self._bit_of[self.servers[position].id]
+
+    def _usable(self, position: int, assume: bool) -> list[_Candidate]:
+        """The configurations that the server at `position` may use."""
+        candidates = self._candidates[position]
+        if assume:
+            return candidates
+        return [candidate for candidate in candidates if candidate.option.how is not How.ASSUMED]
 
     def actors(self, assume: bool) -> list[Voter]:
-        return [
-            Voter(self._bit_of[s.id], tuple(c for o, c in ways if assume or o.how is not How.ASSUMED))
-            for s, ways in zip(self.servers, self._ways, strict=True)
-        ]
+        """The servers as the searches take them."""
+        voters = []
+        for position in range(len(self.servers)):
+            choices = tuple(candidate.choice for candidate in self._usable(position, assume))
+            voters.append(Voter(self._id_bit(position), choices))
+        return voters
 
     def witness(self, sides: tuple[int, int], assume: bool, budget: Budget) -> Witness:
         """The counterexample for two sides, as small as `budget` allows.
@@ -184,95 +207,134 @@ class ProofCase:
         Removes servers with assumed and adopted configurations first. Then adds servers that use
         the same configuration as their leader.
         """
-        first = self._least(sides[0], assume, budget)
-        second = self._least(sides[1], assume, budget)
-        first = self._with_like(first, ~second.group, assume)
-        second = self._with_like(second, ~first.group, assume)
-        one = self._side(first)
-        two = self._side(second)
-        return Witness(*sorted((one, two), key=lambda side: sorted(side.ids)))
+        first = self._smallest_election(sides[0], assume, budget)
+        second = self._smallest_election(sides[1], assume, budget)
+        first = self._add_servers_like_leader(first, ~second.group, assume)
+        second = self._add_servers_like_leader(second, ~first.group, assume)
+        both = (self._side(first), self._side(second))
+        return Witness(*sorted(both, key=lambda side: sorted(side.ids)))
 
-    def _least(self, group: int, assume: bool, budget: Budget) -> _Election:
+    def _smallest_election(self, group: int, assume: bool, budget: Budget) -> _Election:
         election = self._elect(group, assume)
         if election is None:
             raise AssertionError("the search named a set that cannot elect by the rule")
         ranks = list(How)
         under = election.under
+
+        def least_certain_first(position: int) -> tuple[int, int]:
+            return -ranks.index(under[position].how), -self.servers[position].id
+
         with contextlib.suppress(OutOfBudget):
-            for position in sorted(under, key=lambda p: (-ranks.index(under[p].how), -self.servers[p].id)):
+            for position in sorted(under, key=least_certain_first):
                 budget.spend()
-                election = self._elect(election.group & ~(1 << position), assume) or election
+                without_server = election.group & ~(1 << position)
+                election = self._elect(without_server, assume) or election
         return election
 
-    def _with_like(self, election: _Election, allowed: int, assume: bool) -> _Election:
+    def _add_servers_like_leader(self, election: _Election, allowed: int, assume: bool) -> _Election:
         """Add the servers that use the leader's configuration from their own disk.
 
         Readers expect to see them.
         """
-        alike = election.under[election.leader].list.content
+        leader_config = election.under[election.leader].list.content
         group = election.group
-        for position, ways in enumerate(self._ways):
-            if allowed >> position & 1 and any(o.how is How.OWN and o.list.content == alike for o, _ in ways):
+        for position, candidates in enumerate(self._candidates):
+            own_configs = (option.list.content for option, _ in candidates if option.how is How.OWN)
+            if allowed & (1 << position) and leader_config in own_configs:
                 group |= 1 << position
         larger = self._elect(group, assume)
         return larger if larger and larger.group == group else election
 
     def _elect(self, group: int, assume: bool) -> _Election | None:
         """The largest part of a set that can elect a leader, with the highest possible id as leader."""
-        positions = sorted((b.bit_length() - 1 for b in bits(group)), key=lambda p: -self.servers[p].id)
+        positions = sorted(_positions(group), key=lambda position: -self.servers[position].id)
         held = self._held_by(positions)
-        for position in positions:
-            me = self._bit_of[self.servers[position].id]
-            for option, choice in self._ways[position]:
-                if not me & choice.leads or choice.needs & ~held or (option.how is How.ASSUMED and not assume):
+        for leader in positions:
+            leader_id = self._id_bit(leader)
+            for candidate in self._usable(leader, assume):
+                may_lead = candidate.choice.leads & leader_id
+                lacks_quorum = candidate.choice.needs & ~held
+                if not may_lead or lacks_quorum:
                     continue
-                if found := self._follow(group, position, option, choice, assume):
-                    return found
+                if election := self._follow(group, leader, candidate, assume):
+                    return election
         return None
 
-    def _follow(
-        self, group: int, leader: int, option: Option, choice: ElectionChoice, assume: bool
-    ) -> _Election | None:
-        leader_bit = self._bit_of[self.servers[leader].id]
-        under: dict[int, tuple[Option, ElectionChoice]] = {leader: (option, choice)}
-        able: dict[int, list[tuple[Option, ElectionChoice]]] = {leader: [(option, choice)]}
-        for b in bits(group & ~(1 << leader)):
-            position = b.bit_length() - 1
-            if self._bit_of[self.servers[position].id] & choice.knows:
-                able[position] = [
-                    (o, c)
-                    for o, c in self._ways[position]
-                    if c.knows & leader_bit and (assume or o.how is not How.ASSUMED)
-                ]
+    def _follow(self, group: int, leader: int, leader_config: _Candidate, assume: bool) -> _Election | None:
+        """The largest part of a set that can elect `leader`, or None."""
+        leader_id = self._id_bit(leader)
+        followers = {leader: [leader_config]}
+        for position in _positions(group & ~(1 << leader)):
+            if self._id_bit(position) & leader_config.choice.knows:
+                usable = self._usable(position, assume)
+                followers[position] = [candidate for candidate in usable if candidate.choice.knows & leader_id]
+
+        # a server that sees no quorum drops out, which may cost the others theirs
         while True:
-            held = self._held_by(able)
-            under = {
-                p: good[0] for p, ways in able.items() if (good := [way for way in ways if not way[1].needs & ~held])
-            }
+            under = self._options_with_quorum(followers)
             if leader not in under:
                 return None
-            if len(under) == len(able):
-                return _Election(sum(1 << p for p in under), leader, {p: o for p, (o, _) in under.items()})
-            able = {p: able[p] for p in under}
+            if len(under) == len(followers):
+                return _Election(sum(1 << position for position in under), leader, under)
+            followers = {position: followers[position] for position in under}
+
+    def _options_with_quorum(self, servers: dict[int, list[_Candidate]]) -> dict[int, Option]:
+        """For each server that has one, its first configuration of which `servers` are a quorum."""
+        held = self._held_by(servers)
+        options = {}
+        for position, candidates in servers.items():
+            for option, choice in candidates:
+                if not choice.needs & ~held:
+                    options[position] = option
+                    break
+        return options
 
     def _held_by(self, positions: Iterable[int]) -> int:
         """The configurations (as bits) of which these servers are a quorum."""
-        ids = union(self._bit_of[self.servers[position].id] for position in positions)
+        ids = union(self._id_bit(position) for position in positions)
         return sum(1 << n for n, test in enumerate(self.lists) if test.held_by(ids))
 
     def _side(self, election: _Election) -> Side:
-        standings = []
-        for position, option in sorted(election.under.items(), key=lambda item: (self.servers[item[0]].id, item[0])):
-            server = self.servers[position]
-            seen = option.list
-            members = seen.members
-            following = seen.next
-            more = (str(following), following.version_hex, seen.next_source) if following else ()
-            standings.append(
-                Standing(server.name, server.id, str(members), members.version_hex, seen.source, option.how, *more)
-            )
+        positions = sorted(election.under, key=lambda position: (self.servers[position].id, position))
+        standings = tuple(_standing(self.servers[position], election.under[position]) for position in positions)
+
         leader = self.servers[election.leader]
         option = election.under[election.leader]
-        alone = len(standings) == 1 and self._oracle(leader, option) and len(option.list.members.voters) == 2
-        under = f"{option.list}{BY_ORACLE}" if alone else str(option.list)
-        return Side(leader.id, leader.name, under, tuple(standings))
+        under = str(option.list)
+        is_one_of_two = len(standings) == 1 and len(option.list.members.voters) == 2
+        if is_one_of_two and self._may_have_oracle(leader, option):
+            under += BY_ORACLE
+        return Side(leader=leader.id, leader_server=leader.name, under=under, servers=standings)
+
+
+def _repeated_ids_last(servers: list[ServerUnderProof]) -> list[ServerUnderProof]:
+    """The servers, with repeated ids at the end, so that a server's position is mostly the bit of its id."""
+    seen_ids: set[int] = set()
+    twins = []
+    for server in servers:
+        if server.id in seen_ids:
+            twins.append(server)
+        seen_ids.add(server.id)
+    others = [server for server in servers if not any(server is twin for twin in twins)]
+    return others + twins
+
+
+def _positions(servers: int) -> list[int]:
+    return [bit.bit_length() - 1 for bit in bits(servers)]
+
+
+def _standing(server: ServerUnderProof, option: Option) -> Standing:
+    config = option.list
+    standing = Standing(
+        server=server.name,
+        id=server.id,
+        members=str(config.members),
+        version=config.members.version_hex,
+        source=config.source,
+        how=option.how,
+    )
+    if not config.next:
+        return standing
+    return msgspec.structs.replace(
+        standing, next=str(config.next), next_version=config.next.version_hex, next_source=config.next_source
+    )

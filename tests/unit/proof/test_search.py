@@ -12,7 +12,7 @@ from zkprov.proof import exhaustive, search
 from zkprov.proof.partition import Budget, GaveUp, share_out
 from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof, all_configs
 from zkprov.proof.prove import Proof, Verdict, prove
-from zkprov.proof.search import ElectionChoice
+from zkprov.proof.voters import ElectionChoice
 from zkprov.proof.witness import ProofCase, Side, Standing
 
 EXAMPLES = 30

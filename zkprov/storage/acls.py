@@ -35,8 +35,11 @@ def vector_of(acl: Acl) -> bytes:
     return b"".join(parts)
 
 
-def _text(b: bytes, at: int) -> tuple[str, int]:
-    size = max(INT.unpack_from(b, at)[0], 0)
-    if at + 4 + size > len(b):
+def _text(vector: bytes, at: int) -> tuple[str, int]:
+    """The text that follows its length at `at`, and the position after it."""
+    size = max(INT.unpack_from(vector, at)[0], 0)
+    start = at + INT.size
+    end = start + size
+    if end > len(vector):
         raise ValueError("an incomplete ACL")
-    return b[at + 4 : at + 4 + size].decode(errors="replace"), at + 4 + size
+    return vector[start:end].decode(errors="replace"), end

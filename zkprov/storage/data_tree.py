@@ -1,6 +1,7 @@
 """A znode tree in memory, without the znodes' data.
 
-It needs about 250 bytes a znode, because two trees of a million znodes must fit.
+It needs about 250 bytes a znode, because two trees of a million znodes must fit. For that
+reason, and for speed, a znode is no object but a row of bytes in one array: `STAT`, then `TAIL`.
 """
 
 from __future__ import annotations
@@ -13,12 +14,31 @@ from hashlib import blake2b
 import msgspec
 
 from zkprov.storage.snapshot import Snapshot
-from zkprov.storage.transactions import OPEN, Change, Transaction, is_ephemeral
+from zkprov.storage.transactions import CLOSE_SESSION, OPEN, Change, Transaction, is_ephemeral
 
 STAT = struct.Struct(">qqqqiiiqq")
+"""czxid, mzxid, ctime, mtime, version, cversion, aversion, owner, pzxid."""
 TAIL = struct.Struct(">ii16s")
-_CREATED_WRITTEN = struct.Struct(">qq")
+"""The number of the ACL, the size of the data, and its hash."""
 ROW = STAT.size + TAIL.size
+
+# where the fields of a row begin
+MZXID_AT = 8
+MTIME_AT = 24
+CVERSION_AT = 36
+AVERSION_AT = 40
+OWNER_AT = 44
+PZXID_AT = 52
+ACL_AT = 60
+SIZE_AT = 64
+HASH_AT = 68
+
+_INT = struct.Struct(">i")
+_LONG = struct.Struct(">q")
+_CZXID_AND_MZXID = struct.Struct(">qq")
+_MTIME_AND_VERSION = struct.Struct(">qi")
+_SIZE_AND_HASH = struct.Struct(">i16s")
+
 NO_ACL = -1
 """For a znode that was read through a session, where its ACL was not requested."""
 CONFIG = b"/zookeeper/config"
@@ -67,12 +87,12 @@ class Tree:
 
     def __init__(self) -> None:
         self.zxid = 0
-        self._rows: dict[bytes, int] = {}
+        self._rows: dict[bytes, int] = {}  # path → where its row begins in `_store`
         self._store = bytearray()
-        self._free: list[int] = []
+        self._free: list[int] = []  # rows of deleted znodes
         self._acls: list[bytes] = []
         self._acl_ids: dict[bytes, int] = {}
-        self._sessions: dict[int, set[bytes]] = {}
+        self._sessions: dict[int, set[bytes]] = {}  # session → its ephemeral znodes
         self.config = b""
         """Data of `/zookeeper/config`, the only znode whose data is kept: the configuration."""
 
@@ -104,33 +124,38 @@ class Tree:
         tree.zxid = zxid
         numbers = {number: tree.acl_id(acl) for number, acl in snapshot.acls.items()}
         numbers[-1] = tree.acl_id(OPEN)  # in snapshots, this number means the open ACL
-        put = tree.put
+        put = tree.put  # looked up once, for speed
         for path, data, acl, stat in snapshot.nodes():
             put(path, stat, data, numbers.get(acl, NO_ACL))
         return tree
 
     def acl_id(self, acl: bytes) -> int:
-        found = self._acl_ids.get(acl)
-        if found is None:
-            found = self._acl_ids[acl] = len(self._acls)
+        """The number under which this tree keeps an ACL. A new ACL gets the next one."""
+        number = self._acl_ids.get(acl)
+        if number is None:
+            number = len(self._acls)
+            self._acl_ids[acl] = number
             self._acls.append(acl)
-        return found
+        return number
 
     def put(self, path: bytes, stat: bytes, data: bytes | None, acl: int) -> None:
         """Add or replace a znode. `stat` has the 60 bytes of its stat."""
         row = self._rows.get(path)
         if path == CONFIG:
             self.config = data or b""
-        whole = stat + TAIL.pack(acl, -1 if data is None else len(data), sum_of(data))
+        size = -1 if data is None else len(data)
+        whole = stat + TAIL.pack(acl, size, sum_of(data))
         if row is not None:
             self._store[row : row + ROW] = whole
         elif self._free:
-            row = self._rows[path] = self._free.pop()
+            row = self._free.pop()
+            self._rows[path] = row
             self._store[row : row + ROW] = whole
         else:
             self._rows[path] = len(self._store)
             self._store += whole
-        owner = int.from_bytes(stat[44:52], "big", signed=True)
+
+        owner = _LONG.unpack_from(stat, OWNER_AT)[0]
         if owner and is_ephemeral(owner):
             self._sessions.setdefault(owner, set()).add(path)
 
@@ -138,10 +163,11 @@ class Tree:
         row = self._rows.get(path)
         if row is None:
             return None
-        czxid, mzxid, ctime, mtime, version, cversion, aversion, owner, pzxid = STAT.unpack_from(self._store, row)
-        acl, size, digest = TAIL.unpack_from(self._store, row + STAT.size)
-        known = None if acl == NO_ACL else self._acls[acl]
-        return Znode(czxid, mzxid, ctime, mtime, version, cversion, aversion, owner, pzxid, known, size, digest)
+        stat = STAT.unpack_from(self._store, row)
+        acl_id, size, data_hash = TAIL.unpack_from(self._store, row + STAT.size)
+        acl = None if acl_id == NO_ACL else self._acls[acl_id]
+        fields = (*stat, acl, size, data_hash)  # a row has the order of the fields of `Znode`
+        return Znode(*fields)
 
     def raw(self, path: bytes) -> bytes:
         """A znode's stat, ACL, size and hash as they are stored, for fast comparisons.
@@ -154,14 +180,14 @@ class Tree:
     def mark_unread(self, path: bytes) -> None:
         """Record that a znode's data could not be read."""
         row = self._rows[path]
-        self._store[row + 64 : row + ROW] = struct.pack(">i16s", -1, UNREAD)
+        _SIZE_AND_HASH.pack_into(self._store, row + SIZE_AT, -1, UNREAD)
 
     def zxids(self) -> array[int]:
         """Sorted zxids of the transactions that created or last wrote a znode."""
-        found: set[int] = set()
+        zxids: set[int] = set()
         for row in self._rows.values():
-            found.update(_CREATED_WRITTEN.unpack_from(self._store, row))
-        return array("q", sorted(found))
+            zxids.update(_CZXID_AND_MZXID.unpack_from(self._store, row))
+        return array("q", sorted(zxids))
 
     def ephemerals(self, session: int) -> frozenset[bytes]:
         return frozenset(self._sessions.get(session, ()))
@@ -180,14 +206,15 @@ class Tree:
         """
         for change in txn.changes:
             self.change(change, txn.zxid, txn.time)
-        if txn.type == -11:
+        if txn.type == CLOSE_SESSION:
             self.end(txn)
         self.zxid = max(self.zxid, txn.zxid)
 
     def end(self, txn: Transaction) -> None:
         """End a session: remove its ephemeral znodes, first those that the transaction names."""
-        left = self._sessions.pop(txn.session, set())
-        for path in (*txn.closed, *(left - set(txn.closed))):
+        owned = self._sessions.pop(txn.session, set())
+        unnamed = owned - set(txn.closed)
+        for path in (*txn.closed, *unnamed):
             self._remove(path, txn.zxid)
 
     def change(self, change: Change, zxid: int, time: int) -> None:
@@ -196,54 +223,66 @@ class Tree:
         if path == b"/":
             path = b""  # clients call the root `/`
         if kind == "set":
-            row = self._rows.get(path)
-            if row is not None:
-                store = self._store
-                store[row + 8 : row + 16] = zxid.to_bytes(8, "big", signed=True)
-                store[row + 24 : row + 36] = struct.pack(">qi", time, change.version)
-                data = change.data
-                if path == CONFIG:
-                    self.config = data or b""
-                store[row + 64 : row + ROW] = struct.pack(">i16s", -1 if data is None else len(data), sum_of(data))
+            self._set_data(path, change, zxid, time)
         elif kind == "create":
             self._create(change, zxid, time)
         elif kind == "delete":
             self._remove(path, zxid)
-        elif (row := self._rows.get(path)) is not None:
-            self._store[row + 40 : row + 44] = struct.pack(">i", change.version)
-            self._store[row + 60 : row + 64] = struct.pack(">i", self.acl_id(change.acl))
+        else:
+            self._set_acl(path, change)
+
+    def _set_data(self, path: bytes, change: Change, zxid: int, time: int) -> None:
+        row = self._rows.get(path)
+        if row is None:
+            return
+        data = change.data
+        if path == CONFIG:
+            self.config = data or b""
+        size = -1 if data is None else len(data)
+        _LONG.pack_into(self._store, row + MZXID_AT, zxid)
+        _MTIME_AND_VERSION.pack_into(self._store, row + MTIME_AT, time, change.version)
+        _SIZE_AND_HASH.pack_into(self._store, row + SIZE_AT, size, sum_of(data))
+
+    def _set_acl(self, path: bytes, change: Change) -> None:
+        row = self._rows.get(path)
+        if row is None:
+            return
+        _INT.pack_into(self._store, row + AVERSION_AT, change.version)
+        _INT.pack_into(self._store, row + ACL_AT, self.acl_id(change.acl))
 
     def _create(self, change: Change, zxid: int, time: int) -> None:
         path = change.path
         parent = self._rows.get(path.rpartition(b"/")[0])
         if parent is None:
             return
-        self._grown(parent, change.version, zxid)
+        self._count_child(parent, change.version, zxid)
         if path in self._rows:
             return
-        stat = STAT.pack(zxid, zxid, time, time, 0, 0, 0, change.owner, zxid)
+        versions = (0, 0, 0)  # of the data, the children and the ACL
+        stat = STAT.pack(zxid, zxid, time, time, *versions, change.owner, zxid)
         self.put(path, stat, change.data, self.acl_id(change.acl))
 
-    def _grown(self, parent: int, cversion: int, zxid: int) -> None:
+    def _count_child(self, parent: int, cversion: int, zxid: int) -> None:
         """Update a parent after a create. Its cversion and pzxid never decrease."""
-        now = struct.unpack_from(">i", self._store, parent + 36)[0]
+        current = _INT.unpack_from(self._store, parent + CVERSION_AT)[0]
         if cversion == -1:
-            cversion = now + 1
-        if cversion > now:
-            self._store[parent + 36 : parent + 40] = struct.pack(">i", cversion)
-            self._store[parent + 52 : parent + 60] = struct.pack(">q", zxid)
+            cversion = current + 1
+        if cversion > current:
+            _INT.pack_into(self._store, parent + CVERSION_AT, cversion)
+            _LONG.pack_into(self._store, parent + PZXID_AT, zxid)
 
     def _remove(self, path: bytes, zxid: int) -> None:
         parent = self._rows.get(path.rpartition(b"/")[0])
         if parent is None or not path:
             return
-        if zxid > int.from_bytes(self._store[parent + 52 : parent + 60], "big", signed=True):
-            self._store[parent + 52 : parent + 60] = struct.pack(">q", zxid)
+        if zxid > _LONG.unpack_from(self._store, parent + PZXID_AT)[0]:
+            _LONG.pack_into(self._store, parent + PZXID_AT, zxid)
+
         row = self._rows.pop(path, None)
         if row is None:
             return
         self._free.append(row)
-        owner = int.from_bytes(self._store[row + 44 : row + 52], "big", signed=True)
+        owner = _LONG.unpack_from(self._store, row + OWNER_AT)[0]
         if owner and owner in self._sessions:
             self._sessions[owner].discard(path)
             if not self._sessions[owner]:

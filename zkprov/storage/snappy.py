@@ -17,6 +17,12 @@ INT = struct.Struct(">i")
 MOST = 64 << 20
 """Largest accepted block, in uncompressed bytes. snappy-java makes blocks of 32 kB."""
 
+# The two low bits of a tag say what follows: literal bytes, or a copy of earlier bytes whose
+# distance takes 1, 2 or 4 bytes.
+_LITERAL = 0
+_COPY_1 = 1
+_COPY_2 = 2
+
 
 def blocks(stream: BinaryIO) -> Iterator[bytes]:
     """The uncompressed bytes, block by block. Raises `DamagedData`, with the offset within the file."""
@@ -47,39 +53,43 @@ def plain(block: bytes) -> bytes:
     while at < end:
         tag = block[at]
         at += 1
-        if tag & 3 == 0:
+        kind = tag & 3
+        if kind == _LITERAL:
             length = tag >> 2
-            if length >= 60:
-                more = length - 59
-                length = int.from_bytes(block[at : at + more], "little")
-                at += more
+            if length >= 60:  # the length is in the next 1 to 4 bytes
+                length_bytes = length - 59
+                length = int.from_bytes(block[at : at + length_bytes], "little")
+                at += length_bytes
             length += 1
             out += block[at : at + length]
             at += length
             continue
-        if tag & 3 == 1:
+
+        if kind == _COPY_1:
             length = (tag >> 2 & 7) + 4
-            back = (tag >> 5) << 8 | block[at]
+            distance = (tag >> 5) << 8 | block[at]
             at += 1
         else:
-            width = 2 if tag & 3 == 2 else 4
+            width = 2 if kind == _COPY_2 else 4
             length = (tag >> 2) + 1
-            back = int.from_bytes(block[at : at + width], "little")
+            distance = int.from_bytes(block[at : at + width], "little")
             at += width
-        if not 0 < back <= len(out) or len(out) > size:
+        if not 0 < distance <= len(out) or len(out) > size:
             raise DamagedData("a Snappy block with a reference to before its beginning")
-        begin = len(out) - back
-        if back >= length:
+        begin = len(out) - distance
+        if distance >= length:
             out += out[begin : begin + length]
         else:
+            # the copy overlaps its own output, so the piece repeats
             piece = bytes(out[begin:])
-            out += (piece * (length // back + 1))[:length]
+            out += (piece * (length // distance + 1))[:length]
     if len(out) != size:
         raise DamagedData("a Snappy block with a wrong size")
     return bytes(out)
 
 
 def _varint(block: bytes) -> tuple[int, int]:
+    """The number at the beginning of a block, and the position after it."""
     value = 0
     for at in range(5):
         byte = block[at]

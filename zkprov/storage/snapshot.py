@@ -20,6 +20,7 @@ They are the number of its ACL, then czxid, mzxid, ctime, mtime, version, cversi
 pzxid.
 """
 CHUNK = 1 << 20
+_GZIP_FORMAT = 16 + zlib.MAX_WBITS
 MOST = 256 << 20
 """Largest accepted item, in bytes. ZooKeeper accepts none as large."""
 
@@ -39,17 +40,17 @@ class Source:
     def __init__(self, chunk: Callable[[], bytes]) -> None:
         self._chunk = chunk
         self.buffer = b""
-        self.at = 0
-        self.base = 0
+        self.at = 0  # position of the next byte in `buffer`
+        self.base = 0  # position of `buffer` in the snapshot
         self._sum = 1
-        self._summed = 0
+        self._summed = 0  # how many bytes of `buffer` are in `_sum`
 
     def need(self, count: int) -> int:
         """Position in `buffer` of the next `count` bytes. Raises `DamagedData` if there are fewer."""
         if self.at + count > len(self.buffer):
             if not 0 <= count <= MOST:
                 raise DamagedData(f"a length of {count} bytes", self.base + self.at)
-            self._summed_up()
+            self._update_checksum()
             parts = [self.buffer[self.at :]]
             have = len(self.buffer) - self.at
             self.base += self.at
@@ -64,13 +65,13 @@ class Source:
             self._summed = 0
         return self.at
 
-    def _summed_up(self) -> None:
+    def _update_checksum(self) -> None:
         self._sum = zlib.adler32(memoryview(self.buffer)[self._summed : self.at], self._sum)
         self._summed = self.at
 
     def checksum(self) -> int:
         """Adler-32 of all bytes taken so far."""
-        self._summed_up()
+        self._update_checksum()
         return self._sum
 
     def take(self, count: int) -> bytes:
@@ -79,12 +80,12 @@ class Source:
         return self.buffer[at : at + count]
 
     def number(self) -> int:
-        found: int = INT.unpack(self.take(4))[0]
-        return found
+        value: int = INT.unpack(self.take(4))[0]
+        return value
 
     def long(self) -> int:
-        found: int = LONG.unpack(self.take(8))[0]
-        return found
+        value: int = LONG.unpack(self.take(8))[0]
+        return value
 
     def piece(self) -> bytes | None:
         """A buffer or text, which follows its length; None for null."""
@@ -111,7 +112,8 @@ class Snapshot:
     """
 
     def __init__(self, chunk: Callable[[], bytes]) -> None:
-        self._source = source = Source(chunk)
+        source = Source(chunk)
+        self._source = source
         head = source.take(FILE.size)
         if head[:4] != b"ZKSN":
             raise DamagedData("this is not a ZooKeeper snapshot")
@@ -122,59 +124,63 @@ class Snapshot:
             number = source.long()
             self.acls[number] = self._acl()
         self.digest: tuple[int, int, int] | None = None
-        """(zxid, version, digest) of the tree, if the release writes it.
-
-        `last_zxid` is written from 3.9 on.
-        """
+        """(zxid, version, digest) of the tree, if the release writes it."""
         self.last_zxid: int | None = None
+        """Written from 3.9 on."""
 
     def _count(self, what: str) -> int:
-        found = self._source.number()
-        if not 0 <= found <= 100_000_000:
-            raise DamagedData(f"{found} {what}", self._source.base + self._source.at)
-        return found
+        count = self._source.number()
+        if not 0 <= count <= 100_000_000:
+            raise DamagedData(f"{count} {what}", self._source.base + self._source.at)
+        return count
 
     def _acl(self) -> bytes:
         source = self._source
         count = source.number()
         parts = [INT.pack(count)]
         for _ in range(max(count, 0)):
-            parts.append(source.take(4))
-            for _ in range(2):
-                size = source.take(4)
-                parts += [size, source.take(max(INT.unpack(size)[0], 0))]
+            parts.append(source.take(4))  # the permissions
+            for _ in ("scheme", "id"):
+                size_bytes = source.take(4)
+                size = max(INT.unpack(size_bytes)[0], 0)
+                parts += [size_bytes, source.take(size)]
         return b"".join(parts)
 
     def nodes(self) -> Iterator[Node]:
         """Every znode, first the root with an empty path. Verifies the checksums at the end."""
+        # For speed, this parses the buffer in place instead of taking each field from `source`.
+        # A znode is: size of the path (4), path, size of the data (4), data, `STAT`.
         source = self._source
-        unpack = INT.unpack_from
-        long = LONG.unpack_from
-        need = source.need
+        unpack_int = INT.unpack_from
+        unpack_long = LONG.unpack_from
+        need = source.need  # may replace `source.buffer`
         while True:
             at = need(4)
-            size = unpack(source.buffer, at)[0]
-            at = need(size + 8 if size > 0 else 8)
-            buffer = source.buffer
-            at += 4
-            path = buffer[at : at + size] if size > 0 else b""
-            if path == b"/":
-                source.at = at + size
-                break
-            at += max(size, 0)
-            length = unpack(buffer, at)[0]
-            whole = 4 + max(size, 0) + 4 + max(length, 0) + STAT
-            at = need(whole) + 8 + max(size, 0)
-            buffer = source.buffer
-            data = None if length < 0 else buffer[at : at + length]
-            at += max(length, 0)
-            source.at = at + STAT
-            yield Node(path, data, long(buffer, at)[0], buffer[at + 8 : at + STAT])
-        self._seals()
+            path_size = max(unpack_int(source.buffer, at)[0], 0)
+            data_offset = 4 + path_size + 4
 
-    def _seals(self) -> None:
+            path_at = need(data_offset) + 4
+            path = source.buffer[path_at : path_at + path_size]
+            if path == b"/":  # marks the end of the znodes
+                source.at = path_at + path_size
+                break
+
+            stored_size = unpack_int(source.buffer, path_at + path_size)[0]
+            data_size = max(stored_size, 0)
+            data_at = need(data_offset + data_size + STAT) + data_offset
+            acl_at = data_at + data_size
+            source.at = acl_at + STAT
+
+            buffer = source.buffer
+            data = None if stored_size < 0 else buffer[data_at:acl_at]
+            acl = unpack_long(buffer, acl_at)[0]
+            yield Node(path, data, acl, buffer[acl_at + 8 : acl_at + STAT])
+        self._read_trailer()
+
+    def _read_trailer(self) -> None:
+        """Read what follows the znodes: a checksum, then the optional parts, each with its own."""
         source = self._source
-        self._seal()
+        self._verify_checksum()
         if not source.ended():
             zxid = source.long()
             version = source.number()
@@ -183,26 +189,26 @@ class Snapshot:
                 self.digest = (zxid, version, int(text, 16) if text else 0)
             else:
                 self.digest = (zxid, version, source.long())
-            self._seal()
+            self._verify_checksum()
         if not source.ended():
             self.last_zxid = source.long()
-            self._seal()
+            self._verify_checksum()
 
-    def _seal(self) -> None:
+    def _verify_checksum(self) -> None:
         source = self._source
-        ours = source.checksum()
+        computed = source.checksum()
         at = source.base + source.at
         stored = source.long()
         mark = source.piece()
-        if stored != ours or mark != b"/":
-            raise DamagedData(f"its checksum is {ours:#x}, not {stored:#x}", at)
+        if stored != computed or mark != b"/":
+            raise DamagedData(f"its checksum is {computed:#x}, not {stored:#x}", at)
 
 
 def plain_chunks(stream: BinaryIO, name: str) -> Callable[[], bytes]:
     """A function that returns the next uncompressed bytes, empty at the end. It may raise `DamagedData`."""
     if name.endswith(".snappy"):
-        found = snappy.blocks(stream)
-        return lambda: next(found, b"")
+        blocks = snappy.blocks(stream)
+        return lambda: next(blocks, b"")
     if name.endswith(".gz"):
         return _Gunzip(stream)
     return lambda: stream.read(CHUNK)
@@ -211,7 +217,7 @@ def plain_chunks(stream: BinaryIO, name: str) -> Callable[[], bytes]:
 class _Gunzip:
     def __init__(self, stream: BinaryIO) -> None:
         self._stream = stream
-        self._zip = zlib.decompressobj(31)
+        self._zip = zlib.decompressobj(_GZIP_FORMAT)
         self._rest = b""
 
     def __call__(self) -> bytes:
@@ -221,10 +227,12 @@ class _Gunzip:
                 self._rest = b""
                 if not raw:
                     return b""
-                found = self._zip.decompress(raw, CHUNK)
+                plain = self._zip.decompress(raw, CHUNK)
                 if self._zip.eof:
-                    self._rest, self._zip = self._zip.unused_data, zlib.decompressobj(31)
-                if found:
-                    return found
+                    # another gzip member may follow
+                    self._rest = self._zip.unused_data
+                    self._zip = zlib.decompressobj(_GZIP_FORMAT)
+                if plain:
+                    return plain
         except zlib.error as error:
             raise DamagedData(f"not a valid gzip file: {error}") from None

@@ -1,4 +1,8 @@
-"""Parses one transaction of ZooKeeper's log (jute, big-endian): its session, its time, and what it changes."""
+"""Parses one transaction of ZooKeeper's log (jute, big-endian): its session, its time, and what it changes.
+
+A log has millions of transactions. For speed, the parsers are plain functions that pass a position
+along and return plain tuples, and they build structs with positional arguments.
+"""
 
 from __future__ import annotations
 
@@ -98,17 +102,17 @@ class Transaction(msgspec.Struct, frozen=True, gc=False):
 
 
 def zxid_of(body: bytes) -> int:
-    found: int = LONG.unpack_from(body, 12)[0]
-    return found
+    zxid: int = LONG.unpack_from(body, 12)[0]
+    return zxid
 
 
 def head_of(body: bytes) -> tuple[int, int, int, int, int]:
     """(session, cxid, zxid, time, type). Raises `DamagedData`."""
     try:
-        found: tuple[int, int, int, int, int] = HEADER.unpack_from(body)
+        head: tuple[int, int, int, int, int] = HEADER.unpack_from(body)
     except struct.error:
         raise DamagedData("a transaction with an incomplete header") from None
-    return found
+    return head
 
 
 def is_ephemeral(owner: int) -> bool:
@@ -117,7 +121,10 @@ def is_ephemeral(owner: int) -> bool:
 
 
 def is_ttl(owner: int) -> bool:
-    """Whether the owner is a time to live. The sessions of server 255 begin with the same byte, but then have a time."""
+    """Whether the owner is a time to live.
+
+    The sessions of server 255 begin with the same byte, but a timestamp follows it.
+    """
     return owner & ~MOST_TTL == TTL_MARK
 
 
@@ -132,7 +139,7 @@ def transaction(body: bytes) -> Transaction:
     """
     session, cxid, zxid, time, kind = head_of(body)
     try:
-        changes, closed, at = _record(body, HEADER.size, len(body), kind, session, 0)
+        changes, closed, at = _record(body, HEADER.size, len(body), kind, session)
         digest = DIGEST.unpack_from(body, at) if len(body) - at >= DIGEST.size else None
     except (struct.error, IndexError, UnicodeDecodeError):
         raise DamagedData(f"a {NAMES.get(kind, kind)} that is incomplete", HEADER.size) from None
@@ -140,123 +147,169 @@ def transaction(body: bytes) -> Transaction:
 
 
 Parsed = tuple[tuple[Change, ...], tuple[bytes, ...], int]
+"""The changes, the ephemeral znodes of a session that ended, and the position after the record."""
 
 
-def _record(b: bytes, at: int, end: int, kind: int, session: int, depth: int) -> Parsed:
-    """(changes, ephemeral znodes of a session that ended, position after the record). The frequent kinds come first."""
+def _record(body: bytes, at: int, end: int, kind: int, session: int) -> Parsed:
+    """Parse the record between `at` and `end`. The frequent kinds come first."""
     if kind in (CREATE, CREATE2, CREATE_CONTAINER, CREATE_TTL):
-        path, at = _text(b, at, end)
-        data, at = _buffer(b, at, end)
-        acl, at = _acl(b, at, end)
-        if kind in (CREATE, CREATE2):
-            owner = session if b[at] else 0
-            # 3.3 wrote no cversion
-            parent, at = (_int(b, at + 1, end), at + 5) if at + 5 <= end else (-1, at + 1)
-        else:
-            parent = _int(b, at, end)
-            owner = CONTAINER
-            at = at + 4
-            if kind == CREATE_TTL:
-                owner = TTL_MARK | (LONG.unpack_from(b, at)[0] & MOST_TTL)
-                at = at + 8
-        return (Change("create", path, data, parent, acl, owner),), (), at
-    if kind in (SET, RECONFIG):
-        path, at = _text(b, at, end)
-        data, at = _buffer(b, at, end)
-        return (Change("set", path, data, _int(b, at, end)),), (), at + 4
-    if kind in (CREATE_SESSION, ERROR):
-        return (), (), min(at + 4, end)  # the timeout of the session, or the error code
-    if kind == CLOSE_SESSION:
-        return _close(b, at, end)
-    if kind in (DELETE, DELETE_CONTAINER):
-        path, at = _text(b, at, end)
-        return (Change("delete", path),), (), at
+        return _create(body, at, end, kind, session)
     if kind == MULTI:
-        return _multi(b, at, end, session, depth)
-    if kind == SET_ACL:
-        path, at = _text(b, at, end)
-        acl, at = _acl(b, at, end)
-        return (Change("acl", path, None, _int(b, at, end), acl),), (), at + 4
-    if kind == CHECK:
-        _, at = _text(b, at, end)
-        return (), (), at + 4
-    raise DamagedData(f"a transaction of an unknown type, {kind}", at)
+        return _multi(body, at, end, session, depth=0)
+    parse = _PARSERS.get(kind)
+    if parse is None:
+        raise DamagedData(f"a transaction of an unknown type, {kind}", at)
+    return parse(body, at, end)
 
 
-def _close(b: bytes, at: int, end: int) -> Parsed:
+def _create(body: bytes, at: int, end: int, kind: int, session: int) -> Parsed:
+    path, at = _text(body, at, end)
+    data, at = _buffer(body, at, end)
+    acl, at = _acl(body, at, end)
+    if kind in (CREATE, CREATE2):
+        ephemeral = body[at]
+        at += 1
+        owner = session if ephemeral else 0
+        parent_cversion = -1
+        if at + 4 <= end:  # 3.3 wrote no cversion
+            parent_cversion = _int(body, at, end)
+            at += 4
+    else:
+        parent_cversion = _int(body, at, end)
+        at += 4
+        owner = CONTAINER
+        if kind == CREATE_TTL:
+            ttl = LONG.unpack_from(body, at)[0]
+            at += 8
+            owner = TTL_MARK | (ttl & MOST_TTL)
+    change = Change("create", path, data, parent_cversion, acl, owner)
+    return (change,), (), at
+
+
+def _set_data(body: bytes, at: int, end: int) -> Parsed:
+    path, at = _text(body, at, end)
+    data, at = _buffer(body, at, end)
+    version = _int(body, at, end)
+    return (Change("set", path, data, version),), (), at + 4
+
+
+def _delete(body: bytes, at: int, end: int) -> Parsed:
+    path, at = _text(body, at, end)
+    return (Change("delete", path),), (), at
+
+
+def _set_acl(body: bytes, at: int, end: int) -> Parsed:
+    path, at = _text(body, at, end)
+    acl, at = _acl(body, at, end)
+    version = _int(body, at, end)
+    return (Change("acl", path, version=version, acl=acl),), (), at + 4
+
+
+def _check(body: bytes, at: int, end: int) -> Parsed:
+    """Skip the path and the version: a check changes nothing."""
+    _, at = _text(body, at, end)
+    return (), (), at + 4
+
+
+def _skip_number(_body: bytes, at: int, end: int) -> Parsed:
+    """Skip the timeout of a new session, or an error code."""
+    return (), (), min(at + 4, end)
+
+
+def _close(body: bytes, at: int, end: int) -> Parsed:
     # before 3.6 the record is empty; a newer server that is set to write no paths leaves only a
     # digest here
     if end - at < 4:
         return (), (), at
-    began = at
+    start = at
     paths = []
-    count = _int(b, at, end)
+    count = _int(body, at, end)
     at += 4
     try:
         for _ in range(max(count, 0)):
-            path, at = _text(b, at, end)
+            path, at = _text(body, at, end)
             paths.append(path)
     except (DamagedData, struct.error):
-        return (), (), began
+        return (), (), start
     return (), tuple(paths), at
 
 
-def _multi(b: bytes, at: int, end: int, session: int, depth: int) -> Parsed:
+_PARSERS = {
+    SET: _set_data,
+    RECONFIG: _set_data,
+    DELETE: _delete,
+    DELETE_CONTAINER: _delete,
+    SET_ACL: _set_acl,
+    CHECK: _check,
+    CREATE_SESSION: _skip_number,
+    CLOSE_SESSION: _close,
+    ERROR: _skip_number,
+}
+
+
+def _multi(body: bytes, at: int, end: int, session: int, depth: int) -> Parsed:
     """A multi succeeds or fails as a whole: if it contains an error, it changed nothing."""
     if depth >= MOST_DEEP:
         raise DamagedData("too many nested multi operations", at)
-    count = _int(b, at, end)
+    count = _int(body, at, end)
     at += 4
     changes: list[Change] = []
     closed: list[bytes] = []
     failed = False
     for _ in range(max(count, 0)):
-        kind = _int(b, at, end)
-        size = _int(b, at + 4, end)
+        kind = _int(body, at, end)
+        size = _int(body, at + 4, end)
         at += 8
         if size < 0 or at + size > end:
             raise DamagedData("an incomplete operation of a multi", at)
         if kind == ERROR:
             failed = True
         elif not failed:
-            more, ended, _ = _record(b, at, at + size, kind, session, depth + 1)
-            changes += more
-            closed += ended
+            if kind == MULTI:
+                more_changes, more_closed, _ = _multi(body, at, at + size, session, depth + 1)
+            else:
+                more_changes, more_closed, _ = _record(body, at, at + size, kind, session)
+            changes += more_changes
+            closed += more_closed
         at += size
-    return (() if failed else tuple(changes)), (() if failed else tuple(closed)), at
+
+    if failed:
+        return (), (), at
+    return tuple(changes), tuple(closed), at
 
 
-def _int(b: bytes, at: int, end: int) -> int:
+def _int(body: bytes, at: int, end: int) -> int:
     if at + 4 > end:
         raise DamagedData("it is incomplete", at)
-    found: int = INT.unpack_from(b, at)[0]
-    return found
+    value: int = INT.unpack_from(body, at)[0]
+    return value
 
 
-def _buffer(b: bytes, at: int, end: int) -> tuple[bytes | None, int]:
+def _buffer(body: bytes, at: int, end: int) -> tuple[bytes | None, int]:
     # called for every field of every transaction, so it compares with the end only once
-    size = _unpack_int(b, at)[0]
+    size = _unpack_int(body, at)[0]
     at += 4
     if size == -1 and at <= end:
         return None, at
     if size < 0 or at + size > end:
         raise DamagedData(f"a length of {size} bytes, but only {end - at} are left", at - 4)
-    return b[at : at + size], at + size
+    return body[at : at + size], at + size
 
 
-def _text(b: bytes, at: int, end: int) -> tuple[bytes, int]:
-    found, at = _buffer(b, at, end)
-    return found or b"", at
+def _text(body: bytes, at: int, end: int) -> tuple[bytes, int]:
+    text, at = _buffer(body, at, end)
+    return text or b"", at
 
 
-def _acl(b: bytes, at: int, end: int) -> tuple[bytes, int]:
+def _acl(body: bytes, at: int, end: int) -> tuple[bytes, int]:
     """The ACL in the on-disk format. Its parts are skipped, not parsed."""
-    if b.startswith(OPEN, at):
+    if body.startswith(OPEN, at):
         return OPEN, at + len(OPEN)
-    began = at
-    count = _int(b, at, end)
+    start = at
+    count = _int(body, at, end)
     at += 4
     for _ in range(max(count, 0)):
-        _, at = _buffer(b, at + 4, end)
-        _, at = _buffer(b, at, end)
-    return b[began:at], at
+        at += 4  # the permissions
+        _, at = _buffer(body, at, end)  # the scheme
+        _, at = _buffer(body, at, end)  # the id
+    return body[start:at], at

@@ -7,9 +7,10 @@ from enum import StrEnum
 
 import msgspec
 
-from zkprov.storage.data_tree import ROW, STAT, Tree, Znode
+from zkprov.storage.data_tree import AVERSION_AT, CVERSION_AT, HASH_AT, PZXID_AT, Tree, Znode
 
 OURS = (b"/zookeeper", b"/zkprov")
+_BELOW_OURS = tuple(path + b"/" for path in OURS)
 
 
 class Side(StrEnum):
@@ -51,21 +52,23 @@ def is_own_path(path: bytes) -> bool:
 
     Each server or side keeps its own.
     """
-    return path.startswith(OURS) and (path in OURS or path.startswith((b"/zookeeper/", b"/zkprov/")))
+    return path in OURS or path.startswith(_BELOW_OURS)
 
 
 def differences(here: Tree, there: Tree) -> Iterator[Difference]:
     """The differences, sorted by path, without the root and the znodes of ZooKeeper and zkprov."""
-    found = [p for p in here if _differ(here.raw(p), there.raw(p)) and p and not is_own_path(p)]
-    found += [p for p in there if p not in here and not is_own_path(p)]
-    found.sort()
-    for path in found:
+    changed = [path for path in here if path and _differ(here.raw(path), there.raw(path))]
+    only_there = [path for path in there if path not in here]
+    for path in sorted(changed + only_there):
+        if is_own_path(path):
+            continue
         one = here.get(path)
         other = there.get(path)
         if one is None or other is None:
-            yield Difference(path, Side.HERE if other is None else Side.THERE, (), one, other)
+            side = Side.HERE if other is None else Side.THERE
+            yield Difference(path, side, what=(), here=one, there=other)
         elif what := differs(one, other):
-            yield Difference(path, Side.DIFFERENT, what, one, other)
+            yield Difference(path, Side.DIFFERENT, what=what, here=one, there=other)
 
 
 def _differ(one: bytes, other: bytes) -> bool:
@@ -74,23 +77,26 @@ def _differ(one: bytes, other: bytes) -> bool:
     Ignores pzxid and cversion, because they reflect the children, which have paths of their own.
     """
     return (
-        one[:36] != other[:36] or one[40:52] != other[40:52] or one[STAT.size + 8 : ROW] != other[STAT.size + 8 : ROW]
+        one[:CVERSION_AT] != other[:CVERSION_AT]
+        or one[AVERSION_AT:PZXID_AT] != other[AVERSION_AT:PZXID_AT]
+        or one[HASH_AT:] != other[HASH_AT:]
     )
 
 
 def differs(one: Znode, other: Znode) -> tuple[str, ...]:
-    found = []
+    """The parts in which two znodes differ, as `Difference.what` names them."""
+    parts = []
     if one.sum != other.sum:
-        found.append("data")
+        parts.append("data")
     if one.acl is not None and other.acl is not None and one.acl != other.acl:
-        found.append("acl")
+        parts.append("acl")
     if one.owner != other.owner and (one.ephemeral or other.ephemeral):
         # clients see no other owner
-        found.append("owner")
+        parts.append("owner")
     if (one.czxid, one.ctime) != (other.czxid, other.ctime):
-        found.append("created")
+        parts.append("created")
     if (one.mzxid, one.mtime) != (other.mzxid, other.mtime):
-        found.append("written")
+        parts.append("written")
     if one.version != other.version:
-        found.append("version")
-    return tuple(found)
+        parts.append("version")
+    return tuple(parts)

@@ -63,9 +63,9 @@ def turn_on(verbosity: int, above_live_area: MakeRoom = contextlib.nullcontext) 
     """
     global _verbosity  # noqa: PLW0603 — a process has one log
     pipe = None
-    if given := os.environ.pop(PIPE, ""):
+    if from_parent := os.environ.pop(PIPE, ""):
         with contextlib.suppress(ValueError, OSError):
-            descriptor, verbosity = map(int, given.split(","))
+            descriptor, verbosity = map(int, from_parent.split(","))
             os.set_inheritable(descriptor, False)
             pipe = descriptor
     if verbosity and not _verbosity:
@@ -133,8 +133,10 @@ class Exchange:
         self._place = place
         self._question = question
         self._shown = shown
-        self._state = self._figures = ""
-        self._began = self._report_at = 0.0
+        self._state = ""
+        self._figures = ""
+        self._began = 0.0
+        self._report_at = 0.0
         if not _verbosity:
             return
         self._began = time.monotonic()
@@ -296,7 +298,9 @@ def _about_dropped(count: int) -> str:
 
 def _with_time(line: str) -> str:
     now = time.time()
-    return f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03d} {line}"
+    time_of_day = time.strftime("%H:%M:%S", time.gmtime(now))
+    milliseconds = int(now % 1 * 1000)
+    return f"{time_of_day}.{milliseconds:03d} {line}"
 
 
 class _Handler(logging.Handler):

@@ -69,7 +69,8 @@ def _check_kind(descriptor: int, path: str, pipe: bool) -> None:
     is_pipe = stat.S_ISFIFO(status.st_mode)
     if pipe and (is_pipe or os.isatty(descriptor)):
         return
-    raise OSError(errno.EINVAL, f"it is a {'pipe' if is_pipe else 'device'}, not a file", path)
+    kind = "pipe" if is_pipe else "device"
+    raise OSError(errno.EINVAL, f"it is a {kind}, not a file", path)
 
 
 def _is_null_device(status: os.stat_result) -> bool:

@@ -40,7 +40,8 @@ class LogWriter:
         self._make_room = make_room
         # of Python's queues, only this one is safe in a signal handler
         self._waiting: SimpleQueue[str | threading.Event] = SimpleQueue()
-        self._dropped = self._reported = 0
+        self._dropped = 0
+        self._reported = 0  # how many of the dropped lines the log has mentioned
         self._is_behind = False
         threading.Thread(target=self._write_forever, daemon=True, name="zkprov-log-writer").start()
 
@@ -84,7 +85,8 @@ class LogWriter:
         with contextlib.suppress(OSError, ValueError), self._make_room():
             while data:
                 try:
-                    data = data[os.write(self._descriptor, data) :]
+                    written = os.write(self._descriptor, data)
+                    data = data[written:]
                 except BlockingIOError:
                     # another program, such as ssh, has made the descriptor non-blocking
                     select.select([], [self._descriptor], [])

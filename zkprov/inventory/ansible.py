@@ -9,7 +9,6 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -29,6 +28,7 @@ from zkprov.model.limits import ANSIBLE_CFG
 from zkprov.model.text.durations import duration_s
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others
+from zkprov.system.tasks import THREADS
 
 TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
@@ -43,6 +43,7 @@ SECRETS = (PASSWORD, QUORUM_SASL, SASL, SASL_USERS, *BECOME_PASSWORDS)
 VAULTED = "__ansible_vault"
 """The only key of the dictionary that stands for a `!vault` value in Ansible's answer."""
 _UNSAFE = "__ansible_unsafe"
+_META = "_meta"  # the only key of Ansible's answer that is not a group
 OPENINGS = ("{{", "{%", "{#")
 """How a template begins, anywhere in a text."""
 
@@ -50,11 +51,13 @@ OPENINGS = ("{{", "{%", "{#")
 class Listing(msgspec.Struct, frozen=True):
     """What Ansible says about an inventory.
 
-    `groups`: group → its hosts, including those of its children. `variables`: host → the variables
-    that zkprov reads. In place of the passwords of the super user and of sudo there is True. In place of SASL
-    passwords there are numbers, which are equal for equal passwords; users with passwords are a
-    list of (name, number). `children`: group → the groups in it, in the inventory's order.
-    `settings`: see `ssh_access.effective`. `findings`: the faults in files, which may concern an ensemble.
+    `groups`: group → its hosts, including those of its children
+    `variables`: host → the variables that zkprov reads. The passwords of the super user and of sudo
+        are replaced by True. SASL passwords are replaced by numbers, which are equal for equal
+        passwords. Users with passwords are a list of (name, number)
+    `children`: group → the groups in it, in the inventory's order
+    `settings`: see `ssh_access.effective`
+    `findings`: the faults in files, which may concern an ensemble
     """
 
     groups: dict[str, tuple[str, ...]]
@@ -92,93 +95,73 @@ def listing(path: str, *, as_last_read: bool = False) -> Listing:
         if kept := entry.recall():
             debug_log.note(path, "inventory", "unchanged, taken from the cache", shown=Shown.IF_CHANGED)
             return msgspec.json.decode(kept, type=Listing)
-    if (latest := _latest.get(path)) and latest.entry == entry.name:
-        is_fresh = time.monotonic() - latest.at < _FRESH_S and not any(file.is_dynamic for file in files)
-        if as_last_read or is_fresh:
+
+    latest = _latest.get(path)
+    if latest and latest.entry == entry.name:
+        is_recent = time.monotonic() - latest.at < _FRESH_S
+        is_static = not any(file.is_dynamic for file in files)
+        if as_last_read or (is_recent and is_static):
             return latest.answer
 
+    answer = _new_listing(path, files, settings_text)
+    values_in_clear = [_parts_in_clear(values) for values in answer.variables.values()]
+    entry.keep(msgspec.json.encode(answer), values_in_clear)
+    _latest[path] = _Remembered(entry.name, time.monotonic(), answer)
+    return answer
+
+
+def _new_listing(path: str, files: Sequence[SourceFile], settings_text: str) -> Listing:
+    """Ask Ansible for the inventory and, at the same time, for its settings."""
     from zkprov.inventory.file_faults import ignored_variables
 
-    with ThreadPoolExecutor(1) as pool:
+    with THREADS.pool(1) as pool:
         settings = pool.submit(_settings, path)
         answer, findings = _ask(path)
     findings += ignored_variables(files, settings_text)
-    found = msgspec.structs.replace(_parse(answer, path), settings=settings.result(), findings=tuple(findings))
-    entry.keep(msgspec.json.encode(found), [_written(values) for values in found.variables.values()])
-    _latest[path] = _Remembered(entry.name, time.monotonic(), found)
-    return found
+    return msgspec.structs.replace(_parse(answer, path), settings=settings.result(), findings=tuple(findings))
 
 
 def _log_files(files: Sequence[SourceFile]) -> None:
     for file in files:
         if file.content:
-            size = f"{len(file.content)} bytes" + (", vaulted" if file.is_vaulted else "")
+            size = f"{len(file.content)} bytes"
+            if file.is_vaulted:
+                size += ", vaulted"
             debug_log.note(file.path, "read for the inventory", size, shown=Shown.IF_CHANGED)
 
 
-def _written(value: Any, variable: str = "") -> Any:
+def _parts_in_clear(value: Any, variable: str = "") -> Any:
     """The parts of a host's variables that are in clear: without `!vault` values and what replaces passwords."""
     if variable == SASL_USERS and isinstance(value, list):
         return [pair[0] if isinstance(pair, tuple) else pair for pair in value]
     if variable in SECRETS and isinstance(value, int):
         return None
     if isinstance(value, list):
-        return [_written(part) for part in value]
+        return [_parts_in_clear(part) for part in value]
     if isinstance(value, dict):
-        return None if VAULTED in value else {key: _written(part, key) for key, part in value.items()}
+        return None if VAULTED in value else {key: _parts_in_clear(part, key) for key, part in value.items()}
     return value
 
 
-def password(path: str, host: str) -> str | None:
-    """`zkprov_super_password` of one host. Ansible is asked each time, and the password is never stored."""
-    found = _HostVars(path, host)
-    return found.secret(PASSWORD, found.values.get(PASSWORD))
+class UncachedAnswer:
+    """What Ansible says about an inventory now, including its passwords. It is never stored."""
 
-
-def sasl_passwords(path: str, host: str) -> tuple[dict[str, str], dict[str, str]]:
-    """The SASL passwords of one host, as with `password`: variable → password, and `zkprov_sasl_users`."""
-    found = _HostVars(path, host)
-    single = {v: p for v in (QUORUM_SASL, SASL) if (p := found.secret(v, found.values.get(v))) is not None}
-    users = found.rendered(SASL_USERS, found.values.get(SASL_USERS))
-    if not isinstance(users, dict):
-        return single, {}
-    secrets = ((str(name), found.secret(f"{SASL_USERS}: {name}", value)) for name, value in users.items())
-    return single, {name: secret for name, secret in secrets if secret is not None}
-
-
-class _HostVars:
-    """One host's variables, as Ansible has just reported them."""
-
-    def __init__(self, path: str, host: str) -> None:
+    def __init__(self, path: str) -> None:
         self._path = path
-        self._host = host
         self._answer, _ = _ask(path)
-        self.values: dict[str, Any] = _document(self._answer, path).get("_meta", {}).get("hostvars", {}).get(host, {})
 
-    def rendered(self, variable: str, value: Any) -> Any:
-        from zkprov.inventory.templated_values import holds_template, rendered_secret, without_final_breaks
+    def variables_of(self, host: str) -> dict[str, Any]:
+        """All variables of a host, neither rendered nor decrypted."""
+        return _host_variables(_document(self._answer, self._path)).get(host, {})
 
-        if not holds_template(value):
-            return value
-        rendered = rendered_secret(_parse(self._answer, self._path), self._host, variable, self._path)
-        return without_final_breaks(rendered, value)
+    def without_secrets(self) -> Listing:
+        return _parse(self._answer, self._path)
 
-    def secret(self, name: str, value: Any) -> str | None:
-        """One line of text. Raises `BadInput`, whose text does not contain it."""
-        if isinstance(value, dict) and isinstance(value.get(VAULTED), str):
-            arguments = ["decrypt", "--output=-"]
-            vaulted = value[VAULTED].encode()
-            value = _run("ansible-vault", arguments, self._path, vaulted).decode(errors="replace").rstrip("\n")
-        if name in SECRETS:
-            value = self.rendered(name, value)
-        if value is None:
-            return None
-        if not isinstance(value, str) or not value.isprintable() or not value or "{{" in value:
-            remedy = "write one line of text, which may be vaulted"
-            # INI files and YAML turn a password of digits into a number
-            what = "a number, not a password: put it in quotes" if type(value) in (int, float) else "not a password"
-            raise BadInput(f"{name} is {what}", place=f"{self._path}: {self._host}", remedy=remedy)
-        return value
+
+def decrypt(vaulted: str, path: str) -> str:
+    """The text of a `!vault` value of the inventory at `path`, without final line breaks. Raises `BadInput`."""
+    plain = _run("ansible-vault", ["decrypt", "--output=-"], path, vaulted.encode())
+    return plain.decode(errors="replace").rstrip("\n")
 
 
 def _ask(path: str) -> tuple[bytes, list[Finding]]:
@@ -190,19 +173,18 @@ def _ask(path: str) -> tuple[bytes, list[Finding]]:
     misread = check_files(files)
     ended = _attempt("ansible-inventory", [*inventory_arguments(path), "--list"], path)
     if ended.code != 0:
-        raise failure(ended.said, files, path)
+        raise failure(ended.stderr, files, path)
     groups = _document(ended.answer, path)
     children = {child for group in groups.values() for child in group.get("children", ())}
-    return ended.answer, misread + skipped_findings(ended.said, files, path, sorted({*groups, *children}))
+    return ended.answer, misread + skipped_findings(ended.stderr, files, path, sorted({*groups, *children}))
 
 
 def known_connections(names: Sequence[str], path: str) -> list[str]:
     """Those of the connection plugins that Ansible finds, also in `connection_plugins` beside the inventory."""
     sources = [Path(source) for source in absolute_sources(path)]
     folders = [search_settings().playbook_folder.absolute(), *sources, *(source.parent for source in sources)]
-    script = resource_folder("inventory/render_values") / "known_connections.py"
-    given = msgspec.json.encode([str(folder) for folder in folders])
-    answer = _run(Path(sys.executable).name, ["-P", str(script), *names], path, given)
+    stdin = msgspec.json.encode([str(folder) for folder in folders])
+    answer = _run_script("known_connections.py", names, path, stdin)
     return msgspec.json.decode(answer, type=list[str])
 
 
@@ -215,21 +197,18 @@ def _settings(path: str) -> dict[str, Any]:
     """What ansible.cfg and the environment say about connections. Ansible needs 0.4 s, and is asked only for these."""
     if not _has_settings():
         return {}
-    arguments = [
-        "-P",
-        str(resource_folder("inventory/render_values") / "connection_settings.py"),
-        *(o for o in OPTIONS if o != "host"),
-    ]
-    return msgspec.json.decode(_run(Path(sys.executable).name, arguments, path), type=dict[str, Any])
+    options = [option for option in OPTIONS if option != "host"]
+    answer = _run_script("connection_settings.py", options, path)
+    return msgspec.json.decode(answer, type=dict[str, Any])
 
 
 def configured_become_password() -> str:
     """The password for sudo from ansible.cfg and the environment; empty if they have none. It is never stored."""
     if not _has_settings():
         return ""
-    script = resource_folder("inventory/render_values") / "become_password.py"
     try:
-        return msgspec.json.decode(_run(Path(sys.executable).name, ["-P", str(script)], "ansible.cfg"), type=str)
+        answer = _run_script("become_password.py", [], "ansible.cfg")
+        return msgspec.json.decode(answer, type=str)
     except BadInput:
         # Ansible's message may quote what a password script has printed
         remedy = "correct become_password_file in ansible.cfg, or $ANSIBLE_BECOME_PASSWORD_FILE"
@@ -237,7 +216,8 @@ def configured_become_password() -> str:
 
 
 def _has_settings() -> bool:
-    return any(file.exists() for file in settings_files()) or any(v.startswith("ANSIBLE_") for v in os.environ)
+    has_file = any(file.exists() for file in settings_files())
+    return has_file or any(name.startswith("ANSIBLE_") for name in os.environ)
 
 
 def _settings_text() -> str:
@@ -252,15 +232,15 @@ def _settings_text() -> str:
     return "\0".join(texts)
 
 
-def _time_s() -> float:
+def _time_limit_s() -> float:
     """The time limit for Ansible: `$ZKPROV_INVENTORY_TIMEOUT`, otherwise 60 s. Raises `BadInput`."""
-    given = os.environ.get(TIMEOUT)
-    if not given:
+    text = os.environ.get(TIMEOUT)
+    if not text:
         return _TIMEOUT_S
     try:
-        return duration_s(given)
+        return duration_s(text)
     except ValueError:
-        raise BadInput(f"not a duration: {given!r}", place=TIMEOUT, remedy="write seconds, or 5m") from None
+        raise BadInput(f"not a duration: {text!r}", place=TIMEOUT, remedy="write seconds, or 5m") from None
 
 
 def command_path(name: str) -> str:
@@ -285,57 +265,65 @@ def environment_with(**more: str) -> dict[str, str]:
 
 
 class _Ended(NamedTuple):
-    """A command of Ansible that has ended by itself. `said`: its stderr."""
+    """A command of Ansible that has ended by itself."""
 
     code: int
     answer: bytes
-    said: str
+    stderr: str
 
 
-def _run(name: str, arguments: list[str], path: str, given: bytes = b"") -> bytes:
+def _run_script(script: str, arguments: Sequence[str], path: str, stdin: bytes = b"") -> bytes:
+    """The output of one of our scripts that use Ansible as a library. Raises `BadInput` if it fails."""
+    file = resource_folder("inventory/render_values") / script
+    return _run(Path(sys.executable).name, ["-P", str(file), *arguments], path, stdin)
+
+
+def _run(name: str, arguments: list[str], path: str, stdin: bytes = b"") -> bytes:
     """The output of one of Ansible's commands. Raises `BadInput` if it fails."""
-    ended = _attempt(name, arguments, path, given)
+    ended = _attempt(name, arguments, path, stdin)
     if ended.code != 0:
         from zkprov.inventory.ansible_messages import failure
 
-        raise failure(ended.said, (), path)
+        raise failure(ended.stderr, (), path)
     return ended.answer
 
 
-def _attempt(name: str, arguments: list[str], path: str, given: bytes = b"") -> _Ended:
+def _attempt(name: str, arguments: list[str], path: str, stdin: bytes = b"") -> _Ended:
     """Run one of Ansible's commands. Raises `BadInput` if it exceeds a limit on its time, its output or its memory."""
     from zkprov.inventory.ansible_messages import see_message
 
-    limit_s = _time_s()
+    limit_s = _time_limit_s()
     environment = environment_with(ANSIBLE_LOCALHOST_WARNING="0", ANSIBLE_DEPRECATION_WARNINGS="0")
     command = [command_path(name), *arguments]
-    script = next((Path(word).name for word in arguments if word.endswith(".py") and word[0] != "-"), "")
+    scripts = [word for word in arguments if word.endswith(".py") and not word.startswith("-")]
+    logged_name = Path(scripts[0]).name if scripts else name
     try:
         with (
-            Exchange(path, f"run {script or name}", Shown.TWICE) as logged,
-            tempfile.TemporaryFile() as errors,
-            tempfile.TemporaryFile() as questions,
+            Exchange(path, f"run {logged_name}", Shown.TWICE) as logged,
+            tempfile.TemporaryFile() as stderr_file,
+            tempfile.TemporaryFile() as stdin_file,
         ):
-            questions.write(given)
-            questions.seek(0)
+            stdin_file.write(stdin)
+            stdin_file.seek(0)
             with subprocess.Popen(
-                command, stdin=questions, stdout=subprocess.PIPE, stderr=errors, env=environment
-            ) as asked:
-                answer, is_late = wait_within_limits(asked, limit_s, path)
-            logged.answer(debug_log.exit_text(asked.returncode))
-            errors.seek(0)
-            said = errors.read(1_000_000).decode(errors="replace")
+                command, stdin=stdin_file, stdout=subprocess.PIPE, stderr=stderr_file, env=environment
+            ) as process:
+                answer, is_late = wait_within_limits(process, limit_s, path)
+            logged.answer(debug_log.exit_text(process.returncode))
+            stderr_file.seek(0)
+            stderr = stderr_file.read(1_000_000).decode(errors="replace")
     except OSError as error:
         raise BadInput(
             f"{name} cannot be run: {error.strerror}", place=path, remedy="pip install ansible-core"
         ) from None
     if is_late:
-        more = f"set a longer time limit: {TIMEOUT}={max(1, round(limit_s)) * 5}\n{see_message(path)}"
-        raise BadInput(f"{name} did not finish within {limit_s:g} s", place=path, remedy=more)
-    if asked.returncode < 0:
-        what = f"Ansible cannot read the inventory: {name} was ended by signal {-asked.returncode}"
+        longer_s = max(1, round(limit_s)) * 5
+        remedy = f"set a longer time limit: {TIMEOUT}={longer_s}\n{see_message(path)}"
+        raise BadInput(f"{name} did not finish within {limit_s:g} s", place=path, remedy=remedy)
+    if process.returncode < 0:
+        what = f"Ansible cannot read the inventory: {name} was ended by signal {-process.returncode}"
         raise BadInput(what, place=path, remedy=see_message(path))
-    return _Ended(asked.returncode, answer, said)
+    return _Ended(process.returncode, answer, stderr)
 
 
 def _document(answer: bytes, path: str) -> dict[str, dict[str, Any]]:
@@ -345,25 +333,34 @@ def _document(answer: bytes, path: str) -> dict[str, dict[str, Any]]:
         raise BadInput(f"ansible-inventory did not print an inventory: {error}", place=path) from None
 
 
+def _host_variables(document: dict[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
+    variables: dict[str, dict[str, Any]] = document.get(_META, {}).get("hostvars", {})
+    return variables
+
+
 def _parse(answer: bytes, path: str) -> Listing:
     document = _document(answer, path)
-    hostvars: dict[str, dict[str, Any]] = document.pop("_meta", {}).get("hostvars", {})
-    groups = {group: tuple(dict.fromkeys(_hosts(document, group, frozenset()))) for group in document}
-    numbers: dict[tuple[str, bytes], int] = {}
-    variables = {
-        host: {
-            name: _without_secret(name, _untagged(v), numbers)
-            for name, v in values.items()
-            if name.startswith("zkprov_") or name in ACCESS or name in BECOME_PASSWORDS
-        }
-        for host, values in hostvars.items()
-    }
-    for host, values in hostvars.items():
-        # only the names, for the error: to Ansible, a name with capitals is another variable
-        misspelt = (name for name in values if name.lower().startswith("zkprov_") and name.lower() not in values)
-        variables[host] |= {name: None for name in misspelt if name not in variables[host]}
-    children = {group: tuple(c) for group, entry in document.items() if (c := entry.get("children"))}
+    entries = {group: entry for group, entry in document.items() if group != _META}
+    groups = {group: tuple(dict.fromkeys(_hosts(entries, group, above=frozenset()))) for group in entries}
+    children = {group: tuple(entry["children"]) for group, entry in entries.items() if entry.get("children")}
+
+    secret_numbers: dict[tuple[str, bytes], int] = {}
+    variables = {host: _our_variables(values, secret_numbers) for host, values in _host_variables(document).items()}
     return Listing(groups, variables, children)
+
+
+def _our_variables(values: dict[str, Any], secret_numbers: dict[tuple[str, bytes], int]) -> dict[str, Any]:
+    """The variables of one host that zkprov reads, without their secrets."""
+    ours = {}
+    for name, value in values.items():
+        if name.startswith("zkprov_") or name in ACCESS or name in BECOME_PASSWORDS:
+            ours[name] = _without_secret(name, _untagged(value), secret_numbers)
+    for name in values:
+        # only the name, for the error: to Ansible, a name with capitals is another variable
+        is_misspelt = name.lower().startswith("zkprov_") and name.lower() not in values
+        if is_misspelt:
+            ours.setdefault(name, None)
+    return ours
 
 
 def _untagged(value: Any) -> Any:
@@ -381,8 +378,8 @@ def _untagged(value: Any) -> Any:
 def _without_secret(name: str, value: Any, numbers: dict[tuple[str, bytes], int]) -> Any:
     """The value, or what replaces a secret (see `Listing`). `numbers`: of the secrets seen so far."""
 
-    def number(of: str, secret: object) -> int:
-        return numbers.setdefault((of, msgspec.json.encode(secret)), len(numbers) + 1)
+    def number(owner: str, secret: object) -> int:
+        return numbers.setdefault((owner, msgspec.json.encode(secret)), len(numbers) + 1)
 
     if value is None or name not in SECRETS:
         return value

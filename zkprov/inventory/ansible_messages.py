@@ -14,7 +14,7 @@ from zkprov.model.inventory.sources import inventory_options
 from zkprov.model.text.saved_text import is_utf16
 
 _LABEL = re.compile(r"^\[?(?:ERROR|WARNING)\]?[:!]?\s*", re.MULTILINE)
-_TELLING = re.compile(r"(?i)\b(error|failed|unable|invalid|expected|could not)\b")
+_ERROR_WORD = re.compile(r"(?i)\b(error|failed|unable|invalid|expected|could not)\b")
 _UNPARSED = re.compile(r"Unabletoparse(.{1,4096}?)asaninventory")
 _NOTHING_PARSED = "Noinventorywasparsed"
 # Ansible's INI parser ends its messages with the word or the line that it does not understand.
@@ -25,91 +25,102 @@ def see_message(path: str) -> str:
     return f"for the whole message, run: ansible-inventory {inventory_options(path)} --list"
 
 
-def skipped_findings(said: str, files: Sequence[SourceFile], path: str, groups: Collection[str]) -> list[Finding]:
+def skipped_findings(stderr: str, files: Sequence[SourceFile], path: str, groups: Collection[str]) -> list[Finding]:
     """The inventories in folders that Ansible could not parse. If it can parse another source, it only warns.
 
     Raises `BadInput` if it could not parse a file that is named as a source.
     """
-    unparsed = _unparsed(said, files)
+    unparsed = _unparsed(stderr, files)
     if named := [file for file in unparsed if file.is_named]:
-        raise _why_unparsed(named[0], said, path)
-    return [skipped(file, _why_unparsed(file, said, path), groups) for file in unparsed if looks_like_inventory(file)]
+        raise _why_unparsed(named[0], stderr, path)
+    return [skipped(file, _why_unparsed(file, stderr, path), groups) for file in unparsed if looks_like_inventory(file)]
 
 
-def _unparsed(said: str, files: Sequence[SourceFile]) -> list[SourceFile]:
-    printed = set(_UNPARSED.findall(_squeezed(said)))
+def _unparsed(stderr: str, files: Sequence[SourceFile]) -> list[SourceFile]:
+    printed = set(_UNPARSED.findall(_squeezed(stderr)))
     sources = (file for file in files if file.kind in (Kind.HOSTS, Kind.PROGRAM, Kind.UNREAD))
     return [file for file in sources if _printed_path(file) in printed or is_utf16(file.content)]
 
 
-def _why_unparsed(file: SourceFile, said: str, path: str) -> BadInput:
-    return fault_of(file) or _unreadable(_about(file, said), str(file.path), path)
+def _why_unparsed(file: SourceFile, stderr: str, path: str) -> BadInput:
+    return fault_of(file) or _unreadable(_message_about(file, stderr), str(file.path), path)
 
 
-def failure(said: str, files: Sequence[SourceFile], path: str) -> BadInput:
+def failure(stderr: str, files: Sequence[SourceFile], path: str) -> BadInput:
     """Why Ansible has failed to read the inventory at `path`."""
-    unparsed = _unparsed(said, files)
+    unparsed = _unparsed(stderr, files)
     if named_sources := [file for file in unparsed if file.is_named]:
-        return _why_unparsed(named_sources[0], said, path)
-    if unparsed and _NOTHING_PARSED in _squeezed(said):
-        file = max(unparsed, key=lambda one: (looks_like_inventory(one), "zkprov_" in one.text))
-        return skipped(file, _why_unparsed(file, said, path), ()).error
+        return _why_unparsed(named_sources[0], stderr, path)
+    if unparsed and _NOTHING_PARSED in _squeezed(stderr):
+        file = max(unparsed, key=lambda source: (looks_like_inventory(source), "zkprov_" in source.text))
+        return skipped(file, _why_unparsed(file, stderr, path), ()).error
     if unparsed:
         # the warnings about skipped files come first, and are not the cause
-        said = said[max(said.rfind("[ERROR]"), said.rfind("ERROR!"), 0) :]
+        last_error_at = max(stderr.rfind("[ERROR]"), stderr.rfind("ERROR!"), 0)
+        stderr = stderr[last_error_at:]
+
     variables = [file for file in files if file.kind is Kind.VARIABLES]
-    squeezed = _squeezed(said)
+    squeezed = _squeezed(stderr)
     named = [file for file in variables if _printed_path(file) in squeezed or _real_path(file) in squeezed]
     # Ansible does not name the file of every YAML error, nor, before 2.19, one with another encoding
-    is_about_a_file = "YAML" in said or "codec" in said
+    is_about_a_file = "YAML" in stderr or "codec" in stderr
     for file in named or (variables if is_about_a_file else ()):
         if fault := fault_of(file):
             return fault
     if named:
-        return _unreadable(said, _with_line(named[-1], squeezed), path)
-    return _unreadable(said, path, path)
+        return _unreadable(stderr, _with_line(named[-1], squeezed), path)
+    return _unreadable(stderr, path, path)
 
 
-def _unreadable(said: str, place: str, path: str) -> BadInput:
-    return BadInput(f"Ansible cannot read the inventory: {_condensed(said)}", place=place, remedy=see_message(path))
+def _unreadable(stderr: str, place: str, path: str) -> BadInput:
+    return BadInput(f"Ansible cannot read the inventory: {_condensed(stderr)}", place=place, remedy=see_message(path))
 
 
-def _about(file: SourceFile, said: str) -> str:
+def _message_about(file: SourceFile, stderr: str) -> str:
     """The message of the plugin that is meant to read the file. Ansible tries several, and reports each."""
-    said = _messages_before_skipping(file, said)
+    stderr = _messages_before_skipping(file, stderr)
     if file.kind is Kind.PROGRAM:
         plugin = "script"
     elif file.is_vaulted or file.path.suffix == ".toml" or re.search(r"(?m)^plugin *:", file.text):
-        return said
+        return stderr
     else:
         plugin = "yaml" if is_yaml(file) else "ini"
-    messages = (" ".join(message.partition("\n\n")[0].split()) for message in _LABEL.split(said))
-    return next((message for message in messages if re.search(f"with '?{plugin}'? plugin", message)), said)
+    for message in _LABEL.split(stderr):
+        first_paragraph = message.partition("\n\n")[0]
+        text = " ".join(first_paragraph.split())
+        if re.search(f"with '?{plugin}'? plugin", text):
+            return text
+    return stderr
 
 
-def _messages_before_skipping(file: SourceFile, said: str) -> str:
+def _messages_before_skipping(file: SourceFile, stderr: str) -> str:
     """The messages about one file: those since the warning that Ansible has skipped the previous one."""
     start = 0
-    for end in re.finditer(r"as\s+an\s+inventory\s+source", said):
-        part = said[start : end.end()]
+    for end in re.finditer(r"as\s+an\s+inventory\s+source", stderr):
+        part = stderr[start : end.end()]
         if _printed_path(file) in _UNPARSED.findall(_squeezed(part)):
             return part
         start = end.end()
-    return said
+    return stderr
 
 
 def _with_line(file: SourceFile, squeezed: str) -> str:
-    found = re.search(re.escape(_real_path(file)) + r"(?::|':line)([0-9]+)", squeezed)
-    return f"{file.path}:{found[1]}" if found else str(file.path)
+    match = re.search(re.escape(_real_path(file)) + r"(?::|':line)([0-9]+)", squeezed)
+    return f"{file.path}:{match[1]}" if match else str(file.path)
 
 
-def _condensed(said: str) -> str:
+def _condensed(stderr: str) -> str:
     """The first line that mentions an error, without its label."""
-    lines = ["".join(c for c in " ".join(line.split()) if c.isprintable()) for line in said.splitlines()]
-    lines = [line for line in lines if line]
-    telling = [line for line in lines if _TELLING.search(line)]
-    text = _LABEL.sub("", (telling or lines or ["there is no error message"])[0])
+    lines = [line for line in map(_printable_line, stderr.splitlines()) if line]
+    error_lines = [line for line in lines if _ERROR_WORD.search(line)]
+    candidates = error_lines or lines or ["there is no error message"]
+    text = _LABEL.sub("", candidates[0])
     return _QUOTED_LINE.sub("", text)[:240]
+
+
+def _printable_line(line: str) -> str:
+    single_spaced = " ".join(line.split())
+    return "".join(filter(str.isprintable, single_spaced))
 
 
 def _printed_path(file: SourceFile) -> str:

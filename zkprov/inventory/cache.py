@@ -99,8 +99,8 @@ def _words_of(value: object) -> Iterator[str]:
 
 def _cache_home() -> Path:
     # The XDG base directory specification says that a relative path in the variable is to be ignored.
-    given = os.environ.get("XDG_CACHE_HOME", "")
-    home = Path(given) if Path(given).is_absolute() else Path.home() / ".cache"
+    configured = os.environ.get("XDG_CACHE_HOME", "")
+    home = Path(configured) if Path(configured).is_absolute() else Path.home() / ".cache"
     return home / "zkprov"
 
 

@@ -31,27 +31,35 @@ EXAMPLE = "write a list, such as [{preset: kafka, chroot: /kafka, brokers: [k1:9
 
 def dependents_of(path: str, variables: Mapping[str, Mapping[str, Any]]) -> tuple[Dependent, ...]:
     """The systems of a group, from the variables of its hosts. Raises `BadInput`."""
-    given = {name: structured(values[VARIABLE]) for name, values in variables.items() if values.get(VARIABLE)}
-    if not given:
+    by_host = {name: structured(values[VARIABLE]) for name, values in variables.items() if values.get(VARIABLE)}
+    if not by_host:
         return ()
-    name, systems = next(iter(given.items()))
-    if any(other != systems for other in given.values()):
+    name, systems = next(iter(by_host.items()))
+    if any(other != systems for other in by_host.values()):
         raise BadInput(f"{VARIABLE} differs between hosts", place=path, remedy="set it once, for the whole group")
+    entries = systems if isinstance(systems, list) else [systems]
     try:
-        found = tuple(_dependent(unquoted(system)) for system in (systems if isinstance(systems, list) else [systems]))
-        if twice := next((str(d) for n, d in enumerate(found) if str(d) in map(str, found[:n])), ""):
-            raise ValueError(f"{twice} is in it twice")
+        dependents = tuple(_dependent(unquoted(entry)) for entry in entries)
+        _check_distinct(dependents)
     except ValueError as error:
         what = f"{VARIABLE}: {problem_with(VARIABLE, variables[name], error)}"
         raise BadInput(what, place=f"{path}: {name}", remedy=EXAMPLE) from None
-    return found
+    return dependents
 
 
-def _dependent(given: object) -> Dependent:
+def _check_distinct(systems: tuple[Dependent, ...]) -> None:
+    seen = set()
+    for name in map(str, systems):
+        if name in seen:
+            raise ValueError(f"{name} is in it twice")
+        seen.add(name)
+
+
+def _dependent(entry: object) -> Dependent:
     """One system: the name of its preset, or a dictionary. Raises ValueError."""
-    system = {"preset": given} if isinstance(given, str) else given
+    system = {"preset": entry} if isinstance(entry, str) else entry
     if not isinstance(system, dict):
-        raise ValueError(f"not a system: {given!r:.60}")
+        raise ValueError(f"not a system: {entry!r:.60}")
     if unknown := next((key for key in system if key not in KEYS), ""):
         raise ValueError(f"unknown key {unknown!r:.40}; there are {', '.join(KEYS)}")
     preset = _text(system, "preset").lower()
@@ -68,11 +76,20 @@ def _dependent(given: object) -> Dependent:
     brokers = _list(system, "brokers")
     access = broker_access(system, preset, brokers)
     # the znode of a broker is named by its id
-    registered = tuple(str(access.ids.get(at, at)) for at in access.brokers) if access else brokers
+    registered = tuple(str(access.ids.get(address, address)) for address in access.brokers) if access else brokers
     expected = _list(system, "members") + registered
-    shlex.split(command := _text(system, "command"))  # ValueError for an open quote
-    name = _text(system, "name") or preset or "application"
-    return Dependent(name, paths, chroot, expected, _watch(system.get("watch", "stop")), command, access)
+
+    command = _text(system, "command")
+    shlex.split(command)  # ValueError for an open quote
+    return Dependent(
+        name=_text(system, "name") or preset or "application",
+        paths=paths,
+        chroot=chroot,
+        expected=expected,
+        watch=_watch(system.get("watch", "stop")),
+        command=command,
+        access=access,
+    )
 
 
 def _watch(value: object) -> Watch:
@@ -83,22 +100,29 @@ def _watch(value: object) -> Watch:
     return WATCH_WORDS[word]
 
 
-def _paths(given: object, preset: Paths) -> Paths:
-    if not isinstance(given, dict) or (unknown := next((key for key in given if key not in PATHS), "")):
-        what = f"unknown key {unknown!r:.40}" if isinstance(given, dict) else "not a dictionary"
-        raise ValueError(f"paths: {what}; there are {', '.join(PATHS)}")
+def _paths(entry: object, preset: Paths) -> Paths:
+    if not isinstance(entry, dict):
+        raise ValueError(f"paths: not a dictionary; there are {', '.join(PATHS)}")
+    if unknown := next((key for key in entry if key not in PATHS), ""):
+        raise ValueError(f"paths: unknown key {unknown!r:.40}; there are {', '.join(PATHS)}")
+
     fields: dict[str, Any] = {}
-    for key, value in given.items():
+    for key, value in entry.items():
         if key in FLAGS:
             fields[key] = str(value).lower() in ("true", "yes", "on", "1")
             continue
-        each = _list(given, key)
-        if wrong := next((p for p in each if not _PATH.fullmatch(p)), ""):
-            raise ValueError(f"paths: {key} is not a path of a znode: {wrong!r:.60}")
-        if wrong := next((p for p in each if _OPEN_ENDED.search(p)), ""):
-            raise ValueError(f"paths: a fixed name must follow ** in {wrong!r:.60}")
-        fields[key] = next(iter(each), "") if key == "found" else each
+        paths = _list(entry, key)
+        _check_paths(key, paths)
+        is_single = key == "found"
+        fields[key] = next(iter(paths), "") if is_single else paths
     return msgspec.structs.replace(preset, **fields)
+
+
+def _check_paths(key: str, paths: tuple[str, ...]) -> None:
+    if invalid := next((path for path in paths if not _PATH.fullmatch(path)), ""):
+        raise ValueError(f"paths: {key} is not a path of a znode: {invalid!r:.60}")
+    if open_ended := next((path for path in paths if _OPEN_ENDED.search(path)), ""):
+        raise ValueError(f"paths: a fixed name must follow ** in {open_ended!r:.60}")
 
 
 def _text(system: Mapping[str, object], key: str) -> str:
@@ -111,7 +135,7 @@ def _text(system: Mapping[str, object], key: str) -> str:
 def _list(system: Mapping[str, object], key: str) -> tuple[str, ...]:
     """A list of texts, also if it is written as one text with commas."""
     value = structured(system.get(key) or [])
-    each = value.split(",") if isinstance(value, str) else value
-    if not isinstance(each, list) or not all(isinstance(one, str | int) for one in each):
+    items = value.split(",") if isinstance(value, str) else value
+    if not isinstance(items, list) or not all(isinstance(item, str | int) for item in items):
         raise ValueError(f"{key} is not a list: {value!r:.60}")
-    return tuple(_text({key: str(one)}, key) for one in each if str(one).strip())
+    return tuple(_text({key: str(item)}, key) for item in items if str(item).strip())

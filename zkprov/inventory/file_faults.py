@@ -40,10 +40,10 @@ def check_files(files: Sequence[SourceFile]) -> list[Finding]:
         if file.kind not in (Kind.HOSTS, Kind.VARIABLES) or file.is_vaulted:
             continue
         if file.is_named and is_utf16(file.content):
-            raise _utf16(file)
+            raise _utf16_error(file)
         blanks = _odd_blanks(file)
         if blanks and (file.is_named or file.kind is Kind.VARIABLES or looks_like_inventory(file)):
-            findings += [misread(_odd(file, blank.line, blank.text), blank.owners) for blank in blanks]
+            findings += [misread(_odd_character_error(file, blank.line, blank.text), blank.owners) for blank in blanks]
     return findings
 
 
@@ -58,7 +58,7 @@ def ignored_variables(files: Sequence[SourceFile], settings: str) -> Iterator[Fi
             continue
         if file.is_vaulted or _OURS.search(file.text):
             what = f"Ansible ignores this file, because its extension {suffix} has capitals"
-            yield misread(BadInput(what, place=str(file.path), remedy=_renaming(file)), [file.owner])
+            yield misread(BadInput(what, place=str(file.path), remedy=_rename_command(file)), [file.owner])
 
 
 def fault_of(file: SourceFile) -> BadInput | None:
@@ -66,21 +66,32 @@ def fault_of(file: SourceFile) -> BadInput | None:
     if file.kind not in (Kind.HOSTS, Kind.VARIABLES) or file.is_vaulted:
         return None
     if is_utf16(file.content):
-        return _utf16(file)
+        return _utf16_error(file)
     has_mark = file.content.startswith(codecs.BOM_UTF8)
     if has_mark and (not is_yaml(file) or file.content.startswith(codecs.BOM_UTF8 + VAULT_HEADER)):
         remedy = shell_command(r"sed -i '1s/^\xEF\xBB\xBF//' {}", str(file.path))
         what = "the file starts with a byte order mark, which Ansible cannot read"
         return BadInput(what, place=f"{file.path}:1", remedy=remedy)
-    if not is_yaml(file):
-        odd = (_odd(file, number, line) for number, line in _ini_lines(file) if ODD.search(line))
-        return next(odd, None)
+    return _fault_as_yaml(file) if is_yaml(file) else _fault_as_ini(file)
+
+
+def _fault_as_ini(file: SourceFile) -> BadInput | None:
+    for number, line in _ini_lines(file):
+        if ODD.search(line):
+            return _odd_character_error(file, number, line)
+    return None
+
+
+def _fault_as_yaml(file: SourceFile) -> BadInput | None:
     if file.kind is Kind.HOSTS and file.path.suffix not in ("", *YAML_SUFFIXES):
         if not _has_groups(file):
             return None
         what = f"the file is YAML, but Ansible reads a file with the extension {file.path.suffix} as INI"
-        return BadInput(what, place=str(file.path), remedy=_renaming(file))
-    return _yaml_fault(file) or next((_odd(file, blank.line, blank.text) for blank in _odd_blanks(file)), None)
+        return BadInput(what, place=str(file.path), remedy=_rename_command(file))
+    if fault := _parse_error(file):
+        return fault
+    blanks = _odd_blanks(file)
+    return _odd_character_error(file, blanks[0].line, blanks[0].text) if blanks else None
 
 
 def is_yaml(file: SourceFile) -> bool:
@@ -113,7 +124,7 @@ def _odd_blanks(file: SourceFile) -> list[OddBlank]:
             nodes = _nodes_within_limits(file)
             if has_odd and is_yaml(file):
                 blanks.extend(odd_blanks_in_yaml(nodes, file.owner))
-            for _ in nodes:
+            for _ in nodes:  # the limits are checked while the nodes are read
                 pass
     if not is_yaml(file):
         _check_ini_ranges(file)
@@ -159,18 +170,24 @@ class _Ranges:
         if not ranges or name in self._seen:
             return
         self._seen.add(name)
+        lengths = (_range_length(*bounds) for bounds in ranges)
         # more ranges than that are beyond the limit anyway, and the message must be able to print the number
-        lengths = [length for bounds in ranges if (length := _range_length(*bounds)) != 1][:20]
-        self._hosts += math.prod(lengths)
+        factors = [length for length in lengths if length != 1][:20]
+        self._hosts += math.prod(factors)
         HOSTS_IN_RANGES.check(self._hosts, f"{self._path}:{line}")
 
 
 def _range_length(first: str, last: str, step: str) -> int:
-    start, end = (string.ascii_letters.index(b) if b.isalpha() else int(b or 0) for b in (first, last))
-    return max(0, (end - start) // max(1, int(step or 1)) + 1)
+    distance = _range_bound(last) - _range_bound(first)
+    stride = max(1, int(step or 1))
+    return max(0, distance // stride + 1)
 
 
-def _yaml_fault(file: SourceFile) -> BadInput | None:
+def _range_bound(text: str) -> int:
+    return string.ascii_letters.index(text) if text.isalpha() else int(text or 0)
+
+
+def _parse_error(file: SourceFile) -> BadInput | None:
     try:
         text = decoded(file.content, str(file.path))
     except BadInput as error:
@@ -179,8 +196,8 @@ def _yaml_fault(file: SourceFile) -> BadInput | None:
         for node in nodes_of(text, str(file.path)):
             has_unknown_tag = node.tag.startswith("!") and node.tag not in _YAML_TAGS
             if node.is_undefined or has_unknown_tag:
-                start, meaning = ("*", "an alias") if node.is_undefined else ("!", "a tag")
-                what = f"not YAML: a value that starts with {start} is {meaning}, and this one is not defined"
+                rule = "* is an alias" if node.is_undefined else "! is a tag"
+                what = f"not YAML: a value that starts with {rule}, and this one is not defined"
                 return BadInput(what, place=f"{file.path}:{node.line}", remedy="put the value in quotes")
     except yaml.MarkedYAMLError as error:
         return _syntax_error(file, text, error)
@@ -191,29 +208,30 @@ def _yaml_fault(file: SourceFile) -> BadInput | None:
     return None
 
 
-def _syntax_error(file: SourceFile, text: str, wrong: yaml.MarkedYAMLError) -> BadInput:
+def _syntax_error(file: SourceFile, text: str, error: yaml.MarkedYAMLError) -> BadInput:
     lines = text.splitlines()
-    numbers = [min(mark.line + 1, len(lines)) for mark in (wrong.problem_mark, wrong.context_mark) if mark]
-    number, start = (numbers[0], numbers[-1]) if numbers else (1, 1)
+    numbers = [min(mark.line + 1, len(lines)) for mark in (error.problem_mark, error.context_mark) if mark]
+    number = numbers[0] if numbers else 1
+    start = numbers[-1] if numbers else 1
     # YAML often notices a missing blank only in the next line
     for near in (number, start, max(1, number - 1)):
         if ODD.search(lines[near - 1]):
-            return _odd(file, near, lines[near - 1])
+            return _odd_character_error(file, near, lines[near - 1])
     place = f"{file.path}:{number}"
     if re.match(r" *\t", lines[number - 1]):
         return BadInput("not YAML: the line is indented with a tab", place=place, remedy="indent it with blanks")
-    what = f"not YAML: {wrong.problem}"
+    what = f"not YAML: {error.problem}"
     if start != number:
-        what += f" ({wrong.context} that starts in line {start})"
+        what += f" ({error.context} that starts in line {start})"
     return BadInput(what, place=place, remedy="correct that line")
 
 
-def _odd(file: SourceFile, line: int, text: str) -> BadInput:
+def _odd_character_error(file: SourceFile, line: int, text: str) -> BadInput:
     what = f"the line has {odd_character(text)}, which Ansible takes for a letter"
     return BadInput(what, place=f"{file.path}:{line}", remedy="type the line again, with normal blanks")
 
 
-def _utf16(file: SourceFile) -> BadInput:
+def _utf16_error(file: SourceFile) -> BadInput:
     return BadInput("the file is UTF-16, which Ansible cannot read", place=str(file.path), remedy=SAVE_AS_UTF8)
 
 
@@ -221,6 +239,6 @@ def _has_capitals(suffix: str) -> bool:
     return suffix not in YAML_SUFFIXES and suffix.lower() in YAML_SUFFIXES
 
 
-def _renaming(file: SourceFile) -> str:
+def _rename_command(file: SourceFile) -> str:
     suffix = file.path.suffix.lower() if _has_capitals(file.path.suffix) else ".yml"
     return shell_command("mv -n {} {}", str(file.path), str(file.path.with_suffix(suffix)))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 import msgspec
 
@@ -55,63 +55,81 @@ def read_fleet(path: str, limit: str | None = None) -> Fleet:
     return fleet_of(listing(path), path, limit)
 
 
-def fleet_of(found: Listing, path: str, limit: str | None = None) -> Fleet:
+def fleet_of(listed: Listing, path: str, limit: str | None = None) -> Fleet:
     """Like `read_fleet`, from Ansible's answer."""
-    ours = frozenset(h for h, values in found.variables.items() if any(v.startswith(PREFIX) for v in values))
+    ours = frozenset(host for host, values in listed.variables.items() if _has_our_variable(values))
     # a whole ensemble may be missing
-    cause = possible_cause(found.findings, None)
+    cause = possible_cause(listed.findings, None)
     if cause and (cause.is_ours or not ours):
         raise cause.error
-    known = ensembles_in(found.groups, found.children, _ensemble_by_host(found, path), ours, path)
+    known = ensembles_in(listed.groups, listed.children, _ensemble_by_host(listed, path), ours, path)
     chosen = known
     if limit is not None:
-        chosen = only_whole(known, found.groups, hosts_matched(found, limit), limit)
-    check_no_shared_host({group: found.groups[group] for group in chosen}, path)
-    rendered, wrong = _render_templates(found, chosen, path)
-    ensembles = tuple(_read_ensemble(rendered, group, path, wrong.get(group)) for group in chosen)
-    check_apart([e.inventory for e in ensembles if e.inventory is not None], path)
-    return Fleet(path, ensembles, left_out(known, found.groups, ours))
+        chosen = only_whole(known, listed.groups, hosts_matched(listed, limit), limit)
+    check_no_shared_host({group: listed.groups[group] for group in chosen}, path)
+    rendered, errors = _render_templates(listed, chosen, path)
+    ensembles = tuple(_read_ensemble(rendered, group, path, errors.get(group)) for group in chosen)
+    check_apart([ensemble.inventory for ensemble in ensembles if ensemble.inventory is not None], path)
+    return Fleet(path, ensembles, left_out(known, listed.groups, ours))
 
 
-def _ensemble_by_host(found: Listing, path: str) -> dict[str, str]:
+def _has_our_variable(names: Iterable[str]) -> bool:
+    return any(name.startswith(PREFIX) for name in names)
+
+
+def _ensemble_by_host(listed: Listing, path: str) -> dict[str, str]:
     """Host → the ensemble that it names as its own. Raises `BadInput` if that is not a plain name."""
-    said = {h: values[ENSEMBLE] for h, values in found.variables.items() if values.get(ENSEMBLE) is not None}
-    for host, group in said.items():
+    claimed = {h: values[ENSEMBLE] for h, values in listed.variables.items() if values.get(ENSEMBLE) is not None}
+    for host, group in claimed.items():
         if not isinstance(group, str) or holds_template(group):
             what = f"{ENSEMBLE} is not the name of a group"
             raise BadInput(what, place=f"{path}: {host}", remedy="write the group's name itself, not a template")
-    return {host: str(unquoted(group)) for host, group in said.items()}
+    return {host: str(unquoted(group)) for host, group in claimed.items()}
 
 
-def _read_ensemble(found: Listing, group: str, path: str, wrong: BadInput | None) -> FleetEnsemble:
-    if wrong is not None:
-        return FleetEnsemble(group, wrong=wrong)
+def _read_ensemble(listed: Listing, group: str, path: str, render_error: BadInput | None) -> FleetEnsemble:
+    if render_error is not None:
+        return FleetEnsemble(group, wrong=render_error)
     try:
-        canary = any(flag_of(found.variables.get(h, {}), CANARY, f"{path}: {h}") for h in found.groups[group])
-        return FleetEnsemble(group, inventory_of(found, path, group), canary=canary)
-    except BadInput as bad:
-        return FleetEnsemble(group, wrong=bad)
+        canary = any(
+            flag_of(listed.variables.get(host, {}), CANARY, f"{path}: {host}") for host in listed.groups[group]
+        )
+        return FleetEnsemble(group, inventory_of(listed, path, group), canary=canary)
+    except BadInput as error:
+        return FleetEnsemble(group, wrong=error)
 
 
-def _render_templates(found: Listing, groups: Sequence[str], path: str) -> tuple[Listing, dict[str, BadInput]]:
+def _render_templates(listed: Listing, groups: Sequence[str], path: str) -> tuple[Listing, dict[str, BadInput]]:
     """The rendered templates of all ensembles, from one playbook run, and the errors of those that fail."""
     try:
-        return with_values(found, [h for g in groups for h in found.groups[g]], path), {}
-    except BadInput as bad:
-        places = {one.place for one in (bad.each if isinstance(bad, BadInputs) else (bad,))}
-        of = {g: [h for h in found.groups[g] if f"{path}: {h}" in places] for g in groups}
-        if not any(of.values()):
+        return with_values(listed, _hosts_of(listed, groups), path), {}
+    except BadInput as error:
+        suspects = _groups_named_by(error, listed, groups, path)
+        if not suspects:
             raise
-    wrong: dict[str, BadInput] = {}
-    for group in (g for g, hosts in of.items() if hosts):
+
+    errors: dict[str, BadInput] = {}
+    for group in suspects:
         try:
-            with_values(found, found.groups[group], path)
-        except BadInput as bad:
-            wrong[group] = bad
-    return with_values(found, [h for g in groups if g not in wrong for h in found.groups[g]], path), wrong
+            with_values(listed, listed.groups[group], path)
+        except BadInput as error:
+            errors[group] = error
+    intact = [group for group in groups if group not in errors]
+    return with_values(listed, _hosts_of(listed, intact), path), errors
 
 
-def hosts_matched(found: Listing, pattern: str) -> frozenset[str]:
+def _hosts_of(listed: Listing, groups: Sequence[str]) -> list[str]:
+    return [host for group in groups for host in listed.groups[group]]
+
+
+def _groups_named_by(error: BadInput, listed: Listing, groups: Sequence[str], path: str) -> list[str]:
+    """The groups with a host that is the place of an error."""
+    errors = error.each if isinstance(error, BadInputs) else (error,)
+    places = {one.place for one in errors}
+    return [group for group in groups if any(f"{path}: {host}" in places for host in listed.groups[group])]
+
+
+def hosts_matched(listed: Listing, pattern: str) -> frozenset[str]:
     """The hosts that `ansible-playbook --limit PATTERN` would select, found by Ansible's own code.
 
     Raises `BadInput` for a part that matches nothing, because it may be misspelt. This takes most of a second, because
@@ -125,22 +143,22 @@ def hosts_matched(found: Listing, pattern: str) -> frozenset[str]:
     # zkprov reports these as errors itself
     constants.HOST_PATTERN_MISMATCH = "ignore"
     constants.TRANSFORM_INVALID_GROUP_CHARS = "ignore"
-    known = InventoryManager(DataLoader(), parse=False)
-    for host in found.variables:
-        known.add_host(host)
-    for group, hosts in found.groups.items():
-        known.add_group(group)
+    manager = InventoryManager(DataLoader(), parse=False)
+    for host in listed.variables:
+        manager.add_host(host)
+    for group, hosts in listed.groups.items():
+        manager.add_group(group)
         for host in hosts:
-            known.add_host(host, group)
+            manager.add_host(host, group)
     remedy = "write it as for Ansible: kafka_*, prod:&eu, prod:!kafka_test, @FILE"
     try:
-        known.subset(pattern)
-        parts = [part for part in known._subset or () if part]
-        nothing = [part for part in parts if not known.get_hosts(part.lstrip("!&") or " ", ignore_limits=True)]
-        matched = known.list_hosts("all") if parts else []
+        manager.subset(pattern)
+        parts = [part for part in manager._subset or () if part]
+        unmatched = [part for part in parts if not manager.get_hosts(part.lstrip("!&") or " ", ignore_limits=True)]
+        matched = manager.list_hosts("all") if parts else []
     except (AnsibleError, OSError, ValueError) as error:
         raise BadInput(f"{pattern!r}: {error}"[:300], place="--limit", remedy=remedy) from None
-    if nothing or not parts:
-        what = f"{nothing[0]!r} matches no group and no host" if nothing else "the pattern is empty"
+    if unmatched or not parts:
+        what = f"{unmatched[0]!r} matches no group and no host" if unmatched else "the pattern is empty"
         raise BadInput(what, place="--limit", remedy=remedy)
     return frozenset(str(host) for host in matched)

@@ -18,7 +18,7 @@ from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.text.saved_text import odd_character
 
 _CONNECTION_NAME = re.compile(r"[A-Za-z0-9_.]{1,100}")
-MAX_TOLD = 50
+MAX_ERRORS_SHOWN = 50
 PREFIX = "zkprov_"
 DECRYPTED = "decrypted by Ansible"
 """Key among a host's variables: the names of those that have a `!vault` value."""
@@ -80,8 +80,8 @@ def flag_of(variables: Mapping[str, Any], variable: str, place: str) -> bool:
 
 def unknown_connections(hosts: Iterable[Mapping[str, Any]]) -> list[str]:
     """The connections in these variables for which only Ansible can tell whether they exist."""
-    given = (variables.get("ansible_connection") for variables in hosts)
-    names = {name for name in given if isinstance(name, str) and _CONNECTION_NAME.fullmatch(name)}
+    connections = (variables.get("ansible_connection") for variables in hosts)
+    names = {name for name in connections if isinstance(name, str) and _CONNECTION_NAME.fullmatch(name)}
     return sorted(name for name in names if connection_kind(name) is ConnectionKind.UNKNOWN)
 
 
@@ -90,12 +90,54 @@ def host_of(name: str, variables: Mapping[str, Any], path: str, plugins: Collect
 
     `plugins`: those of the `unknown_connections` that exist.
     """
-    place = f"{path}: {checked_name(name) or repr(name.partition('=')[0])[:80]}"
-    if not is_host_name(name):
-        what = f"not a host name: it has {odd}" if (odd := odd_character(name)) else "not a host name"
-        raise BadInput(what, place=place, remedy="use letters, digits, hyphens and dots, or an IP address")
+    # what follows `=` in a mistyped line may be a password
+    shown_name = checked_name(name) or repr(name.partition("=")[0])[:80]
+    place = f"{path}: {shown_name}"
+    _check_host_name(name, place)
+
+    fields, errors = _read_fields(variables, place)
+    has_bad_ansible_host = False
+    if "address" not in fields and "zkprov_address" not in variables:
+        try:
+            fields["address"] = address_of(variables.get("ansible_host", name))
+        except ValueError as error:
+            has_bad_ansible_host = True
+            errors.append(BadInput(f"ansible_host: {error}", place=place, remedy=REMEDIES["address"]))
+    errors += _command_errors(place, variables)
+
+    try:
+        connection = _connection(variables.get("ansible_connection", "ssh"), place, plugins)
+    except BadInput as unknown:
+        # what else is right depends on the connection
+        raise_all([*errors, unknown])
+        raise
+    if connection != "local" and not has_bad_ansible_host:
+        try:
+            fields["access"] = access_of(name, variables)
+        except ValueError as error:
+            errors.append(BadInput(str(error), place=place, remedy="correct it, or set the option in ~/.ssh/config"))
+    errors += _release_errors(place, fields, local=connection == "local")
+    raise_all(errors)
+    raise_all([*_tls_errors(place, fields), *_sasl_errors(place, fields)])
+
+    host = InventoryHost(name=name, connection=connection, **fields)
+    _check_folders(host, place)
+    return host
+
+
+def _check_host_name(name: str, place: str) -> None:
+    if is_host_name(name):
+        return
+    what = "not a host name"
+    if odd := odd_character(name):
+        what += f": it has {odd}"
+    raise BadInput(what, place=place, remedy="use letters, digits, hyphens and dots, or an IP address")
+
+
+def _read_fields(variables: Mapping[str, Any], place: str) -> tuple[dict[str, Any], list[BadInput]]:
+    """The fields of `InventoryHost` that have a valid value, and the errors of the others."""
     fields: dict[str, Any] = {}
-    wrong: list[BadInput] = []
+    errors = []
     for variable, field in FIELDS.items():
         value = variables.get(variable)
         if value is None:
@@ -104,42 +146,29 @@ def host_of(name: str, variables: Mapping[str, Any], path: str, plugins: Collect
             fields[field] = _read(field, value)
         except ValueError as error:
             what = f"{variable}: {problem_with(variable, variables, error)}"
-            wrong.append(BadInput(what, place=place, remedy=REMEDIES.get(field, "")))
-    if "address" not in fields and "zkprov_address" not in variables:
-        try:
-            fields["address"] = address_of(variables.get("ansible_host", name))
-        except ValueError as error:
-            wrong.append(BadInput(f"ansible_host: {error}", place=place, remedy=REMEDIES["address"]))
+            errors.append(BadInput(what, place=place, remedy=REMEDIES.get(field, "")))
     if "data_dir" in fields:
         fields.setdefault("data_log_dir", fields["data_dir"])
-    commands = [c for c in ("start_command", "stop_command", "is_active_command") if variables.get(f"zkprov_{c}")]
-    if 0 < len(commands) < 3:
+    return fields, errors
+
+
+def _command_errors(place: str, variables: Mapping[str, Any]) -> Iterator[BadInput]:
+    commands = [command for command in _COMMANDS if variables.get(f"zkprov_{command}")]
+    if 0 < len(commands) < len(_COMMANDS):
         what = f"zkprov_{commands[0]} is set, but not all three commands"
         remedy = "set all of zkprov_start_command, zkprov_stop_command and zkprov_is_active_command, or none"
-        wrong.append(BadInput(what, place=place, remedy=remedy))
-    try:
-        connection = _connection(variables.get("ansible_connection", "ssh"), place, plugins)
-    except BadInput as unknown:
-        # what else is right depends on the connection
-        raise_all([*wrong, unknown])
-        raise
-    if connection != "local" and not any("ansible_host" in one.problem for one in wrong):
-        try:
-            fields["access"] = access_of(name, variables)
-        except ValueError as error:
-            wrong.append(BadInput(str(error), place=place, remedy="correct it, or set the option in ~/.ssh/config"))
-    wrong += _releases(place, fields, local=connection == "local")
-    if not wrong:
-        wrong += [*_tls(place, fields), *_sasl(place, fields)]
-    raise_all(wrong)
-    host = InventoryHost(name=name, connection=connection, **fields)
-    if inside := next((f for f in (host.config_dir, host.data_dir, host.data_log_dir) if _within(host.backups, f)), ""):
-        what = f"zkprov_backup_dir: {host.backups} is inside {inside}, and would be moved aside with it"
-        raise BadInput(what, place=place, remedy="name a folder outside it, or on another disk")
+        yield BadInput(what, place=place, remedy=remedy)
+
+
+def _check_folders(host: InventoryHost, place: str) -> None:
+    """Raise `BadInput` if a removal would move aside more than the server's own files."""
+    for folder in (host.config_dir, host.data_dir, host.data_log_dir):
+        if _within(host.backups, folder):
+            what = f"zkprov_backup_dir: {host.backups} is inside {folder}, and would be moved aside with it"
+            raise BadInput(what, place=place, remedy="name a folder outside it, or on another disk")
     if _within(host.config_file, host.config_dir) and host.config_file != f"{host.config_dir}/zoo.cfg":
         what = f"zkprov_config_file is inside zkprov_config_dir, so a removal would move all of {host.config_dir} aside"
         raise BadInput(what, place=place, remedy=f"set zkprov_config_dir: {host.own_config_dir}")
-    return host
 
 
 def _connection(value: object, place: str, plugins: Collection[str]) -> str:
@@ -149,8 +178,8 @@ def _connection(value: object, place: str, plugins: Collection[str]) -> str:
     kind = connection_kind(value)
     if kind is ConnectionKind.UNKNOWN and value not in plugins:
         near = difflib.get_close_matches(value.lower(), sorted(KNOWN_NAMES), n=1)
-        own = "write local or ssh, or add its folder to connection_plugins in ansible.cfg"
-        remedy = f"did you mean {near[0]}?" if near else own
+        general_remedy = "write local or ssh, or add its folder to connection_plugins in ansible.cfg"
+        remedy = f"did you mean {near[0]}?" if near else general_remedy
         raise BadInput(f"ansible_connection: there is no connection {value!r}", place=place, remedy=remedy)
     return "local" if kind is ConnectionKind.LOCAL else value
 
@@ -159,11 +188,12 @@ def _within(path: str, folder: str) -> bool:
     return path == folder or path.startswith(f"{folder}/")
 
 
-def _releases(place: str, fields: Mapping[str, Any], *, local: bool) -> Iterator[BadInput]:
+def _release_errors(place: str, fields: Mapping[str, Any], *, local: bool) -> Iterator[BadInput]:
     """On this machine, a release is run from its classpath. On any other host, it is installed from an archive."""
-    needed, remedy = ("classpath", "name its jars") if local else ("archive", "name the archive, with its sha512")
+    needed = "classpath" if local else "archive"
+    other = "archive" if local else "classpath"
+    remedy = "name its jars" if local else "name the archive, with its sha512"
     for release, source in fields.get("releases", {}).items():
-        other = "archive" if local else "classpath"
         if getattr(source, other):
             where = "on this machine" if local else "on a remote host"
             what = f"zkprov_releases: {other} of {release} has no effect {where}"
@@ -172,43 +202,47 @@ def _releases(place: str, fields: Mapping[str, Any], *, local: bool) -> Iterator
             yield BadInput(f"zkprov_releases: {release} has no {needed}", place=place, remedy=remedy)
 
 
-def _tls(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
+def _tls_errors(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
     """Check what TLS needs, and settings that have no effect without it."""
     posture: TlsMode = fields.get("posture", TlsMode.PLAIN)
-    stores = [f"zkprov_{s}" for s in ("key_store", "trust_store") if bool(fields.get(s)) != posture.quorum]
-    if stores and posture.quorum:
-        remedy = f"name the PEM {'files' if len(stores) > 1 else 'file'} on the host with {' and '.join(stores)}"
-        yield BadInput(f"zkprov_posture {posture} needs {' and '.join(stores)}", place=place, remedy=remedy)
-    elif stores:
-        yield BadInput(
-            f"{_are_set(stores)}, but zkprov_posture is plain", place=place, remedy="set zkprov_posture: tls"
-        )
-    sasl = bool(fields.get("client_sasl"))
-    counts = {"super_dn": posture.has_secure_port, "enforce_auth": posture.clients or sasl}
-    alone = [f"zkprov_{name}" for name, has_effect in counts.items() if fields.get(name) and not has_effect]
-    if alone:
-        remedy = f"set zkprov_posture: tls, or remove {' and '.join(alone)}"
-        what = (
-            "clients do not use TLS"
-            if sasl or "zkprov_enforce_auth" not in alone
-            else "clients use neither TLS nor SASL"
-        )
-        yield BadInput(f"{_are_set(alone)}, but {what}", place=place, remedy=remedy)
+    stores = {"zkprov_key_store": fields.get("key_store"), "zkprov_trust_store": fields.get("trust_store")}
+    if posture.quorum:
+        if missing := [variable for variable, store in stores.items() if not store]:
+            names = " and ".join(missing)
+            files = "files" if len(missing) > 1 else "file"
+            remedy = f"name the PEM {files} on the host with {names}"
+            yield BadInput(f"zkprov_posture {posture} needs {names}", place=place, remedy=remedy)
+    elif unused := [variable for variable, store in stores.items() if store]:
+        what = f"{_are_set(unused)}, but zkprov_posture is plain"
+        yield BadInput(what, place=place, remedy="set zkprov_posture: tls")
+
+    without_effect = []
+    reason = "clients do not use TLS"
+    if fields.get("super_dn") and not posture.has_secure_port:
+        without_effect.append("zkprov_super_dn")
+    if fields.get("enforce_auth") and not posture.clients and not fields.get("client_sasl"):
+        without_effect.append("zkprov_enforce_auth")
+        reason = "clients use neither TLS nor SASL"
+    if without_effect:
+        remedy = f"set zkprov_posture: tls, or remove {' and '.join(without_effect)}"
+        yield BadInput(f"{_are_set(without_effect)}, but {reason}", place=place, remedy=remedy)
 
 
-def _sasl(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
+def _sasl_errors(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
     """Check settings that contradict SASL, and those that have no effect without it."""
-    flags = [f for f in fields.get("jvm_flags", ()) if f.startswith(f"-D{LOGIN_CONFIG}")]
-    on = [f"zkprov_{s}" for s in ("quorum_sasl", "client_sasl") if fields.get(s)]
-    if flags and on:
-        remedy = f"remove -D{LOGIN_CONFIG} from zkprov_jvm_flags, or remove {' and '.join(on)}"
-        yield BadInput(f"{_are_set(on)}, but zkprov_jvm_flags names another JAAS file", place=place, remedy=remedy)
+    flags = [flag for flag in fields.get("jvm_flags", ()) if flag.startswith(f"-D{LOGIN_CONFIG}")]
+    switched_on = [f"zkprov_{switch_name}" for switch_name in ("quorum_sasl", "client_sasl") if fields.get(switch_name)]
+    if flags and switched_on:
+        remedy = f"remove -D{LOGIN_CONFIG} from zkprov_jvm_flags, or remove {' and '.join(switched_on)}"
+        yield BadInput(
+            f"{_are_set(switched_on)}, but zkprov_jvm_flags names another JAAS file", place=place, remedy=remedy
+        )
     needs = {"quorum_sasl": ("quorum_sasl_user",), "client_sasl": ("sasl_user", "sasl_super", "sasl_users")}
     for switch, others in needs.items():
-        alone = [f"zkprov_{o}" for o in others if o in fields]
-        if alone and not fields.get(switch):
+        without_effect = [f"zkprov_{other}" for other in others if other in fields]
+        if without_effect and not fields.get(switch):
             yield BadInput(
-                f"{_are_set(alone)}, but zkprov_{switch} is not",
+                f"{_are_set(without_effect)}, but zkprov_{switch} is not",
                 place=place,
                 remedy=f"set zkprov_{switch}: true",
             )
@@ -218,15 +252,23 @@ def _sasl(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
 
 
 def _are_set(variables: Sequence[str]) -> str:
-    return f"{' and '.join(variables)} {'is' if len(variables) == 1 else 'are'} set"
+    verb = "is" if len(variables) == 1 else "are"
+    return f"{' and '.join(variables)} {verb} set"
 
 
-def raise_all(wrong: Sequence[BadInput]) -> None:
-    """Raise one problem as it is, and several as one `BadInputs` that lists them."""
-    if len(wrong) == 1:
-        raise wrong[0]
-    if wrong:
-        shown = [f"{one}" + (f" ({one.remedy})" if one.remedy else "") for one in wrong[:MAX_TOLD]]
-        more = [f"and {len(wrong) - MAX_TOLD} more"] if len(wrong) > MAX_TOLD else []
-        what = "\n  ".join([f"{len(wrong)} errors in the inventory:", *shown, *more])
-        raise BadInputs(what, wrong)
+def raise_all(errors: Sequence[BadInput]) -> None:
+    """Raise one error as it is, and several as one `BadInputs` that lists them."""
+    if not errors:
+        return
+    if len(errors) == 1:
+        raise errors[0]
+
+    lines = [f"{len(errors)} errors in the inventory:"]
+    lines += [_with_remedy(error) for error in errors[:MAX_ERRORS_SHOWN]]
+    if len(errors) > MAX_ERRORS_SHOWN:
+        lines.append(f"and {len(errors) - MAX_ERRORS_SHOWN} more")
+    raise BadInputs("\n  ".join(lines), errors)
+
+
+def _with_remedy(error: BadInput) -> str:
+    return f"{error} ({error.remedy})" if error.remedy else str(error)

@@ -15,18 +15,18 @@ from zkprov.model.security.acls import Identity
 
 def identities_of(inventory: Inventory) -> tuple[Identity, ...]:
     """The identities other than the super user, in the order of preference."""
-    own = digest_of(inventory)
-    by_digest = [Identity("digest", hashed(own, algorithm_of(inventory)))] if own is not None else []
+    digest = digest_of(inventory)
+    by_digest = [Identity("digest", hashed(digest, algorithm_of(inventory)))] if digest is not None else []
     return (*_of_connections(inventory), *by_digest)
 
 
 def known_identities(inventory: Inventory) -> frozenset[Identity]:
     """All identities that ZooKeeper may see in zkprov's sessions, including the super user's."""
-    found = {*identities_of(inventory), *_of_connections(inventory, also_super=True)}
+    identities = {*identities_of(inventory), *_of_connections(inventory, also_super=True)}
     credential = credential_of(inventory)
     if credential is not None and credential[0] == "digest":
-        found.add(Identity("digest", hashed(credential[1], algorithm_of(inventory))))
-    return frozenset(found)
+        identities.add(Identity("digest", hashed(credential[1], algorithm_of(inventory))))
+    return frozenset(identities)
 
 
 def _of_connections(inventory: Inventory, *, also_super: bool = False) -> Iterator[Identity]:

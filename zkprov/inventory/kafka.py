@@ -25,18 +25,25 @@ def broker_access(system: Mapping[str, object], preset: str, brokers: tuple[str,
         if controllers:
             raise ValueError("controllers need preset: kafka, and its brokers")
         return None
-    with_id = {entry: found for entry in brokers if (found := parse_voter(entry))}
-    addresses = tuple(with_id[entry][1] if entry in with_id else entry for entry in brokers)
-    return BrokerAccess(addresses, tls, login, controllers, {address: number for number, address in with_id.values()})
+
+    addresses = []
+    ids = {}
+    for entry in brokers:
+        address = entry
+        if with_id := parse_voter(entry):
+            number, address = with_id
+            ids[address] = number
+        addresses.append(address)
+    return BrokerAccess(tuple(addresses), tls=tls, login=login, controllers=controllers, ids=ids)
 
 
 def _controllers(system: Mapping[str, object]) -> ControllerAccess | None:
     tls = _files(system, "controller_tls")
     login = _login(system, "controller_sasl")
-    given = structured(system.get("controllers") or [])
-    entries = given.split(",") if isinstance(given, str) else given
+    written = structured(system.get("controllers") or [])
+    entries = written.split(",") if isinstance(written, str) else written
     if not isinstance(entries, list):
-        raise ValueError(f"controllers is not a list: {given!r:.60}")
+        raise ValueError(f"controllers is not a list: {written!r:.60}")
     voters = dict[int, str]()
     for entry in (str(unquoted(one)).strip() for one in entries):
         if not entry:
@@ -82,20 +89,21 @@ def _login(system: Mapping[str, object], key: str) -> Login | None:
 
 def _texts(system: Mapping[str, object], key: str) -> dict[str, str]:
     """A dictionary of texts. No message has its values, because one of them may be a password."""
-    given = structured(system.get(key) or {})
-    if not isinstance(given, dict):
+    written = structured(system.get(key) or {})
+    if not isinstance(written, dict):
         raise ValueError(f"{key} is not a dictionary")
-    found = {str(name): unquoted(value) for name, value in given.items()}
-    if wrong := next((n for n, v in found.items() if not isinstance(v, str) or not checked_name(v)), ""):
-        raise ValueError(f"{key}: {wrong:.40} is not a line of text")
-    return {name: str(value) for name, value in found.items()}
+    values = {str(name): unquoted(value) for name, value in written.items()}
+    not_text = (name for name, value in values.items() if not isinstance(value, str) or not checked_name(value))
+    if first := next(not_text, ""):
+        raise ValueError(f"{key}: {first:.40} is not a line of text")
+    return {name: str(value) for name, value in values.items()}
 
 
-def _check_keys(key: str, given: Mapping[str, str], known: tuple[str, ...]) -> None:
-    if unknown := next((name for name in given if name not in known), ""):
+def _check_keys(key: str, texts: Mapping[str, str], known: tuple[str, ...]) -> None:
+    if unknown := next((name for name in texts if name not in known), ""):
         raise ValueError(f"{key}: unknown key {unknown!r:.40}; there are {', '.join(known)}")
 
 
-def _check_paths(key: str, given: Mapping[str, str]) -> None:
-    if relative := next((name for name, path in given.items() if not Path(path).is_absolute()), ""):
+def _check_paths(key: str, paths: Mapping[str, str]) -> None:
+    if relative := next((name for name, path in paths.items() if not Path(path).is_absolute()), ""):
         raise ValueError(f"{key}: {relative} must be an absolute path")

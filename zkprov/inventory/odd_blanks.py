@@ -25,6 +25,13 @@ class OddBlank(NamedTuple):
     owners: tuple[str, ...]
 
 
+class _KeyPath(NamedTuple):
+    """Where a YAML node is: the names of its group or host, and the keys from its variable on."""
+
+    owners: tuple[str, ...]
+    variable: Sequence[str]
+
+
 def odd_blanks_in_ini(lines: Iterable[tuple[int, str]]) -> Iterator[OddBlank]:
     """Those that hide a variable. `lines`: with their numbers."""
     group = "ungrouped"
@@ -35,46 +42,53 @@ def odd_blanks_in_ini(lines: Iterable[tuple[int, str]]) -> Iterator[OddBlank]:
             has_variables = section[2] == "vars"
         elif has_variables:
             # the rest of the line is one value
-            if found := _ODD_BEFORE_VARIABLE.match(line):
-                yield OddBlank(number, found[0], (group,))
-        elif found := _ODD_BEFORE_VARIABLE.search(_QUOTED_OR_COMMENT.sub("", line)):
-            yield OddBlank(number, found[0], _host_owners(line.split(" ")[0], group))
+            if match := _ODD_BEFORE_VARIABLE.match(line):
+                yield OddBlank(number, match[0], (group,))
+        elif match := _ODD_BEFORE_VARIABLE.search(_QUOTED_OR_COMMENT.sub("", line)):
+            yield OddBlank(number, match[0], _host_owners(line.split(" ")[0], group))
 
 
 def odd_blanks_in_yaml(nodes: Iterable[Node], owner: str = "") -> Iterator[OddBlank]:
     """Those that stand where YAML needs a real blank. `owner`: the group or host of a file with variables."""
-    keys: list[Node] = []
+    keys: list[Node] = []  # those that lead to the current node
     former_owners: tuple[str, ...] = ()
     may_continue_ours = False
     for node in nodes:
-        while keys and keys[-1].depth >= node.depth + (0 if node.is_key else 1):
+        # a key replaces the previous key of its depth, and a value belongs to it
+        ended_depth = node.depth if node.is_key else node.depth + 1
+        while keys and keys[-1].depth >= ended_depth:
             keys.pop()
         if node.is_key:
             keys.append(node)
+
         path = [key.text for key in keys]
-        owners, variable = ((owner,), path) if owner else _split_path(path)
+        owners, variable = _KeyPath((owner,), path) if owner else _split_path(path)
         is_in_ours = bool(variable) and _OURS.match(_cleaned(variable[0])) is not None
         pattern = _ODD_IN_KEY if node.is_key else _ODD_IN_VALUE
         if node.is_plain and pattern.search(node.text):
             # a line that is indented with such characters was meant to continue the lines above it
             is_indented = ODD.match(node.text) is not None
             is_text = not node.is_key and bool(keys) and keys[-1].line == node.line
-            if not is_text and (is_in_ours or not variable or (is_indented and may_continue_ours)):
-                yield OddBlank(node.line, node.text, (*owners, *former_owners) if is_indented else owners)
+            concerns_us = is_in_ours or not variable or (is_indented and may_continue_ours)
+            if concerns_us and not is_text:
+                affected = (*owners, *former_owners) if is_indented else owners
+                yield OddBlank(node.line, node.text, affected)
+
         former_owners = owners
         may_continue_ours = is_in_ours and (len(variable) > 1 or not node.text)
 
 
-def _split_path(path: Sequence[str]) -> tuple[tuple[str, ...], Sequence[str]]:
-    """For the keys that lead to a node of an inventory: its group or host, and the keys from its variable on."""
+def _split_path(path: Sequence[str]) -> _KeyPath:
+    """Split the keys that lead to a node of an inventory."""
     while len(path) > 2 and path[1] == "children":
         path = path[2:]
     if not path:
-        return (), ()
+        return _KeyPath(owners=(), variable=())
     if len(path) > 2 and path[1] == "hosts":
-        return _host_owners(path[2], path[0]), path[3:]
+        return _KeyPath(_host_owners(path[2], path[0]), path[3:])
     variable = path[2:] if len(path) > 2 and path[1] == "vars" else ()
-    return (path[0], _cleaned(path[0])), variable
+    group = path[0]
+    return _KeyPath((group, _cleaned(group)), variable)
 
 
 def _host_owners(host: str, group: str) -> tuple[str, ...]:

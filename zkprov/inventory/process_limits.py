@@ -9,14 +9,14 @@ import resource
 import signal
 import subprocess
 import threading
-import time
 
 from zkprov import limited_read
 from zkprov.model.limits import INVENTORY_ANSWER, INVENTORY_MEMORY, SYSTEM_FILE, TooLarge
+from zkprov.system.waiting import Deadline
 
 _ADDRESS_SPACE = 2 * INVENTORY_MEMORY.most
 """A process reserves more than it uses."""
-_GLANCE_S = 0.1
+_CHECK_EVERY_S = 0.1
 
 
 def limit_memory(pid: int) -> int:
@@ -41,7 +41,7 @@ def wait_within_limits(process: subprocess.Popen[bytes], limit_s: float, place: 
         process.returncode = os.waitstatus_to_exitcode(status)
     finally:
         watchdog.ended.set()
-    # The peak may lie between two glances, and Ansible does not report a lack of memory: it reads a program that
+    # The peak may lie between two checks, and Ansible does not report a lack of memory: it reads a program that
     # has printed too much as INI instead. The peak of a child starts at that of its parent. Both are in KiB.
     has_grown = usage.ru_maxrss > resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     if watchdog.is_too_large or (has_grown and usage.ru_maxrss * 1024 > most_memory):
@@ -55,15 +55,15 @@ class _Watchdog(threading.Thread):
     def __init__(self, pid: int, limit_s: float, most_memory: int) -> None:
         super().__init__(daemon=True)
         self._pid = pid
-        self._deadline = time.monotonic() + limit_s
+        self._deadline = Deadline(limit_s)
         self._most_memory = most_memory
         self.ended = threading.Event()
         self.is_late = False
         self.is_too_large = False
 
     def run(self) -> None:
-        while not self.ended.wait(_GLANCE_S):
-            self.is_late = time.monotonic() > self._deadline
+        while not self.ended.wait(_CHECK_EVERY_S):
+            self.is_late = self._deadline.is_over
             self.is_too_large = self._resident_bytes() > self._most_memory
             if self.is_late or self.is_too_large:
                 self.kill()

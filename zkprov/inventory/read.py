@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +30,9 @@ from zkprov.model.text.shell import shell_command
 
 _SECURITY = ("posture", "super_dn", "enforce_auth")
 _SASL = ("quorum_sasl", "quorum_sasl_user", "client_sasl", "sasl_user", "sasl_super")
+_SASL_PASSWORDS = (QUORUM_SASL, SASL, SASL_USERS)
+
+VariablesByHost = Mapping[str, Mapping[str, Any]]
 
 
 def read_inventory(path: str, ensemble: str | None = None, *, check_passwords: bool = True) -> Inventory:
@@ -38,65 +41,87 @@ def read_inventory(path: str, ensemble: str | None = None, *, check_passwords: b
     `check_passwords`: whether the files with passwords must be readable now, and not only when they are needed.
     Raises `BadInput` for everything that is wrong.
     """
-    found = listing(path)
-    rendered = with_values(found, found.groups[_group(found, path, ensemble)], path)
+    listed = listing(path)
+    rendered = with_values(listed, listed.groups[_group(listed, path, ensemble)], path)
     return inventory_of(rendered, path, ensemble, check_passwords=check_passwords)
 
 
-def inventory_of(found: Listing, path: str, ensemble: str | None, *, check_passwords: bool = True) -> Inventory:
+def inventory_of(listed: Listing, path: str, ensemble: str | None, *, check_passwords: bool = True) -> Inventory:
     """Like `read_inventory`, from Ansible's answer."""
-    group = _group(found, path, ensemble)
-    names = found.groups[group]
-    variables = {name: found.variables.get(name, {}) for name in names}
-    unknown = unknown_connections(variables.values())
-    plugins = known_connections(unknown, path) if unknown else []
-    hosts: list[InventoryHost] = []
-    wrong: list[BadInput] = []
-    for name in names:
-        wrong += _unknown(path, name, variables[name])
-        try:
-            hosts.append(host_of(name, variables[name], path, plugins))
-        except BadInputs as several:
-            wrong += several.each
-        except BadInput as one:
-            wrong.append(one)
-    config_files = _config_files(found)
-    digested_hosts = [_with_neighbours(_as_written(host, variables[host.name]), config_files) for host in hosts]
-    hosts = [_with_neighbours(host, config_files) for host in hosts]
-    wrong += _clashes(path, hosts)
-    wrong += _postures(path, hosts)
-    wrong += _passwords_differ(path, variables)
-    raise_all(wrong)
+    group = _group(listed, path, ensemble)
+    names = listed.groups[group]
+    variables = {name: listed.variables.get(name, {}) for name in names}
+    own_hosts, errors = _read_hosts(path, variables)
+    config_files = _config_files(listed)
+    digested_hosts = [_with_neighbours(_as_written(host, variables[host.name]), config_files) for host in own_hosts]
+    hosts = [_with_neighbours(host, config_files) for host in own_hosts]
+    errors += _clashes(path, hosts)
+    errors += _security_differences(path, hosts)
+    errors += _password_differences(path, variables)
+    raise_all(errors)
 
-    def host_with(variable: str) -> str:
-        return next((name for name in names if variables[name].get(variable) is not None), "")
-
-    def password_file(variable: str, read: Callable[[str, str], object]) -> str | None:
-        file = _group_file(path, variables, variable)
-        if file and check_passwords:
-            read(file, variable)
-        return file
-
-    password_files = {v: password_file(f"{v}_file", read_password) for v in (QUORUM_SASL, SASL)}
-    files = {v: _group_file(path, variables, v) for v in ("zkprov_ca_file", "zkprov_cert_file", "zkprov_key_file")}
-    tls_files = _tls_files(path, hosts, *files.values())
+    password_files = _sasl_password_files(path, variables, check=check_passwords)
+    tls_files = _tls_files(path, hosts, variables)
     systems = dependents_of(path, variables)
+    digest = _digest(group, digested_hosts, variables)
+    public_digest = _digest(group, [host.public for host in digested_hosts], variables)
+    auth_file = _group_file(path, variables, "zkprov_auth_file")
+    if auth_file and check_passwords:
+        read_auth(auth_file)
+
     return Inventory(
         ensemble=group,
         path=path,
         hosts=tuple(hosts),
-        digest=_digest(group, digested_hosts, variables),
-        public_digest=_digest(group, [host.public for host in digested_hosts], variables),
-        auth_file=password_file("zkprov_auth_file", lambda file, _: read_auth(file)),
+        digest=digest,
+        public_digest=public_digest,
+        auth_file=auth_file,
         client_files=tls_files if any(host.posture.clients for host in hosts) else None,
         admin_files=tls_files,
-        super_password=host_with(PASSWORD),
-        passwords={v: host for v in (QUORUM_SASL, SASL, SASL_USERS) if (host := host_with(v))},
-        password_files={v: file for v, file in password_files.items() if file},
+        super_password=_first_host_with(PASSWORD, variables),
+        passwords={name: host for name in _SASL_PASSWORDS if (host := _first_host_with(name, variables))},
+        password_files=password_files,
         dependents=tuple(system for system in systems if system.watch is not Watch.OFF),
         unwatched=tuple(system for system in systems if system.watch is Watch.OFF),
         lab=bool(names) and all(flag_of(variables[name], "zkprov_lab", f"{path}: {name}") for name in names),
     )
+
+
+def _read_hosts(path: str, variables: VariablesByHost) -> tuple[list[InventoryHost], list[BadInput]]:
+    """The hosts whose variables are valid, and the errors of all hosts."""
+    unknown = unknown_connections(variables.values())
+    plugins = known_connections(unknown, path) if unknown else []
+    hosts: list[InventoryHost] = []
+    errors: list[BadInput] = []
+    for name, values in variables.items():
+        errors += _unknown_variables(path, name, values)
+        try:
+            hosts.append(host_of(name, values, path, plugins))
+        except BadInputs as several:
+            errors += several.each
+        except BadInput as error:
+            errors.append(error)
+    return hosts, errors
+
+
+def _first_host_with(variable: str, variables: VariablesByHost) -> str:
+    """The first host that sets the variable; empty if none does."""
+    for name, values in variables.items():
+        if values.get(variable) is not None:
+            return name
+    return ""
+
+
+def _sasl_password_files(path: str, variables: VariablesByHost, *, check: bool) -> dict[str, str]:
+    """Variable of a SASL password → the file that has it. `check`: whether each file must be readable now."""
+    files = {}
+    for password_variable in (QUORUM_SASL, SASL):
+        file_variable = f"{password_variable}_file"
+        if file := _group_file(path, variables, file_variable):
+            if check:
+                read_password(file, file_variable)
+            files[password_variable] = file
+    return files
 
 
 def _as_written(host: InventoryHost, variables: Mapping[str, Any]) -> InventoryHost:
@@ -110,23 +135,29 @@ def _as_written(host: InventoryHost, variables: Mapping[str, Any]) -> InventoryH
         return host
 
 
-def _digest(group: str, hosts: Sequence[InventoryHost], variables: Mapping[str, Mapping[str, Any]]) -> str:
+def _digest(group: str, hosts: Sequence[InventoryHost], variables: VariablesByHost) -> str:
     """A hash that changes when the inventory says something else; see `ssh_access.digested`."""
-    said = [
-        {**msgspec.to_builtins(host), "access": digested(host.name, variables[host.name]) if host.access else None}
-        for host in hosts
-    ]
-    # saved plans have digests without these fields
-    later = ("config_file", "kept_settings")
-    said = [{field: value for field, value in one.items() if value or field not in later} for one in said]
-    for one in said:
-        if one["further_addresses"] is None:
-            del one["further_addresses"]
-    return hashlib.sha256(msgspec.json.encode((group, said), order="sorted")).hexdigest()
+    described = [_digested_fields(host, variables[host.name]) for host in hosts]
+    return hashlib.sha256(msgspec.json.encode((group, described), order="sorted")).hexdigest()
+
+
+def _digested_fields(host: InventoryHost, variables: Mapping[str, Any]) -> dict[str, Any]:
+    fields: dict[str, Any] = msgspec.to_builtins(host)
+    fields["access"] = digested(host.name, variables) if host.access else None
+    # saved plans have digests without these fields, so they count only if they are set
+    for later_field in ("config_file", "kept_settings"):
+        if not fields[later_field]:
+            del fields[later_field]
+    if fields["further_addresses"] is None:
+        del fields["further_addresses"]
+    return fields
 
 
 def read_auth(path: str) -> tuple[str, str]:
-    """(scheme, credential) from an auth file with the line `digest:user:password`. Raises `BadInput` without it."""
+    """(scheme, credential) from an auth file with the line `digest:user:password`.
+
+    Raises `BadInput`, which does not show the line.
+    """
     text = _read_private(path, "the auth file", "cannot read the auth file", "zkprov_auth_file").strip()
     scheme, _, credential = text.partition(":")
     if "\n" in text or not scheme.isalnum() or not credential:
@@ -135,7 +166,7 @@ def read_auth(path: str) -> tuple[str, str]:
 
 
 def read_password(path: str, variable: str) -> str:
-    """The single line of a file that only its owner can read. Raises `BadInput` without its content."""
+    """The single line of a file that only its owner can read. Raises `BadInput`, which does not show it."""
     lines = _read_private(path, variable, f"{variable} cannot be read", variable).split("\n")
     text = "\n".join(line for line in lines if line.strip())
     if odd := odd_character(text):
@@ -158,23 +189,26 @@ def _read_private(path: str, name: str, unreadable: str, variable: str) -> str:
     return decoded(content, path).replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _group(found: Listing, path: str, ensemble: str | None) -> str:
-    """The ensemble's group. Raises `BadInput` without it, and if Ansible has skipped or misread one of its files."""
+def _group(listed: Listing, path: str, ensemble: str | None) -> str:
+    """The ensemble's group.
+
+    Raises `BadInput` if there is none, or if Ansible has skipped or misread one of its files.
+    """
     try:
-        group = _chosen_group(found, path, ensemble)
+        group = _chosen_group(listed, path, ensemble)
     except BadInput as missing:
-        is_ambiguous = ensemble is None and any(found.groups.values())
-        if not is_ambiguous and (cause := possible_cause(found.findings, ensemble)):
+        is_ambiguous = ensemble is None and any(listed.groups.values())
+        if not is_ambiguous and (cause := possible_cause(listed.findings, ensemble)):
             raise_all([cause.error, missing])
         raise
-    if finding := blocking(found.findings, group, found.groups, found.children):
+    if finding := blocking(listed.findings, group, listed.groups, listed.children):
         raise finding.error
-    warn_of_skipped(found.findings)
+    warn_of_skipped(listed.findings)
     return group
 
 
-def _chosen_group(found: Listing, path: str, ensemble: str | None) -> str:
-    filled = {group: hosts for group, hosts in found.groups.items() if hosts}
+def _chosen_group(listed: Listing, path: str, ensemble: str | None) -> str:
+    filled = {group: hosts for group, hosts in listed.groups.items() if hosts}
     named = [group for group in filled if group not in ("all", "ungrouped")]
     if ensemble is None:
         candidates = named or [group for group in filled if group == "ungrouped"]
@@ -187,9 +221,10 @@ def _chosen_group(found: Listing, path: str, ensemble: str | None) -> str:
                 remedy=f"name the group of the ensemble: -E {sorted(candidates)[0]}",
             )
         return candidates[0]
-    if ensemble not in found.groups:
+    if ensemble not in listed.groups:
+        groups = ", ".join(sorted(named)) or "none"
         raise BadInput(
-            f"there is no group {ensemble!r}; the groups are: {', '.join(sorted(named)) or 'none'}",
+            f"there is no group {ensemble!r}; the groups are: {groups}",
             place=path,
             remedy=_did_you_mean(ensemble, named) or "name one of its groups with -E",
         )
@@ -198,7 +233,7 @@ def _chosen_group(found: Listing, path: str, ensemble: str | None) -> str:
     return ensemble
 
 
-def _unknown(path: str, name: str, variables: Mapping[str, Any]) -> Iterator[BadInput]:
+def _unknown_variables(path: str, name: str, variables: Mapping[str, Any]) -> Iterator[BadInput]:
     for variable in variables:
         is_ours = variable.startswith(PREFIX) or variable.lower() in VARIABLES
         if is_ours and variable not in VARIABLES:
@@ -214,10 +249,10 @@ def _did_you_mean(word: str, words: Iterable[str]) -> str:
     return f"did you mean {near[0]}?" if near else ""
 
 
-def _config_files(found: Listing) -> dict[str, list[tuple[str, str]]]:
+def _config_files(listed: Listing) -> dict[str, list[tuple[str, str]]]:
     """Machine → the hosts on it, each with the paths that its zoo.cfg may have."""
     files: dict[str, list[tuple[str, str]]] = {}
-    for name, variables in found.variables.items():
+    for name, variables in listed.variables.items():
         of_machine = files.setdefault(str(variables.get("ansible_host", name)), [])
         # the values of other groups are neither checked nor decrypted
         if (folder := variables.get("zkprov_config_dir")) and isinstance(folder, str):
@@ -229,59 +264,81 @@ def _config_files(found: Listing) -> dict[str, list[tuple[str, str]]]:
 
 def _with_neighbours(host: InventoryHost, known: Mapping[str, Sequence[tuple[str, str]]]) -> InventoryHost:
     """Add the servers that any group of the inventory has on the same machine, where they are expected."""
-    place = host.access.host if host.access else ""
-    files = [file for name, file in known.get(place, ()) if name != host.name]
-    others = dict.fromkeys([*host.other_servers, *(f for f in files if checked_name(f.removesuffix("/zoo.cfg")))])
-    return msgspec.structs.replace(host, other_servers=tuple(others)) if files else host
+    machine = host.access.host if host.access else ""
+    files = [file for name, file in known.get(machine, ()) if name != host.name]
+    if not files:
+        return host
+    printable = [file for file in files if checked_name(file.removesuffix("/zoo.cfg"))]
+    others = dict.fromkeys([*host.other_servers, *printable])
+    return msgspec.structs.replace(host, other_servers=tuple(others))
 
 
 def _clashes(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
     """Find hosts that share an id, an address and port, or a folder on one machine."""
-    ids: dict[int, str] = {}
-    ports: dict[tuple[str, int], str] = {}
-    folders: dict[tuple[str, str], str] = {}
+    claims = _Claims()
     for host in hosts:
         place = f"{path}: {host.name}"
-        if host.id is not None and (other := ids.setdefault(host.id, host.name)) != host.name:
-            yield BadInput(f"{other} has zkprov_id {host.id} too", place=place, remedy="give each host its own id")
-        wanted = {
+        yield from claims.claim_id(host, place)
+        yield from claims.claim_ports(host, place)
+        yield from claims.claim_paths(host, place)
+
+
+class _Claims:
+    """The first user of each id, port and path. Each method yields an error for what is already taken."""
+
+    def __init__(self) -> None:
+        self._ids: dict[int, str] = {}
+        self._ports: dict[tuple[str, int], str] = {}
+        self._paths: dict[tuple[str, str], str] = {}
+
+    def claim_id(self, host: InventoryHost, place: str) -> Iterator[BadInput]:
+        if host.id is None:
+            return
+        owner = self._ids.setdefault(host.id, host.name)
+        if owner != host.name:
+            yield BadInput(f"{owner} has zkprov_id {host.id} too", place=place, remedy="give each host its own id")
+
+    def claim_ports(self, host: InventoryHost, place: str) -> Iterator[BadInput]:
+        remedy = "give each its own address or port"
+        ports = {
             "zkprov_client_port": host.client_port,
             "zkprov_quorum_port": host.quorum_port,
             "zkprov_election_port": host.election_port,
             "zkprov_admin_port": host.admin_port,
             "zkprov_secure_client_port": host.secure_client_port if host.posture.has_secure_port else None,
         }
-        for variable, port in wanted.items():
+        for variable, port in ports.items():
             if port is None:
                 continue
-            here = f"{host.name}'s {variable}"
-            other = ports.setdefault((host.address.lower(), port), here)
-            if other != here:
-                yield BadInput(
-                    f"{variable} {port} at {host.address} is also {other}",
-                    place=place,
-                    remedy="give each its own address or port",
-                )
+            user = f"{host.name}'s {variable}"
+            owner = self._ports.setdefault((host.address.lower(), port), user)
+            if owner != user:
+                yield BadInput(f"{variable} {port} at {host.address} is also {owner}", place=place, remedy=remedy)
+
+        user = f"{host.name}'s zkprov_further_addresses"
         for further in host.server_addresses[1:]:
-            here = f"{host.name}'s zkprov_further_addresses"
             for port in (further.quorum_port, further.election_port):
-                if (other := ports.setdefault((further.host.lower(), port), here)) != here:
-                    what = f"zkprov_further_addresses: port {port} at {further.host} is also {other}"
-                    yield BadInput(what, place=place, remedy="give each its own address or port")
+                owner = self._ports.setdefault((further.host.lower(), port), user)
+                if owner != user:
+                    what = f"zkprov_further_addresses: port {port} at {further.host} is also {owner}"
+                    yield BadInput(what, place=place, remedy=remedy)
+
+    def claim_paths(self, host: InventoryHost, place: str) -> Iterator[BadInput]:
         machine = "this machine" if host.connection == "local" else host.address.lower()
-        if host.config_file and (other := folders.setdefault((machine, host.config_file), host.name)) != host.name:
-            remedy = "give each host its own zkprov_config_file"
-            yield BadInput(f"{other} also uses {host.config_file} on {machine}", place=place, remedy=remedy)
+        if host.config_file:
+            owner = self._paths.setdefault((machine, host.config_file), host.name)
+            if owner != host.name:
+                remedy = "give each host its own zkprov_config_file"
+                yield BadInput(f"{owner} also uses {host.config_file} on {machine}", place=place, remedy=remedy)
+
+        remedy = "give each host its own zkprov_config_dir, zkprov_data_dir, zkprov_data_log_dir and zkprov_backup_dir"
         for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir, host.backups)):
-            if (other := folders.setdefault((machine, folder), host.name)) != host.name:
-                yield BadInput(
-                    f"{other} also uses {folder} on {machine}",
-                    place=place,
-                    remedy="give each host its own zkprov_config_dir, zkprov_data_dir, zkprov_data_log_dir and zkprov_backup_dir",
-                )
+            owner = self._paths.setdefault((machine, folder), host.name)
+            if owner != host.name:
+                yield BadInput(f"{owner} also uses {folder} on {machine}", place=place, remedy=remedy)
 
 
-def _postures(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
+def _security_differences(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
     """Find hosts whose security settings differ from the others'.
 
     A server with another TLS mode cannot talk to the others. One with another super user, or weaker rules, is a back
@@ -300,24 +357,27 @@ def _postures(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
                 )
 
 
-def _passwords_differ(path: str, variables: Mapping[str, Mapping[str, Any]]) -> Iterator[BadInput]:
+def _password_differences(path: str, variables: VariablesByHost) -> Iterator[BadInput]:
     """Find hosts with other passwords, which cannot talk to the others, or admit clients that these refuse."""
-    for variable in (QUORUM_SASL, SASL, SASL_USERS):
-        given = {name: values.get(variable) for name, values in variables.items()}
-        first = next(iter(given), "")
-        for name, value in given.items():
-            if value != given[first]:
+    for variable in _SASL_PASSWORDS:
+        by_host = {name: values.get(variable) for name, values in variables.items()}
+        first = next(iter(by_host), "")
+        for name, value in by_host.items():
+            if value != by_host[first]:
                 what = f"{variable} differs from that of {first}"
                 yield BadInput(what, place=f"{path}: {name}", remedy="set it once, for the whole group")
 
 
 def _value_text(value: object) -> str:
-    return str(value).lower() if isinstance(value, bool) else str(value) or "unset"
+    if isinstance(value, bool):
+        return str(value).lower()
+    return str(value) or "unset"
 
 
-def _tls_files(
-    path: str, hosts: Sequence[InventoryHost], ca: str | None, cert: str | None, key: str | None
-) -> ClientFiles | None:
+def _tls_files(path: str, hosts: Sequence[InventoryHost], variables: VariablesByHost) -> ClientFiles | None:
+    ca = _group_file(path, variables, "zkprov_ca_file")
+    cert = _group_file(path, variables, "zkprov_cert_file")
+    key = _group_file(path, variables, "zkprov_key_file")
     needed = any(host.posture.clients for host in hosts)
     if needed and ca is None:
         remedy = "set zkprov_ca_file, and zkprov_cert_file with zkprov_key_file: files on this machine"
@@ -327,14 +387,14 @@ def _tls_files(
     return ClientFiles(ca, cert or "", key or "") if ca else None
 
 
-def _group_file(path: str, variables: Mapping[str, Mapping[str, Any]], variable: str) -> str | None:
+def _group_file(path: str, variables: VariablesByHost, variable: str) -> str | None:
     """A file on this machine that is set for the group, the same for all hosts; None if it is not set."""
-    given = {name: unquoted(values[variable]) for name, values in variables.items() if values.get(variable)}
-    if not given:
+    by_host = {name: unquoted(values[variable]) for name, values in variables.items() if values.get(variable)}
+    if not by_host:
         return None
-    name, file = next(iter(given.items()))
+    name, file = next(iter(by_host.items()))
     place = f"{path}: {name}"
-    if any(other != file for other in given.values()):
+    if any(other != file for other in by_host.values()):
         raise BadInput(f"{variable} differs between hosts", place=path, remedy="set it once, for the whole group")
     if not isinstance(file, str) or not checked_name(file):
         raise BadInput(f"{variable} is not a path", place=place, remedy="write an absolute path")

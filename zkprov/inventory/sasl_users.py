@@ -8,7 +8,8 @@ from __future__ import annotations
 import os
 from functools import lru_cache
 
-from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS, sasl_passwords
+from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS
+from zkprov.inventory.passwords import SaslPasswords, sasl_passwords
 from zkprov.inventory.read import read_password
 from zkprov.inventory.validators import READERS, REMEDIES
 from zkprov.model.config.jaas import jaas, unfit
@@ -36,8 +37,8 @@ def sasl_of_options(user: str, password_file: str) -> Sasl:
         name = str(READERS["sasl_user"](user))
     except ValueError as error:
         raise BadInput(str(error), place="--sasl-user", remedy=REMEDIES["sasl_user"]) from None
-    if given := os.environ.get(SASL_PASSWORD):
-        password = _check_password(given, SASL_PASSWORD, "$" + SASL_PASSWORD)
+    if from_environment := os.environ.get(SASL_PASSWORD):
+        password = _check_password(from_environment, SASL_PASSWORD, "$" + SASL_PASSWORD)
     elif password_file:
         password = read_password(password_file, "--sasl-password-file")
     else:
@@ -62,13 +63,13 @@ def jaas_of(inventory: Inventory, host: InventoryHost) -> str:
 
 def _password(inventory: Inventory, variable: str) -> str:
     environment = _ENVIRONMENT[variable]
-    if given := os.environ.get(environment):
-        return _check_password(given, environment, "$" + environment)
+    if from_environment := os.environ.get(environment):
+        return _check_password(from_environment, environment, "$" + environment)
     if file := inventory.password_files.get(variable):
         return read_password(file, f"{variable}_file")
     if host := inventory.passwords.get(variable):
-        found = _read_passwords(inventory.path, host, inventory.digest)[0].get(variable, "")
-        return _check_password(found, variable, f"{inventory.path}: {host}")
+        password = _read_passwords(inventory.path, host, inventory.digest).by_variable.get(variable, "")
+        return _check_password(password, variable, f"{inventory.path}: {host}")
     raise BadInput(
         f"{variable} is not set",
         place=inventory.path,
@@ -80,8 +81,9 @@ def _users(inventory: Inventory) -> dict[str, str]:
     host = inventory.passwords.get(SASL_USERS)
     if host is None:
         return {}
-    found = _read_passwords(inventory.path, host, inventory.digest)[1]
-    return {name: _check_password(p, f"{SASL_USERS}: {name}", f"{inventory.path}: {host}") for name, p in found.items()}
+    users = _read_passwords(inventory.path, host, inventory.digest).by_user
+    place = f"{inventory.path}: {host}"
+    return {user: _check_password(password, f"{SASL_USERS}: {user}", place) for user, password in users.items()}
 
 
 def _check_password(password: str, name: str, place: str) -> str:
@@ -91,5 +93,6 @@ def _check_password(password: str, name: str, place: str) -> str:
 
 
 @lru_cache(maxsize=4)
-def _read_passwords(path: str, host: str, _digest: str) -> tuple[dict[str, str], dict[str, str]]:
+def _read_passwords(path: str, host: str, _digest: str) -> SaslPasswords:
+    """`_digest` is only a part of the cache key: a changed inventory is read again."""
     return sasl_passwords(path, host)

@@ -58,7 +58,11 @@ def search_settings() -> SearchSettings:
     folder = os.path.expanduser(os.environ.get("ANSIBLE_PLAYBOOK_DIR", ""))  # noqa: PTH111 — Path may raise an error
     if not folder and (configured := config.get("defaults", "playbook_dir", fallback="")):
         folder = str(file.parent / os.path.expanduser(configured))  # noqa: PTH111
-    return SearchSettings(_IGNORED_ENDS if ends is None else ends, patterns or (), Path(folder))
+    return SearchSettings(
+        ignored_ends=_IGNORED_ENDS if ends is None else ends,
+        ignored_patterns=patterns or (),
+        playbook_folder=Path(folder),
+    )
 
 
 def _is_used(file: Path) -> bool:

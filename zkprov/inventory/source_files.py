@@ -73,11 +73,11 @@ def source_files(path: str) -> list[SourceFile]:
     files: dict[Path, SourceFile] = {}
     size = 0
     try:
-        for found in _files_of([Path(source) for source in sources_of(path)], search_settings()):
-            place = found.path.absolute()
-            if place in files and not found.is_named:
+        for file in _files_of([Path(source) for source in sources_of(path)], search_settings()):
+            place = file.path.absolute()
+            if place in files and not file.is_named:
                 continue
-            files[place] = _with_content(found)
+            files[place] = _with_content(file)
             size += len(files[place].content)
             if len(files) > INVENTORY_FILES.most:
                 raise TooLarge(INVENTORY_FILES, path)
@@ -118,7 +118,9 @@ def _files_of(sources: Sequence[Path], settings: SearchSettings) -> Iterator[Sou
 
 def _variable_files(beside: Path) -> Iterator[SourceFile]:
     for folder in (beside / name for name in VARIABLE_FOLDERS):
-        for file, status in _entries_below(folder) if folder.is_dir() else ():
+        if not folder.is_dir():
+            continue
+        for file, status in _entries_below(folder):
             has_extension = file.suffix.lower() in YAML_SUFFIXES
             if file.parent == folder:
                 # the file of a host may be named like the host, with dots

@@ -33,12 +33,19 @@ VARIABLES = frozenset(name for names in OPTIONS.values() for name in names)
 BY_DEFAULT = "not in the inventory"
 """Key in the result of `effective`: the variables whose values come from Ansible's settings."""
 
-# Flags of ssh with a value, and their keywords in ssh_config. Those in _NOTHING do not matter for a survey.
+# Flags of ssh with a value, and their keywords in ssh_config. Those in _IGNORED_FLAGS do not matter for a survey.
 _WITH_VALUE = {
-    **{"J": "ProxyJump", "p": "Port", "l": "User", "i": "IdentityFile", "F": CONFIG_FILE},
-    **{"b": "BindAddress", "c": "Ciphers", "m": "MACs", "S": "ControlPath"},
+    "J": "ProxyJump",
+    "p": "Port",
+    "l": "User",
+    "i": "IdentityFile",
+    "F": CONFIG_FILE,
+    "b": "BindAddress",
+    "c": "Ciphers",
+    "m": "MACs",
+    "S": "ControlPath",
 }
-_NOTHING = frozenset("46aACkKnqtTvxXy")
+_IGNORED_FLAGS = frozenset("46aACkKnqtTvxXy")
 # Options for Ansible's own connections, and one that turns off the check of host keys, which zkprov always makes.
 _NOT_FOLLOWED = re.compile("control(master|path|persist) .*|userknownhostsfile /dev/null", re.IGNORECASE)
 _OPTION = re.compile(r"([A-Za-z][A-Za-z0-9]{1,40})(?:\s*=\s*|\s+)(.+)", re.DOTALL)
@@ -49,16 +56,16 @@ def effective(variables: Mapping[str, Any], settings: Mapping[str, Any]) -> dict
 
     `settings`: option → its value in ansible.cfg or the environment, for hosts without a variable.
     """
-    found = {name: value for name, value in variables.items() if name not in VARIABLES}
+    in_effect = {name: value for name, value in variables.items() if name not in VARIABLES}
     by_default = []
     for option, names in OPTIONS.items():
-        given = [variables[name] for name in names if variables.get(name) is not None]
-        value = given[-1] if given else settings.get(option)
+        values = [variables[name] for name in names if variables.get(name) is not None]
+        value = values[-1] if values else settings.get(option)
         if value is not None:
-            found[names[0]] = value
-        if not given:
+            in_effect[names[0]] = value
+        if not values:
             by_default.append(names[0])
-    return {**found, BY_DEFAULT: by_default}
+    return {**in_effect, BY_DEFAULT: by_default}
 
 
 def access_of(name: str, variables: Mapping[str, Any]) -> Access:
@@ -75,16 +82,16 @@ def access_of(name: str, variables: Mapping[str, Any]) -> Access:
     if user and not re.fullmatch(r"[A-Za-z0-9_.][A-Za-z0-9_.@\\-]{0,63}", user):
         raise ValueError(f"ansible_user: not the name of a user: {user!r:.60}")
     host = _text(variables, "ansible_host") or name
-    if not _reachable(host):
+    if not _is_host_or_address(host):
         raise ValueError(f"ansible_host: not a host name or address: {host!r:.60}")
     return Access(
-        host,
-        int(port) if port else None,
-        user or None,
-        _text(variables, "ansible_private_key_file") or None,
-        (*_options(variables, "ansible_ssh_common_args"), *_options(variables, "ansible_ssh_extra_args")),
-        _sudo(variables),
-        interpreter,
+        host=host,
+        port=int(port) if port else None,
+        user=user or None,
+        key_file=_text(variables, "ansible_private_key_file") or None,
+        options=(*_options(variables, "ansible_ssh_common_args"), *_options(variables, "ansible_ssh_extra_args")),
+        sudo=_sudo(variables),
+        python=interpreter,
         first_options=tuple(_options(variables, "ansible_ssh_args")),
         ssh=_text(variables, "ansible_ssh_executable") or "ssh",
     )
@@ -110,7 +117,7 @@ def digested(name: str, variables: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _reachable(host: str) -> bool:
+def _is_host_or_address(host: str) -> bool:
     try:
         return bool(ipaddress.ip_address(host.split("%", maxsplit=1)[0]))
     except ValueError:
@@ -133,20 +140,24 @@ def _text(variables: Mapping[str, Any], name: str) -> str:
 
 def _sudo(variables: Mapping[str, Any]) -> bool:
     try:
-        value = truth_of(variables.get("ansible_become", False))
+        become = truth_of(variables.get("ansible_become", False))
     except ValueError as error:
         raise ValueError(f"ansible_become: {error}") from None
-    if value and (who := _text(variables, "ansible_become_user")) not in ("", "root"):
-        raise ValueError(f"ansible_become_user: zkprov needs root, not {who!r:.40}")
-    if value and (method := _text(variables, "ansible_become_method")) not in ("", "sudo", "ansible.builtin.sudo"):
+    if not become:
+        return False
+    user = _text(variables, "ansible_become_user")
+    if user not in ("", "root"):
+        raise ValueError(f"ansible_become_user: zkprov needs root, not {user!r:.40}")
+    method = _text(variables, "ansible_become_method")
+    if method not in ("", "sudo", "ansible.builtin.sudo"):
         raise ValueError(f"ansible_become_method: zkprov supports only sudo, not {method!r:.40}")
-    return value
+    return True
 
 
 def _options(variables: Mapping[str, Any], variable: str) -> Iterator[tuple[str, str]]:
     """ssh's arguments as keywords of `ssh_config` with values, without those that do not matter here."""
-    found = _all_options(_text(variables, variable), variable)
-    return ((word, value) for word, value in found if not _NOT_FOLLOWED.fullmatch(f"{word} {value}"))
+    options = _all_options(_text(variables, variable), variable)
+    return ((word, value) for word, value in options if not _NOT_FOLLOWED.fullmatch(f"{word} {value}"))
 
 
 def _all_options(text: str, variable: str) -> Iterator[tuple[str, str]]:
@@ -171,5 +182,5 @@ def _all_options(text: str, variable: str) -> Iterator[tuple[str, str]]:
             if not match:
                 raise ValueError(f"{variable}: not an option: {value!r:.60}")
             yield match[1], match[2].strip()
-        elif set(word[1:]) - _NOTHING:
+        elif set(word[1:]) - _IGNORED_FLAGS:
             raise ValueError(f"{variable}: {word!r:.60} is not an ssh option that zkprov supports")

@@ -24,12 +24,15 @@ class SudoPasswords:
         self._configured: str | None = None
 
     def find(self, host: InventoryHost) -> SudoPassword | None:
-        """The host's variable, otherwise `-K`, otherwise Ansible's settings. Raises `BadInput`, which does not show a password."""
+        """The host's variable, otherwise `-K`, otherwise Ansible's settings.
+
+        Raises `BadInput`, which does not show a password.
+        """
         with self._reading:
-            found = self._in_inventory().get(host.name) or _typed() or self._in_settings()
-        if found and any(character in found.text for character in "\r\n\0"):
-            raise BadInput(f"{found.source} has a line break", remedy="write the password in one line")
-        return found
+            password = self._in_inventory().get(host.name) or _typed() or self._in_settings()
+        if password and any(character in password.text for character in "\r\n\0"):
+            raise BadInput(f"{password.source} has a line break", remedy="write the password in one line")
+        return password
 
     def _in_inventory(self) -> dict[str, SudoPassword]:
         if self._of_hosts is None:
@@ -49,13 +52,13 @@ def _typed() -> SudoPassword | None:
 
 def _read_variables(inventory: Inventory) -> dict[str, SudoPassword]:
     """Host → its password, for the hosts that have one of the variables."""
-    found = listing(inventory.path, as_last_read=True)
+    listed = listing(inventory.path, as_last_read=True)
     asked = {}
     for host in inventory.hosts:
-        variables = found.variables.get(host.name, {})
-        if given := [name for name in BECOME_PASSWORDS if variables.get(name) is not None]:
-            asked[host.name] = given[-1:]
-    values = rendered_secrets(found, asked, inventory.path) if asked else {}
+        variables = listed.variables.get(host.name, {})
+        if names := [name for name in BECOME_PASSWORDS if variables.get(name) is not None]:
+            asked[host.name] = names[-1:]  # the last one counts
+    values = rendered_secrets(listed, asked, inventory.path) if asked else {}
     passwords = {}
     for name, (variable,) in asked.items():
         value = values[name][variable]

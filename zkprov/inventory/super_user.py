@@ -11,7 +11,8 @@ import os
 import threading
 from functools import lru_cache
 
-from zkprov.inventory.ansible import PASSWORD, password
+from zkprov.inventory.ansible import PASSWORD
+from zkprov.inventory.passwords import password
 from zkprov.inventory.read import read_auth
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
@@ -26,23 +27,24 @@ _reading = threading.Lock()
 
 
 def credential_of(inventory: Inventory) -> tuple[str, str] | None:
-    """(scheme, credential) for reconfig and the ledger; None if there is none. Raises `BadInput` without the
-    credential.
+    """(scheme, credential) for reconfig and the ledger; None if there is none.
 
     It comes from `$ZKPROV_SUPER_PASSWORD`, otherwise the auth file, otherwise `zkprov_super_password`.
+    Raises `BadInput`, whose text does not contain the credential.
     """
-    given = os.environ.get(SUPER_PASSWORD)
-    if given:
-        if not given.isprintable():
+    from_environment = os.environ.get(SUPER_PASSWORD)
+    if from_environment:
+        if not from_environment.isprintable():
             raise BadInput(
                 "not a password: it has unprintable characters", place=f"${SUPER_PASSWORD}", remedy="correct it"
             )
-        return "digest", f"{USER}:{given}"
+        return "digest", f"{USER}:{from_environment}"
     if inventory.auth_file:
         return read_auth(inventory.auth_file)
     if inventory.super_password:
         with _reading:
-            return "digest", f"{USER}:{_read_password(inventory.path, inventory.super_password, inventory.digest)}"
+            from_variable = _read_password(inventory.path, inventory.super_password, inventory.digest)
+        return "digest", f"{USER}:{from_variable}"
     return None
 
 
@@ -61,18 +63,26 @@ def super_settings(inventory: Inventory) -> dict[str, str]:
     An operator with an auth file must also write this setting, or an ACL on `/zookeeper/config`.
     """
     credential = credential_of(inventory)
-    given = bool(os.environ.get(SUPER_PASSWORD)) or not inventory.auth_file
-    return {SETTING: hashed(credential[1], algorithm_of(inventory))} if credential is not None and given else {}
+    is_from_auth_file = inventory.auth_file and not os.environ.get(SUPER_PASSWORD)
+    if credential is None or is_from_auth_file:
+        return {}
+    _, user_and_password = credential
+    return {SETTING: hashed(user_and_password, algorithm_of(inventory))}
 
 
 def algorithm_of(inventory: Inventory) -> str:
     """The algorithm with which the servers hash passwords, as Java names it."""
-    named = (host.effective.get(ALGORITHM, "").strip() for host in inventory.hosts)
-    return next(filter(None, named), DEFAULT_ALGORITHM)
+    for host in inventory.hosts:
+        if algorithm := host.effective.get(ALGORITHM, "").strip():
+            return algorithm
+    return DEFAULT_ALGORITHM
 
 
 def hashed(credential: str, algorithm: str = DEFAULT_ALGORITHM) -> str:
-    """A `user:password` as ZooKeeper stores it: `user:base64(hash(user:password))`. Raises `BadInput` for an unknown algorithm."""
+    """A `user:password` as ZooKeeper stores it: `user:base64(hash(user:password))`.
+
+    Raises `BadInput` for an unknown algorithm.
+    """
     try:
         digest = hashlib.new(_python_name(algorithm), credential.encode(), usedforsecurity=False).digest()
     except (ValueError, TypeError):
@@ -90,9 +100,10 @@ def _python_name(algorithm: str) -> str:
 
 @lru_cache(maxsize=4)
 def _read_password(path: str, host: str, _digest: str) -> str:
-    found = password(path, host)
-    if found is None:
+    """`_digest` is only a part of the cache key: a changed inventory is read again."""
+    text = password(path, host)
+    if text is None:
         raise BadInput(
             f"{PASSWORD} was removed", place=f"{path}: {host}", remedy="set it again, or name a zkprov_auth_file"
         )
-    return found
+    return text

@@ -38,9 +38,11 @@ from zkprov.model.inventory.sources import inventory_options
 from zkprov.model.limits import INVENTORY_ANSWER, SYSTEM_FILE
 from zkprov.model.text.saved_text import odd_character
 from zkprov.resources import resource_folder
+from zkprov.system.waiting import Deadline
 
 LIMIT_S = 30.0
 """Time limit for all templates together; a playbook run takes one to two seconds."""
+_NO_PROMPTS = dict.fromkeys(("ANSIBLE_ASK_PASS", "ANSIBLE_BECOME_ASK_PASS", "ANSIBLE_ASK_VAULT_PASS"), "0")
 _UNLOCK_VAULT = "name the file with its password: export ANSIBLE_VAULT_PASSWORD_FILE=FILE"
 
 
@@ -71,7 +73,7 @@ def without_final_breaks(rendered: Any, written: Any) -> Any:
     return rendered
 
 
-def with_values(found: Listing, hosts: Sequence[str], path: str) -> Listing:
+def with_values(listed: Listing, hosts: Sequence[str], path: str) -> Listing:
     """The listing with these hosts' variables rendered, and with all hosts' connection variables as Ansible uses them.
 
     Lookups run on this machine, as in any playbook. Facts that Ansible has cached are not available. Rendered values
@@ -80,14 +82,18 @@ def with_values(found: Listing, hosts: Sequence[str], path: str) -> Listing:
     Raises `BadInput`, also if the name of a host or group has a template, because names may come from elsewhere, such
     as a cloud.
     """
-    variables = {**{host: dict[str, Any]() for host in hosts}, **found.variables}
-    asked = {host: names for host in hosts if (names := _to_render(variables[host]))}
-    values: dict[str, dict[str, Any]] = {}
+    written: dict[str, dict[str, Any]] = {host: {} for host in hosts}
+    written |= listed.variables
+    asked = {host: names for host in hosts if (names := _to_render(written[host]))}
+
+    variables = dict(written)
     if asked:
-        _names_are_plain(found, path)
-        values = {host: _decrypted(of, variables[host]) for host, of in _render(asked, path).items()}
-    made = {h: effective({**of, **values.get(h, {})}, found.settings) for h, of in variables.items()}
-    return msgspec.structs.replace(found, variables=made)
+        _check_names_are_plain(listed, path)
+        for host, rendered in _render(asked, path).items():
+            variables[host] = written[host] | _decrypted(rendered, written[host])
+
+    in_effect = {host: effective(values, listed.settings) for host, values in variables.items()}
+    return msgspec.structs.replace(listed, variables=in_effect)
 
 
 def _to_render(variables: Mapping[str, Any]) -> list[str]:
@@ -102,54 +108,67 @@ def _decrypted(rendered: Mapping[str, Any], written: Mapping[str, Any]) -> dict[
     return {**values, DECRYPTED: [name for name in rendered if holds_vault(written[name])]}
 
 
-def rendered_secret(found: Listing, host: str, variable: str, path: str) -> Any:
-    """The rendered value of a variable that contains a secret. Raises `BadInput` without it."""
-    return rendered_secrets(found, {host: [variable]}, path)[host][variable]
+def rendered_secret(listed: Listing, host: str, variable: str, path: str) -> Any:
+    """The rendered value of a variable that contains a secret. Raises `BadInput`, which does not show it."""
+    return rendered_secrets(listed, {host: [variable]}, path)[host][variable]
 
 
-def rendered_secrets(found: Listing, asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, Any]]:
-    """Host → variable → its value, decrypted and rendered. `asked`: host → variables. Raises `BadInput` without a value."""
-    _names_are_plain(found, path)
+def rendered_secrets(listed: Listing, asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, Any]]:
+    """Host → variable → its value, decrypted and rendered.
+
+    `asked`: host → variables. Raises `BadInput`, which shows no value.
+    """
+    _check_names_are_plain(listed, path)
     return _render(asked, path)
 
 
-def _names_are_plain(found: Listing, path: str) -> None:
-    names = {*found.groups, *found.variables, *(host for hosts in found.groups.values() for host in hosts)}
+def _check_names_are_plain(listed: Listing, path: str) -> None:
+    names = {*listed.groups, *listed.variables, *(host for hosts in listed.groups.values() for host in hosts)}
     bad = sorted(name for name in names if not name.isprintable() or holds_template(name))
     if bad:
-        what = f"the name of a host or group contains {odd_character(bad[0]) or 'a template'}: {bad[0]!r:.80}"
+        culprit = odd_character(bad[0]) or "a template"
+        what = f"the name of a host or group contains {culprit}: {bad[0]!r:.80}"
         raise BadInput(what, place=path, remedy="rename it; until then, zkprov renders no template of the inventory")
 
 
 def _render(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, Any]]:
     answer = _answer(asked, path)
-    wrong = []
+    errors = []
     values: dict[str, dict[str, Any]] = {}
     for host, names in asked.items():
         for name in names:
-            said = answer.get(host, {}).get(name, {})
-            if "value" in said:
-                values.setdefault(host, {})[name] = said["value"]
-                continue
-            if said.get("locked"):
-                what = f"{name} is vaulted, and Ansible has no password that decrypts it"
-                wrong.append(BadInput(what, place=f"{path}: {host}", remedy=_UNLOCK_VAULT))
-                continue
-            problem = str(said.get("problem", "no answer"))
-            repair = "define" if "is undefined" in problem else "correct"
-            remedy = f"{repair} it; to see it, run: ansible {inventory_options(path)} {host} -m debug -a var={name}"
-            # a password with braces in it counts as a template too, so not even the name of a missing variable is shown
-            message = (
-                f"{name} is not a password: it is a template that cannot be rendered"
-                if name in SECRETS
-                else f"{name}: {problem}"
-            )
-            wrong.append(BadInput(message, place=f"{path}: {host}", remedy=remedy))
-    raise_all(wrong)
+            reply = answer.get(host, {}).get(name, {})
+            if "value" in reply:
+                values.setdefault(host, {})[name] = reply["value"]
+            else:
+                errors.append(_render_error(reply, host, name, path))
+    raise_all(errors)
     return values
 
 
+def _render_error(reply: Mapping[str, Any], host: str, variable: str, path: str) -> BadInput:
+    """Why Ansible's reply about one variable has no value."""
+    place = f"{path}: {host}"
+    if reply.get("locked"):
+        what = f"{variable} is vaulted, and Ansible has no password that decrypts it"
+        return BadInput(what, place=place, remedy=_UNLOCK_VAULT)
+
+    problem = str(reply.get("problem", "no answer"))
+    repair = "define" if "is undefined" in problem else "correct"  # the wording is Ansible's
+    remedy = f"{repair} it; to see it, run: {_debug_command(path, host, variable)}"
+    if variable in SECRETS:
+        # a password with braces in it counts as a template too, so not even the name of a missing variable is shown
+        what = f"{variable} is not a password: it is a template that cannot be rendered"
+        return BadInput(what, place=place, remedy=remedy)
+    return BadInput(f"{variable}: {problem}", place=place, remedy=remedy)
+
+
+def _debug_command(path: str, host: str, variable: str) -> str:
+    return f"ansible {inventory_options(path)} {host} -m debug -a var={variable}"
+
+
 def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, dict[str, Any]]]:
+    """Host → variable → the playbook's reply, which has `value`, `locked` or `problem`."""
     program = "ansible-playbook"
     with tempfile.TemporaryDirectory(prefix="zkprov-values-") as private:
         folder = Path(private)
@@ -161,29 +180,28 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
             ZKPROV_VALUES=private,
             # facts that Ansible once cached must not influence the values
             ANSIBLE_CACHE_PLUGIN="memory",
-            **dict.fromkeys(("ANSIBLE_ASK_PASS", "ANSIBLE_BECOME_ASK_PASS", "ANSIBLE_ASK_VAULT_PASS"), "0"),
+            **_NO_PROMPTS,
         )
         try:
             with Exchange(path, f"run {program} to render templates", Shown.TWICE) as logged:
-                said, code = _piped(command, environment, folder / "answer")
+                output, code = _piped(command, environment, folder / "answer")
                 logged.answer("stopped at a limit" if code is None else debug_log.exit_text(code))
         except OSError as error:
             remedy = "pip install ansible-core"
             raise BadInput(f"{program} cannot be run: {error.strerror}", place=path, remedy=remedy) from None
     try:
-        return msgspec.json.decode(said, type=dict[str, dict[str, dict[str, Any]]])
+        return msgspec.json.decode(output, type=dict[str, dict[str, dict[str, Any]]])
     except (msgspec.MsgspecError, RecursionError):
         host, names = next(iter(asked.items()))
-        see = f"for Ansible's message, run: ansible {inventory_options(path)} {host} -m debug -a var={names[0]}"
+        remedy = f"for Ansible's message, run: {_debug_command(path, host, names[0])}"
         why = f"Ansible did not finish within {LIMIT_S:.0f} s" if code is None else "Ansible failed"
         what = ", ".join(dict.fromkeys(name for names in asked.values() for name in names))
-        raise BadInput(f"the templates in {what:.200} cannot be rendered: {why}", place=path, remedy=see) from None
+        raise BadInput(f"the templates in {what:.200} cannot be rendered: {why}", place=path, remedy=remedy) from None
 
 
 def _piped(command: list[str], environment: dict[str, str], pipe: Path) -> tuple[bytes, int | None]:
     """What was written to the pipe, and the exit code; None if it took too long or was too much."""
-    said = b""
-    deadline = time.monotonic() + LIMIT_S
+    deadline = Deadline(LIMIT_S)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
         with (
@@ -201,39 +219,46 @@ def _piped(command: list[str], environment: dict[str, str], pipe: Path) -> tuple
             limit_memory(play.pid)
             waiting.register(reader, selectors.EVENT_READ)
             try:
-                while time.monotonic() < deadline and len(said) <= INVENTORY_ANSWER.most:
-                    ended = play.poll() is not None
-                    piece = os.read(reader, 65536) if waiting.select(0.02) else b""
-                    said += piece
-                    if ended and not piece:
-                        return said, play.returncode
-                    if not piece:
-                        # once the writer has ended, `select` returns at once without data
-                        time.sleep(0.01)
-                return b"", None
+                return _read_until_exit(play, reader, waiting, deadline)
             finally:
-                _end(environment["ZKPROV_VALUES"])
+                _kill_playbook_run(environment["ZKPROV_VALUES"])
     finally:
         os.close(reader)
 
 
-def _end(folder: str) -> None:
+def _read_until_exit(
+    play: subprocess.Popen[bytes], reader: int, waiting: selectors.BaseSelector, deadline: Deadline
+) -> tuple[bytes, int | None]:
+    output = b""
+    while deadline.left_s > 0 and len(output) <= INVENTORY_ANSWER.most:
+        ended = play.poll() is not None
+        piece = os.read(reader, 65536) if waiting.select(0.02) else b""
+        output += piece
+        if ended and not piece:
+            return output, play.returncode
+        if not piece:
+            # once the writer has ended, `select` returns at once without data
+            time.sleep(0.01)
+    return b"", None
+
+
+def _kill_playbook_run(folder: str) -> None:
     """Kill all processes that were started for the playbook run.
 
     Ansible's workers have sessions of their own, and a lookup may be a program that continues.
     """
     mark = f"ZKPROV_VALUES={folder}".encode()
     for _ in range(100):
-        found = [int(p.name) for p in Path("/proc").glob("[0-9]*") if _environment_of(p, mark)]
-        for pid in found:
+        pids = [int(process.name) for process in Path("/proc").glob("[0-9]*") if _has_in_environment(process, mark)]
+        for pid in pids:
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.kill(pid, signal.SIGKILL)
-        if not found:
+        if not pids:
             return
         time.sleep(0.01)
 
 
-def _environment_of(process: Path, mark: bytes) -> bool:
+def _has_in_environment(process: Path, mark: bytes) -> bool:
     try:
         return mark in read_bytes(process / "environ", SYSTEM_FILE).split(b"\0")
     except OSError:

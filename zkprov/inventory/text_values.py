@@ -12,8 +12,9 @@ def unquoted(value: object) -> object:
     if not isinstance(value, str):
         return value
     text = value.strip()
-    if len(text) > 1 and text[0] == text[-1] and text[0] in "'\"" and text[0] not in text[1:-1]:
-        return text[1:-1].strip()
+    for quote in ("'", '"'):
+        if text.startswith(quote) and text.endswith(quote) and text.count(quote) == 2:
+            return text[1:-1].strip()
     return text
 
 

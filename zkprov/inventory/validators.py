@@ -50,7 +50,8 @@ def _plain(value: object) -> str:
     if "{{" in value or "{%" in value:
         raise ValueError("its rendered value is another template, which zkprov does not render")
     if not checked_name(value) and value:
-        raise ValueError(f"contains {odd_character(value) or 'a line break or unprintable characters'}")
+        culprit = odd_character(value) or "a line break or unprintable characters"
+        raise ValueError(f"contains {culprit}")
     return value
 
 
@@ -80,7 +81,8 @@ _seat = _number(0, 1_000_000, "not a whole number from 0 to 1000000")
 
 
 def _admin_port(value: object) -> int | None:
-    return None if value in ("", 0, "0") and value is not False else _port(value)
+    is_off = value in ("", 0, "0") and value is not False  # to Python, False equals 0
+    return None if is_off else _port(value)
 
 
 def address_of(value: object) -> str:
@@ -142,32 +144,40 @@ def _classpath(value: object) -> str:
     checked = []
     for entry in entries:
         text = _plain(entry)
-        if not text:
-            continue
-        checked.append(_folder(text[:-2]) + "/*" if text.endswith("/*") else _folder(text))
+        if text.endswith("/*"):
+            checked.append(_folder(text.removesuffix("/*")) + "/*")
+        elif text:
+            checked.append(_folder(text))
     return ":".join(checked)
 
 
+def _words(value: object) -> tuple[str, ...]:
+    """The items of a list, or the words of a text as a shell splits it."""
+    if isinstance(value, list):
+        return tuple(_plain(word) for word in value)
+    return tuple(shlex.split(_plain(value)))
+
+
 def _flags(value: object) -> tuple[str, ...]:
-    flags = tuple(_plain(flag) for flag in value) if isinstance(value, list) else tuple(shlex.split(_plain(value)))
+    flags = _words(value)
     for number, flag in enumerate(flags, 1):
         if not flag.startswith("-"):
             raise ValueError(f"not a JVM flag: word {number} does not begin with -")
         if passes_password(flag):
-            raise ValueError(
-                f"{flag.split('=')[0]!r:.80} puts a secret on the command line, where all users can read it"
-            )
+            name = flag.partition("=")[0]
+            raise ValueError(f"{name!r:.80} puts a secret on the command line, where all users can read it")
     return flags
 
 
 def _settings(value: object) -> dict[str, str]:
     if not isinstance(value, dict):
         raise ValueError("not a dictionary")
-    return {_setting(key): _setting_value(key, given) for key, given in value.items()}
+    return {_setting(key): _setting_value(key, entry) for key, entry in value.items()}
 
 
 def _setting_names(value: object) -> tuple[str, ...]:
-    return tuple(map(_setting, value if isinstance(value, list) else _plain(value).replace(",", " ").split()))
+    names = value if isinstance(value, list) else _plain(value).replace(",", " ").split()
+    return tuple(_setting(name) for name in names)
 
 
 def _setting(key: object) -> str:
@@ -184,11 +194,13 @@ def _setting_value(key: object, value: object) -> str:
         return "true" if value else "false"
     if isinstance(value, int | float):
         return str(value)
+    if not isinstance(value, str):
+        # The value is not shown, because settings can hold secrets.
+        raise ValueError(f"{key}: not text")
     try:
         return _plain(value)
     except ValueError as error:
-        # The value is not shown, because settings can hold secrets.
-        raise ValueError(f"{key}: {'not text' if str(error).startswith('not text') else error}") from None
+        raise ValueError(f"{key}: {error}") from None
 
 
 def _command(value: object) -> str:
@@ -237,39 +249,41 @@ def _releases(value: object) -> dict[str, ReleaseSource]:
     """
     if not isinstance(value, dict):
         raise ValueError("not a dictionary")
-    found = {}
-    wrong = []
-    for key, given in value.items():
+    sources = {}
+    problems = []
+    for key, entry in value.items():
         try:
             release = _release(key)
-            if not _is_incomplete(given):
-                found[release] = _source(release, given)
+            if not _is_incomplete(entry):
+                sources[release] = _source(release, entry)
         except ValueError as error:
-            wrong.append(str(error))
-    if wrong:
-        raise ValueError("; ".join(wrong[:10]))
-    return found
+            problems.append(str(error))
+    if problems:
+        raise ValueError("; ".join(problems[:10]))
+    return sources
 
 
-def _is_incomplete(given: object) -> bool:
-    return isinstance(given, dict) and any(given.get(key, "absent") in ("", None) for key in ("archive", "sha512"))
+def _is_incomplete(entry: object) -> bool:
+    if not isinstance(entry, dict):
+        return False
+    return any(key in entry and entry[key] in ("", None) for key in ("archive", "sha512"))
 
 
-def _source(release: str, given: object) -> ReleaseSource:
-    if not isinstance(given, dict):
+def _source(release: str, entry: object) -> ReleaseSource:
+    if not isinstance(entry, dict):
         raise ValueError(f"{release}: not a dictionary")
     fields = {}
-    wrong = []
-    for key, value in given.items():
+    problems = []
+    for key, value in entry.items():
         reader = _OF_A_RELEASE.get(key) if isinstance(key, str) else None
         try:
             if reader is None:
                 raise ValueError(f"not one of {', '.join(_OF_A_RELEASE)}")
             fields[str(key)] = reader(value)
         except ValueError as error:
-            wrong.append(f"{release}: {key!s:.40}: {error}")
-    if wrong:
-        raise ValueError("; ".join(wrong))
+            problems.append(f"{release}: {key!s:.40}: {error}")
+    if problems:
+        raise ValueError("; ".join(problems))
     return ReleaseSource(**fields)
 
 
@@ -301,8 +315,10 @@ def _sasl_users(value: object) -> tuple[str, ...]:
 
 
 def _folders(value: object) -> tuple[str, ...]:
-    folders = value.split(",") if isinstance(value, str) else value if isinstance(value, list) else [value]
-    return tuple(_folder(unquoted(one)) for one in folders)
+    if isinstance(value, str):
+        value = value.split(",")
+    folders = value if isinstance(value, list) else [value]
+    return tuple(_folder(unquoted(folder)) for folder in folders)
 
 
 READERS: dict[str, Callable[[object], Any]] = {

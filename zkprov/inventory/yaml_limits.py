@@ -53,7 +53,8 @@ def nodes_of(text: str, place: str) -> Iterator[Node]:
     """The nodes in the order of the text. Raises `TooLarge` at the line that exceeds a limit, and `yaml.YAMLError`."""
     anchors: dict[str | None, _Size] = {}
     around = [_Open(None, is_mapping=False, values_before=0)]
-    values = aliased = 0
+    values = 0
+    aliased = 0
     for event in yaml.parse(text, Loader=_LOADER):
         if isinstance(event, yaml.CollectionEndEvent):
             ended = around.pop()

@@ -12,7 +12,7 @@ import pytest
 from tests.support.surveys import host, inventory
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.inventory import super_user
-from zkprov.inventory.ansible import password
+from zkprov.inventory.passwords import password
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.super_user import SETTING, acting_credential, credential_of, super_settings
 from zkprov.model.errors import BadInput

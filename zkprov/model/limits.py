@@ -48,11 +48,11 @@ class TooLarge(BadInput):
     """An input is beyond its limit. `amount`: None if zkprov stopped counting at the limit."""
 
     def __init__(self, limit: Limit, place: str, amount: int | None = None) -> None:
-        found = str(limit) if amount is None else limit.amount_text(amount)
-        if found == str(limit):
+        amount_text = str(limit) if amount is None else limit.amount_text(amount)
+        if amount_text == str(limit):
             problem = f"too large for {limit.what}: more than {limit}"
         else:
-            problem = f"too large for {limit.what}: {found}; the limit is {limit}"
+            problem = f"too large for {limit.what}: {amount_text}; the limit is {limit}"
         super().__init__(problem, place=place, remedy=limit.remedy)
         self.limit = limit
 

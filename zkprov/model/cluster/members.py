@@ -17,7 +17,9 @@ class Seat(msgspec.Struct, frozen=True):
     weight: int = 1
 
     def __str__(self) -> str:
-        return f"group {self.group}" + (f", weight {self.weight}" if self.weight != 1 else "")
+        if self.weight == 1:
+            return f"group {self.group}"
+        return f"group {self.group}, weight {self.weight}"
 
 
 class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
@@ -107,28 +109,32 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
             if seat is not None:
                 raise ValueError(f"{self} has no groups, but server {server.id} is to be in {seat}")
             return msgspec.structs.replace(self, servers=servers)
-        was = self.get(server.id)
-        if seat is None and (not server.votes or (was is not None and was.votes)):
+
+        former = self.get(server.id)
+        begins_to_vote = server.votes and not (former and former.votes)
+        if seat is None and not begins_to_vote:
             seat = self.seat(server.id)
         if seat is None and server.votes:
             raise ValueError(f"server {server.id} is to vote, but is in no group of {self}")
-        weight = (seat.weight if server.votes else 0) if seat is not None else None
-        return self._seated(servers, server.id, seat.group if seat is not None else None, weight)
+        if seat is not None and not server.votes:
+            seat = Seat(seat.group, weight=0)
+        return self._seated(servers, server.id, seat)
 
     def without(self, server_id: int) -> Members:
         """The configuration without this server.
 
         A group that becomes empty is removed too, because ZooKeeper refuses it.
         """
-        return self._seated(tuple(s for s in self.servers if s.id != server_id), server_id, None, None)
+        others = tuple(server for server in self.servers if server.id != server_id)
+        return self._seated(others, server_id, seat=None)
 
-    def _seated(self, servers: tuple[Server, ...], server_id: int, group: int | None, weight: int | None) -> Members:
-        """The configuration with `servers`, and with `server_id` in that group and in no other."""
+    def _seated(self, servers: tuple[Server, ...], server_id: int, seat: Seat | None) -> Members:
+        """The configuration with `servers`, and with `server_id` in the group of `seat` and in no other."""
         groups = {g: {i for i in ids if i != server_id} for g, ids in self.groups}
         weights = {i: w for i, w in self.weights if i != server_id}
-        if group is not None and weight is not None:
-            groups.setdefault(group, set()).add(server_id)
-            weights[server_id] = weight
+        if seat is not None:
+            groups.setdefault(seat.group, set()).add(server_id)
+            weights[server_id] = seat.weight
         return msgspec.structs.replace(
             self,
             servers=servers,
@@ -139,8 +145,11 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
     @property
     def lines(self) -> tuple[str, ...]:
         """The `server.`, `group.` and `weight.` lines for a `reconfig`, with addresses as written here."""
-        groups = (f"group.{g}={':'.join(str(i) for i in ids)}" for g, ids in self.groups)
-        return (*(s.line for s in self.servers), *groups, *(f"weight.{i}={w}" for i, w in self.weights))
+        lines = [server.line for server in self.servers]
+        for group, ids in self.groups:
+            lines.append(f"group.{group}=" + ":".join(map(str, ids)))
+        lines += [f"weight.{server_id}={weight}" for server_id, weight in self.weights]
+        return tuple(lines)
 
     @property
     def seated(self) -> dict[int, str]:
@@ -154,7 +163,7 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
     @property
     def seats(self) -> str:
         """`seated` as text: `group 1 {1,2}, group 2 {3*2,4}`."""
-        return ", ".join(f"group {g} {x}" for g, x in self.seated.items())
+        return ", ".join(f"group {g} {voters}" for g, voters in self.seated.items())
 
     def at_version(self, version: int) -> Members:
         return msgspec.structs.replace(self, version=version)
@@ -179,11 +188,11 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
 
         Most static configurations do not have them.
         """
-        mine, theirs = (
-            msgspec.structs.replace(m, servers=tuple(msgspec.structs.replace(s, client=None) for s in m.servers))
-            for m in (self, other)
-        )
-        return mine.same_list(theirs)
+        return self._without_clients().same_list(other._without_clients())
+
+    def _without_clients(self) -> Members:
+        servers = tuple(msgspec.structs.replace(server, client=None) for server in self.servers)
+        return msgspec.structs.replace(self, servers=servers)
 
     @cached_property
     def canonical(self) -> Members:
@@ -196,7 +205,8 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
         if self.groups:
             weights = dict.fromkeys(self.voters, 1) | weights
         groups = tuple(sorted((g, tuple(sorted(ids))) for g, ids in self.groups))
-        return Members(tuple(s.canonical for s in self.servers), self.version, groups, tuple(sorted(weights.items())))
+        servers = tuple(server.canonical for server in self.servers)
+        return Members(servers, self.version, groups=groups, weights=tuple(sorted(weights.items())))
 
     def __str__(self) -> str:
         """`{1,2,3} +4o`: voters in braces, observers after a plus."""

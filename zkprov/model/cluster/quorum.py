@@ -44,9 +44,16 @@ class Hierarchical(msgspec.Struct, frozen=True, tag="hierarchical"):
 
     def contains_quorum(self, ids: Set[int]) -> bool:
         weight = dict(self.weights)
-        totals = [(sum(weight.get(i, 1) for i in m), sum(weight.get(i, 1) for i in m & ids)) for _, m in self.groups]
-        counted = [(total, won) for total, won in totals if total > 0]
-        return 2 * sum(2 * won > total for total, won in counted) > len(counted)
+        counted = 0
+        won = 0
+        for _, members in self.groups:
+            total = sum(weight.get(i, 1) for i in members)
+            present = sum(weight.get(i, 1) for i in members & ids)
+            if total > 0:
+                counted += 1
+                if 2 * present > total:
+                    won += 1
+        return 2 * won > counted
 
     def least_to_break(self, ids: Set[int]) -> int:
         """How many of `ids` must fail, in the worst case, until the rest contains no quorum.
@@ -58,13 +65,19 @@ class Hierarchical(msgspec.Struct, frozen=True, tag="hierarchical"):
         counted = 0
         for _, members in self.groups:
             total = sum(weight.get(i, 1) for i in members)
-            counted += total > 0
-            left = sorted((weight.get(i, 1) for i in members & ids), reverse=True)
-            gone = next((n for n in range(len(left) + 1) if 2 * sum(left[n:]) <= total), 0)
-            if total > 0 and gone:
-                costs.append(gone)
+            if total <= 0:
+                continue
+            counted += 1
+            left = sorted(weight.get(i, 1) for i in members & ids)
+            failures = 0
+            while 2 * sum(left) > total:
+                left.pop()  # the heaviest
+                failures += 1
+            if failures:
+                costs.append(failures)
         # of the groups that are won now, break just enough to leave at most half of all groups won
-        return sum(sorted(costs)[: len(costs) - counted // 2])
+        to_break = len(costs) - counted // 2
+        return sum(sorted(costs)[:to_break])
 
     @property
     def parts(self) -> dict[int, str]:
@@ -73,12 +86,16 @@ class Hierarchical(msgspec.Struct, frozen=True, tag="hierarchical"):
         texts = {}
         for number, members in self.groups:
             if any(weight.get(i, 1) for i in members):
-                ids = (f"{i}*{w}" if (w := weight.get(i, 1)) != 1 else str(i) for i in sorted(members))
+                ids = (_weighted_id(i, weight.get(i, 1)) for i in sorted(members))
                 texts[number] = "{" + ",".join(ids) + "}"
         return texts
 
     def describe(self) -> str:
         return f"a quorum needs more than half of the groups {', '.join(self.parts.values())}"
+
+
+def _weighted_id(server_id: int, weight: int) -> str:
+    return str(server_id) if weight == 1 else f"{server_id}*{weight}"
 
 
 QuorumSystem = Majority | Hierarchical
@@ -101,7 +118,9 @@ def tolerated_text(failures: int) -> str:
     """`tolerates 1 failure`, for a number of `tolerated_failures`."""
     if failures < 0:
         return "has no quorum"
-    return f"tolerates {failures or 'no'} failure{'s' if failures > 1 else ''}"
+    if failures == 0:
+        return "tolerates no failure"
+    return "tolerates 1 failure" if failures == 1 else f"tolerates {failures} failures"
 
 
 def format_ids(ids: Set[int]) -> str:

@@ -109,16 +109,23 @@ class Server(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
 
     @property
     def _for_clients(self) -> str:
-        secure = f";{self.secure}" if self.secure else ""
-        return f";{self.client or ''}{secure}" if self.client or secure else ""
+        if self.secure:
+            return f";{self.client or ''};{self.secure}"
+        return f";{self.client}" if self.client else ""
 
     @cached_property
     def listens_at(self) -> frozenset[HostPort]:
         """All endpoints at which members and clients reach it."""
-        found = {HostPort(a.host, p) for a in self.addresses for p in (a.quorum_port, a.election_port)}
-        for at in filter(None, (self.client, self.secure)):
-            found.add(HostPort(self.address.host if at.host is None or at.host in WILDCARDS else at.host, at.port))
-        return frozenset(found)
+        endpoints = set()
+        for address in self.addresses:
+            endpoints.add(HostPort(address.host, address.quorum_port))
+            endpoints.add(HostPort(address.host, address.election_port))
+        for client in filter(None, (self.client, self.secure)):
+            host = client.host
+            if host is None or host in WILDCARDS:
+                host = self.address.host
+            endpoints.add(HostPort(host, client.port))
+        return frozenset(endpoints)
 
     @cached_property
     def client_endpoints(self) -> frozenset[HostPort]:
@@ -134,7 +141,11 @@ class Server(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
 
         ZooKeeper sorts several addresses, so the first one may be in a network that only the members reach.
         """
-        return next((a for host in hosts for a in self.addresses if a.host == host), self.address)
+        for host in hosts:
+            for address in self.addresses:
+                if address.host == host:
+                    return address
+        return self.address
 
     @property
     def line(self) -> str:
@@ -148,11 +159,13 @@ class Server(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
         are sorted by host.
         """
         addresses = {ServerAddress(printed(a.host), a.quorum_port, a.election_port) for a in self.addresses}
-        client, secure = (
-            at and ClientAddress(at.port, printed(at.host or "0.0.0.0"))  # noqa: S104 — as ZooKeeper prints it
-            for at in (self.client, self.secure)
+        return Server(
+            id=self.id,
+            addresses=tuple(sorted(addresses)),
+            role=self.role,
+            client=_canonical_client(self.client),
+            secure=_canonical_client(self.secure),
         )
-        return Server(self.id, tuple(sorted(addresses)), self.role, client, secure)
 
     def same_place(self, other: Server) -> bool:
         """Whether both lines have a common address.
@@ -163,6 +176,12 @@ class Server(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
 
     def with_role(self, role: Role) -> Server:
         return msgspec.structs.replace(self, role=role)
+
+
+def _canonical_client(address: ClientAddress | None) -> ClientAddress | None:
+    if address is None:
+        return None
+    return ClientAddress(address.port, printed(address.host or "0.0.0.0"))  # noqa: S104 — as ZooKeeper prints it
 
 
 @lru_cache(maxsize=4096)
@@ -190,4 +209,6 @@ def printed(host: str) -> str:
     if address.ipv4_mapped:
         return str(address.ipv4_mapped)
     zone = f"%{address.scope_id}" if address.scope_id else ""
-    return ":".join(f"{int(g, 16):x}" for g in address.exploded.partition("%")[0].split(":")) + zone
+    groups = address.exploded.partition("%")[0].split(":")
+    without_leading_zeros = (f"{int(group, 16):x}" for group in groups)
+    return ":".join(without_leading_zeros) + zone

@@ -35,7 +35,8 @@ def session_byte(server_id: int) -> int:
 
 def opened_by(session: int, server_ids: Iterable[int]) -> list[int]:
     """Those of the servers that can have opened the session, whose id may be signed or not."""
-    return sorted(i for i in server_ids if session_byte(i) == session >> 56 & 0xFF)
+    first_byte = (session >> 56) & 0xFF
+    return sorted(i for i in server_ids if session_byte(i) == first_byte)
 
 
 def has_extended_types(settings: Mapping[str, str]) -> bool:

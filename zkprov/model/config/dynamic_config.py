@@ -36,7 +36,7 @@ _Lines = dict[int, PropertyLine]
 FORM = "host:quorumPort:electionPort[:participant|:observer][|…][;[address:]clientPort[;[address:]secureClientPort]]"
 
 
-class _Wrong(ValueError):
+class _InvalidValue(ValueError):
     """Why a value is refused. The caller adds the line number."""
 
     def __init__(self, why: str) -> None:
@@ -59,17 +59,14 @@ def parse_server_line(id_text: str, value: str, place: str) -> Server:
         server_id = _id(id_text)
         parts = _java_split(value, ";")
         if len(parts) > 3:
-            raise _Wrong(f"more than two `;` in {value!r}; the form is {FORM}")
+            raise _InvalidValue(f"more than two `;` in {value!r}; the form is {FORM}")
         if not parts or not parts[0]:
-            raise _Wrong(f"no server address; the form is {FORM}")
-        client, secure = (_client(part) if part else None for part in (*parts[1:], "", "")[:2])
-        addresses, roles = zip(*(_address(p) for p in _java_split(parts[0], "|") or [""]), strict=True)
-        given = {r for r in roles if r is not None}
-        if len(given) > 1:
-            raise _Wrong("the addresses of one server must have one role")
-        return Server(
-            server_id, tuple(dict.fromkeys(addresses)), given.pop() if given else Role.PARTICIPANT, client, secure
-        )
+            raise _InvalidValue(f"no server address; the form is {FORM}")
+        address_part, client_part, secure_part = (*parts, "", "")[:3]
+        client = _client(client_part) if client_part else None
+        secure = _client(secure_part) if secure_part else None
+        addresses, role = _addresses_and_role(address_part)
+        return Server(server_id, addresses, role=role, client=client, secure=secure)
     except ValueError as error:
         raise BadInput(
             f"server.{id_text}: {error}",
@@ -111,59 +108,67 @@ def read_list(
     The last of repeated keys counts, and no servers at all is an empty configuration. `others`:
     whether other keys may stand between, as in a static zoo.cfg.
     """
-    servers: _Lines = {}
-    groups: _Lines = {}
-    weights: _Lines = {}
-    found: list[Server] = []
     by_key = last_wins(lines)
     SERVER_LINES.check(sum(map(is_list_key, by_key)), place)
+
+    servers: list[Server] = []
+    server_lines: _Lines = {}
+    group_lines: _Lines = {}
+    weight_lines: _Lines = {}
     for key, line in by_key.items():
         at = f"{place}:{line.number}"
         _check_line_end(key, line, at)
         if key.startswith("server."):
             server = parse_server_line(key.removeprefix("server."), line.value, at)
-            _once(servers, server.id, line, at)
-            found.append(server)
-        elif key.startswith(("group", "weight")):
-            kind = "group" if key.startswith("group") else "weight"
-            try:
-                if not key.startswith(f"{kind}."):
-                    raise _Wrong(f"write {kind}.N")
-                _once(groups if kind == "group" else weights, _id(key.removeprefix(f"{kind}.")), line, at)
-            except _Wrong as error:
-                raise BadInput(f"{key}: {error}", place=at, remedy=f"Write {kind}.N=…, N being a number.") from None
-        elif key == "version":
-            if version is not None:
-                raise BadInput(
-                    "a dynamic file must not contain its version, which is in the file's name",
-                    place=at,
-                    remedy="Remove the line.",
-                )
-        elif not others and key.startswith(BYTE_ORDER_MARKS):
-            raise BadInput(
-                "starts with a byte order mark, which ZooKeeper reads as part of the first key",
-                place=at,
-                remedy="Save the file without a byte order mark.",
-            )
-        elif not others:
-            raise BadInput(
-                f"{key} does not belong among the server lines",
-                place=at,
-                remedy="Only server.N, group.N, weight.N (and version, in `.next`) are allowed here; settings belong into zoo.cfg.",
-            )
-    stated = by_key.get("version")
-    if version is None and stated is not None:
-        version = parse_version(stated.value, f"{place}:{stated.number}")
-    in_order = tuple(sorted(found, key=lambda s: s.id))
-    if in_order and not any(s.votes for s in in_order):
-        first = min(line.number for line in servers.values())
+            _add_line(server_lines, server.id, line, at)
+            servers.append(server)
+        elif key.startswith("group"):
+            _add_line(group_lines, _number_in_key(key, "group", at), line, at)
+        elif key.startswith("weight"):
+            _add_line(weight_lines, _number_in_key(key, "weight", at), line, at)
+        elif key == "version" and version is not None:
+            what = "a dynamic file must not contain its version, which is in the file's name"
+            raise BadInput(what, place=at, remedy="Remove the line.")
+        elif key != "version" and not others:
+            raise _foreign_key_error(key, at)
+
+    if version_line := by_key.get("version"):
+        version = parse_version(version_line.value, f"{place}:{version_line.number}")
+    if servers and not any(server.votes for server in servers):
+        first = min(line.number for line in server_lines.values())
         raise BadInput(
             "observers without participants", place=f"{place}:{first}", remedy="A list needs at least one participant."
         )
-    plain = Members(in_order, version or 0)
-    if not groups and not weights:
+
+    plain = Members.of(*servers, version=version or 0)
+    if not group_lines and not weight_lines:
         return plain
-    return _hierarchical(plain, servers, groups, weights, place)
+    return _hierarchical(plain, server_lines, group_lines, weight_lines, place)
+
+
+def _number_in_key(key: str, kind: str, at: str) -> int:
+    """The N of `group.N` or `weight.N`. `kind`: `group` or `weight`."""
+    remedy = f"Write {kind}.N=…, N being a number."
+    if not key.startswith(f"{kind}."):
+        raise BadInput(f"{key}: write {kind}.N", place=at, remedy=remedy)
+    try:
+        return _id(key.removeprefix(f"{kind}."))
+    except _InvalidValue as error:
+        raise BadInput(f"{key}: {error}", place=at, remedy=remedy) from None
+
+
+def _foreign_key_error(key: str, at: str) -> BadInput:
+    if key.startswith(BYTE_ORDER_MARKS):
+        return BadInput(
+            "starts with a byte order mark, which ZooKeeper reads as part of the first key",
+            place=at,
+            remedy="Save the file without a byte order mark.",
+        )
+    return BadInput(
+        f"{key} does not belong among the server lines",
+        place=at,
+        remedy="Only server.N, group.N, weight.N (and version, in `.next`) are allowed here; settings belong into zoo.cfg.",
+    )
 
 
 def _check_line_end(key: str, line: PropertyLine, at: str) -> None:
@@ -184,10 +189,10 @@ def _check_line_end(key: str, line: PropertyLine, at: str) -> None:
     )
 
 
-def _once(lines: _Lines, number: int, line: PropertyLine, at: str) -> None:
-    if number in lines:
+def _add_line(lines: _Lines, number: int, line: PropertyLine, at: str) -> None:
+    if earlier := lines.get(number):
         raise BadInput(
-            f"{line.key} and {lines[number].key} (line {lines[number].number}) have the same id, and ZooKeeper may use either",
+            f"{line.key} and {earlier.key} (line {earlier.number}) have the same id, and ZooKeeper may use either",
             place=at,
             remedy="Remove one of them.",
         )
@@ -199,20 +204,21 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
     for server_id, line in weights.items():
         try:
             weight[server_id] = _id(line.value, "a weight")
-        except _Wrong as error:
+        except _InvalidValue as error:
             raise BadInput(f"{line.key}: {error}", place=f"{place}:{line.number}", remedy="Write a number.") from None
+
     group_of: dict[int, int] = {}
     voters = plain.voters
-    for gid, line in groups.items():
+    for group, line in groups.items():
         at = f"{place}:{line.number}"
         try:
             ids = [_id(part) for part in _java_split(line.value, ":") or [""]]
-        except _Wrong as error:
+        except _InvalidValue as error:
             raise BadInput(f"{line.key}: {error}", place=at, remedy=f"Write {line.key}=1:2:3.") from None
         for server_id in ids:
             if server_id in group_of:
                 raise BadInput(f"server {server_id} is in two groups", place=at, remedy="Keep it in one group.")
-            group_of[server_id] = gid
+            group_of[server_id] = group
             if server_id not in voters and weight.get(server_id) != 0:
                 raise BadInput(
                     f"{line.key} contains server {server_id}, which is no participant",
@@ -225,11 +231,15 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
             place=f"{place}:{servers[server_id].number}",
             remedy="With groups or weights, each participant needs a group.",
         )
+
+    ids_by_group: dict[int, list[int]] = {group: [] for group in sorted(groups)}
+    for server_id, group in sorted(group_of.items()):
+        ids_by_group[group].append(server_id)
     return Members(
-        plain.servers,
-        plain.version,
-        tuple((g, tuple(sorted(i for i, of in group_of.items() if of == g))) for g in sorted(groups)),
-        tuple(sorted(weight.items())),
+        servers=plain.servers,
+        version=plain.version,
+        groups=tuple((group, tuple(ids)) for group, ids in ids_by_group.items()),
+        weights=tuple(sorted(weight.items())),
     )
 
 
@@ -262,7 +272,7 @@ def version_from_file_name(name: str) -> int:
 def _id(text: str, what: str = "an id") -> int:
     number = id_in(text)
     if number is None:
-        raise _Wrong(f"not {what}: {text!r}")
+        raise _InvalidValue(f"not {what}: {text!r}")
     return number
 
 
@@ -281,37 +291,50 @@ def _host_and_ports(text: str) -> list[str]:
         return _java_split(text, ":")
     host, closed, rest = text[1:].partition("]")
     if not closed:
-        raise _Wrong(f"{text!r} has a `[` without `]`")
+        raise _InvalidValue(f"{text!r} has a `[` without `]`")
     if not rest.startswith(":") or rest == ":":
-        raise _Wrong(f"{text!r} has no port after `]`")
+        raise _InvalidValue(f"{text!r} has no port after `]`")
     return [host, *_java_split(rest[1:], ":")]
+
+
+def _addresses_and_role(text: str) -> tuple[tuple[ServerAddress, ...], Role]:
+    """Parse addresses that are separated by `|`. Each may name the role."""
+    parsed = [_address(part) for part in _java_split(text, "|") or [""]]
+    addresses = tuple(dict.fromkeys(address for address, _ in parsed))
+    roles = {role for _, role in parsed if role is not None}
+    if len(roles) > 1:
+        raise _InvalidValue("the addresses of one server must have one role")
+    return addresses, roles.pop() if roles else Role.PARTICIPANT
 
 
 def _address(text: str) -> tuple[ServerAddress, Role | None]:
     parts = _host_and_ports(text)
     if not 3 <= len(parts) <= 4:
         hint = " (an IPv6 address needs brackets)" if text.count(":") > 3 and not text.startswith("[") else ""
-        raise _Wrong(f"{text!r} is not host:quorumPort:electionPort[:role]{hint}")
+        raise _InvalidValue(f"{text!r} is not host:quorumPort:electionPort[:role]{hint}")
     address = ServerAddress(parts[0] or NO_HOST, _port(parts[1]), _port(parts[2]))
     if address.quorum_port == address.election_port:
-        raise _Wrong(f"quorum port and election port must differ ({address.quorum_port})")
+        raise _InvalidValue(f"quorum port and election port must differ ({address.quorum_port})")
     if len(parts) == 3:
         return address, None
     role = trimmed(parts[3]).lower()
     if role not in tuple(Role):
-        raise _Wrong(f"unknown role {parts[3]!r}; a role is participant or observer")
+        raise _InvalidValue(f"unknown role {parts[3]!r}; a role is participant or observer")
     return address, Role(role)
 
 
 def _client(text: str) -> ClientAddress:
     parts = _host_and_ports(text)
     if not 1 <= len(parts) <= 2:
-        raise _Wrong(f"the client part {text!r} is not [address:]port")
-    return ClientAddress(_port(parts[-1]), (parts[0] or NO_HOST) if len(parts) == 2 else None)
+        raise _InvalidValue(f"the client part {text!r} is not [address:]port")
+    port = _port(parts[-1])
+    if len(parts) == 1:
+        return ClientAddress(port)
+    return ClientAddress(port, parts[0] or NO_HOST)
 
 
 def _port(text: str) -> int:
     if not re.fullmatch(r"0*[0-9]{1,5}", text):
         comment = "; a comment needs its own line" if re.search(r"\s(#|//)", text) else ""
-        raise _Wrong(f"not a port: {text!r}{comment}")
+        raise _InvalidValue(f"not a port: {text!r}{comment}")
     return int(text)

@@ -74,14 +74,16 @@ def sections_of(text: str, place: str = NAME) -> dict[str, tuple[Entry, ...]]:
     tokens.reverse()
 
     def take(*wanted: str) -> str:
+        """The text of the next token, which must be one of `wanted`: `word`, `string`, or a sign itself."""
         if not tokens:
-            raise _bad(place)
+            raise _syntax_error(place)
         kind, value = tokens.pop()
-        if (kind not in wanted) if kind in ("word", "string") else (value not in wanted):
-            raise _bad(place)
+        token = value if kind == "sign" else kind
+        if token not in wanted:
+            raise _syntax_error(place)
         return value
 
-    found: dict[str, tuple[Entry, ...]] = {}
+    sections: dict[str, tuple[Entry, ...]] = {}
     while tokens:
         name = take("word", "string")
         take("{")
@@ -98,15 +100,15 @@ def sections_of(text: str, place: str = NAME) -> dict[str, tuple[Entry, ...]]:
             entries.append(Entry(module, flag, options))
         take("}")
         take(";")
-        found[name] = tuple(entries)
-    return found
+        sections[name] = tuple(entries)
+    return sections
 
 
 def masked(text: str, mask: Callable[[str], str], place: str = NAME) -> str:
     """The file with `mask` applied to each value that may be a secret."""
 
     def hidden(entry: Entry) -> Entry:
-        options = {k: v if k in _SHOWN else mask(v) for k, v in entry.options.items()}
+        options = {key: value if key in _SHOWN else mask(value) for key, value in entry.options.items()}
         return msgspec.structs.replace(entry, options=options)
 
     return printed({name: tuple(map(hidden, entries)) for name, entries in sections_of(text, place).items()})
@@ -127,19 +129,19 @@ def unfit(password: str) -> str:
 def _tokens(text: str, place: str) -> Iterator[tuple[str, str]]:
     at = 0
     while at < len(text):
-        found = _TOKEN.match(text, at)
-        if found is None:
-            raise _bad(place)
-        if found[1] is not None:
-            yield "string", re.sub(r"\\(.)", r"\1", found[1])
-        elif found[2] is not None:
-            yield "word", found[2]
-        elif found[3] is not None:
-            yield "sign", found[3]
-        at = found.end()
+        match = _TOKEN.match(text, at)
+        if match is None:
+            raise _syntax_error(place)
+        if match[1] is not None:
+            yield "string", re.sub(r"\\(.)", r"\1", match[1])
+        elif match[2] is not None:
+            yield "word", match[2]
+        elif match[3] is not None:
+            yield "sign", match[3]
+        at = match.end()
 
 
-def _bad(place: str) -> BadInput:
+def _syntax_error(place: str) -> BadInput:
     return BadInput("not a JAAS file", place=place, remedy="correct it on that host")
 
 

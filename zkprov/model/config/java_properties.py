@@ -61,9 +61,9 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
             else:
                 lines.append(PropertyLine(number, source))
             number += line_count(source)
-    except javaproperties.InvalidUEscapeError as bad:
+    except javaproperties.InvalidUEscapeError as error:
         raise BadInput(
-            f"not a Java properties line: {bad}", place=f"{place}:{number}", remedy="Write a backslash as `\\\\`."
+            f"not a Java properties line: {error}", place=f"{place}:{number}", remedy="Write a backslash as `\\\\`."
         ) from None
     SETTINGS.check(sum(line.key is not None for line in lines), place)
     return tuple(lines)
@@ -77,12 +77,12 @@ def _entries(text: str) -> Iterator[tuple[str, str]]:
     lines = iter(re.findall(r"[^\r\n]+(?:\r\n?|\n)?|\r\n?|\n", text))
     for first in lines:
         piece = _content(first)
-        if piece.startswith(("#", "!")) or not _is_continued(piece):
+        if piece.startswith(("#", "!")) or not is_continued(piece):
             yield first, first
             continue
         written = [first]
         pieces = []
-        while _is_continued(piece):
+        while is_continued(piece):
             pieces.append(piece[:-1])
             written.append(next(lines, ""))
             piece = _content(written[-1])
@@ -94,8 +94,10 @@ def _content(line: str) -> str:
     return line.lstrip(" \t\f").rstrip("\r\n")
 
 
-def _is_continued(content: str) -> bool:
-    return (len(content) - len(content.rstrip("\\"))) % 2 == 1
+def is_continued(content: str) -> bool:
+    """Whether a line, without its line end, ends in a backslash that is not itself escaped."""
+    backslashes = len(content) - len(content.rstrip("\\"))
+    return backslashes % 2 == 1
 
 
 def trimmed(text: str) -> str:
@@ -106,9 +108,11 @@ def trimmed(text: str) -> str:
 def ignored_by_mark(lines: Iterable[PropertyLine], place: str) -> tuple[str, ...]:
     """A note if a byte order mark precedes the first setting."""
     first = next((line for line in lines if line.key is not None), None)
-    mark = next((m for m in BYTE_ORDER_MARKS if first and first.key and first.key.startswith(m)), "")
-    name = (first.key or "").removeprefix(mark) if first and mark else ""
-    if not first or not name or name[0] in "#!":
+    if first is None or not first.key:
+        return ()
+    marks = [mark for mark in BYTE_ORDER_MARKS if first.key.startswith(mark)]
+    name = first.key.removeprefix(marks[0]) if marks else ""
+    if not name or name.startswith(("#", "!")):
         return ()
     return (f"{place}:{first.number}: ZooKeeper ignores {name}: there is a byte order mark before it",)
 
@@ -153,7 +157,7 @@ def given_twice(lines: Iterable[PropertyLine]) -> tuple[tuple[PropertyLine, Prop
 
 
 def notes_of_twice(lines: Iterable[PropertyLine], place: str) -> tuple[str, ...]:
-    """One note for each repeated key: `place:line: key stands twice …`."""
+    """One note for each repeated key: `place:line: key is there twice …`."""
     return tuple(
         f"{place}:{later.number}: {later.key} is there twice (first in line {earlier.number}); ZooKeeper uses the last one"
         for earlier, later in given_twice(lines)

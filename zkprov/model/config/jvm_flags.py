@@ -40,15 +40,22 @@ class Flags(msgspec.Struct, frozen=True):
 
 def flags_of(words: Sequence[str]) -> Flags:
     """Read the words before the main class, or `jvm_flags`. The last of equal flags counts, as in Java."""
-    given = {}
+    settings = {}
+    idle = {}
     for word in words:
         key, equals, value = word.removeprefix(_PREFIX).partition("=")
-        if word.startswith(_PREFIX) and equals:
-            given[key] = public_value(key, value.strip())
+        if not word.startswith(_PREFIX) or not equals:
+            continue
+        shown = public_value(key, value.strip())
+        if key in FROM_FILE or key.startswith("quorum.auth."):
+            idle[key] = shown
+        else:
+            settings[key] = shown
+
     files = [word for word in words if word.startswith("@")]
     return Flags(
-        {k: v for k, v in given.items() if k not in FROM_FILE and not k.startswith("quorum.auth.")},
-        {k: v for k, v in given.items() if k in FROM_FILE or k.startswith("quorum.auth.")},
-        f"more are in {', '.join(files[:3])}" if files else "",
-        any(word.startswith(_LOGINS) for word in words),
+        settings=settings,
+        idle=idle,
+        unseen=f"more are in {', '.join(files[:3])}" if files else "",
+        logins=any(word.startswith(_LOGINS) for word in words),
     )

@@ -19,4 +19,7 @@ def line_diff(before: Sequence[str], after: Sequence[str], old: str, new: str, l
 
         return list(unified_diff(before, after, old, new, lineterm=line_end))
     head = (f"--- {old}", f"+++ {new}", f"@@ -1,{len(before)} +1,{len(after)} @@")
-    return [*(line + line_end for line in head), *(f"-{line}" for line in before), *(f"+{line}" for line in after)]
+    diff = [line + line_end for line in head]
+    diff += [f"-{line}" for line in before]
+    diff += [f"+{line}" for line in after]
+    return diff

@@ -39,10 +39,11 @@ class Seal:
 
         Raises BadInput if Java could not read the file, because its secrets cannot be found.
         """
-        return masked(name, text, self._word)
+        return masked(name, text, self._sealed)
 
-    def _word(self, secret: str) -> str:
-        return f"(hidden:{hmac.new(self._key, secret.encode('utf-8', 'surrogateescape'), hashlib.sha256).hexdigest()[:32]})"
+    def _sealed(self, secret: str) -> str:
+        digest = hmac.new(self._key, secret.encode("utf-8", "surrogateescape"), hashlib.sha256).hexdigest()
+        return f"(hidden:{digest[:32]})"
 
 
 def shown(name: str, text: str) -> str:

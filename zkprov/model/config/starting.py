@@ -1,7 +1,7 @@
 """Whether a server starts with its configuration files, and if not, why.
 
-Source: `QuorumPeerConfig` of each release line from 3.5 to 3.10, and `QuorumPeer.start`. Not known here: whether names resolve, whether
-ports are free, and which classes of other vendors are installed.
+Source: `QuorumPeerConfig` of each release line from 3.5 to 3.10, and `QuorumPeer.start`.
+Not known here: whether names resolve, whether ports are free, and which classes of other vendors are installed.
 """
 
 from __future__ import annotations
@@ -20,8 +20,10 @@ from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import ENABLED, LEARNER, SERVER
 
 OLDEST = Release(3, 5, 0)
-R36, R37, R39, R310 = (Release(3, minor, 0) for minor in (6, 7, 9, 10))
-MISSING = " is missing"
+R36 = Release(3, 6, 0)
+R37 = Release(3, 7, 0)
+R39 = Release(3, 9, 0)
+R310 = Release(3, 10, 0)
 LIST = ""
 """Place of a problem that is about the members. All other problems name a setting."""
 CHECKED_BEFORE_37 = frozenset({"standaloneEnabled", "reconfigEnabled"})
@@ -90,15 +92,26 @@ def start_problems(
     `partial`: whether only some files or lines were copied; what is missing is then no problem
     """
     settings = cfg.settings
-    found = [*_values(settings), *_combinations(settings, {**(flags or {}), **settings})]
+    properties = {**(flags or {}), **settings}
+    problems = [
+        *_value_problems(settings),
+        *_sasl_problems(settings),
+        *_data_dir_problems(settings, partial=partial),
+        *_client_port_problems(settings, properties),
+        *_timeout_problems(settings),
+    ]
     if members is not None:
-        found += _with_list(settings, members, my_id)
-    list_line = cfg.list_line or cfg.line_of(POINTER)
-    return tuple(
-        msgspec.structs.replace(x, place=f"{cfg.place}:{(cfg.line_of(x.place) if x.place else list_line) or 1}")
-        for x in found
-        if not (partial and x.reason.endswith(MISSING))
-    )
+        problems += _member_problems(settings, members, my_id)
+        if len(members.voters) >= 2 or not _may_run_alone(settings):
+            problems += _quorum_problems(settings, members, my_id, partial=partial)
+    return tuple(_with_file_and_line(problem, cfg) for problem in problems)
+
+
+def _with_file_and_line(problem: StartProblem, cfg: ZooCfg) -> StartProblem:
+    """The problem with its real place. The functions below put a setting, or `LIST`, into `place`."""
+    line_of_members = cfg.list_line or cfg.line_of(POINTER)
+    line = line_of_members if problem.place == LIST else cfg.line_of(problem.place)
+    return msgspec.structs.replace(problem, place=f"{cfg.place}:{line or 1}")
 
 
 def integer(text: str, bits: int = 32) -> int | None:
@@ -114,32 +127,41 @@ def _wrapped(number: int) -> int:
     return (number + 2**31) % 2**32 - 2**31
 
 
-def _values(settings: Mapping[str, str]) -> Iterator[StartProblem]:
-    """Settings with a value that ZooKeeper cannot read.
+def _value_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
+    """Settings with a value that ZooKeeper cannot read."""
+    role = settings.get("peerType", "participant")
+    if role.lower() not in ("observer", "participant"):
+        yield StartProblem("peerType", f"peerType must be participant or observer, not {_value_text('peerType', role)}")
 
-    In these functions, `place` is the setting. `start_problems` replaces it by file and line.
-    """
-    if (kind := settings.get("peerType", "participant")).lower() not in ("observer", "participant"):
-        yield StartProblem("peerType", f"peerType must be participant or observer, not {_value_text('peerType', kind)}")
-    metrics = settings.get(METRICS, "of another vendor")
-    if metrics not in OWN_METRICS and (not metrics or metrics.startswith("org.apache.zookeeper.")):
-        yield StartProblem(METRICS, f"ZooKeeper has no metrics class {_value_text(METRICS, metrics)}", R36)
+    metrics = settings.get(METRICS)
+    if metrics is not None and metrics not in OWN_METRICS:
+        is_of_another_vendor = metrics and not metrics.startswith("org.apache.zookeeper.")
+        if not is_of_another_vendor:
+            yield StartProblem(METRICS, f"ZooKeeper has no metrics class {_value_text(METRICS, metrics)}", since=R36)
+
     for key, value in settings.items():
         if key in BOOLEANS and value.lower() not in ("true", "false"):
             since = OLDEST if key in CHECKED_BEFORE_37 else R37
             yield StartProblem(key, f"{key} must be true or false, not {_value_text(key, value)}", since)
-        elif key not in INTEGERS:
-            continue
-        elif (number := integer(value, 64 if key in LONGS else 32)) is None:
-            before = R310 if key == PURGE and re.fullmatch(r"[+-]?\d+(ms|MS|[smhdSMHD])", value) else None
-            comment = "; a comment needs its own line" if re.search("#|//", value) else ""
-            what = "a smaller number" if re.fullmatch(r"[+-]?\d+", value) else "a number"
-            since = R36 if key in SINCE_36 else OLDEST
-            yield StartProblem(key, f"{key} must be {what}, not {_value_text(key, value)}{comment}", since, before)
-        elif key in ("clientPort", "secureClientPort") and not 0 <= number < 65536:
-            yield StartProblem(key, f"{key} is not a port: {value}")
-        elif key == "electionAlg" and number != 3:
-            yield StartProblem(key, "electionAlg must be 3", R36)
+        elif key in INTEGERS:
+            yield from _number_problems(key, value)
+
+
+def _number_problems(key: str, value: str) -> Iterator[StartProblem]:
+    number = integer(value, bits=64 if key in LONGS else 32)
+    if number is None:
+        expected = "a smaller number" if re.fullmatch(r"[+-]?\d+", value) else "a number"
+        reason = f"{key} must be {expected}, not {_value_text(key, value)}"
+        if re.search("#|//", value):
+            reason += "; a comment needs its own line"
+        is_purge_with_unit = key == PURGE and re.fullmatch(r"[+-]?\d+(ms|MS|[smhdSMHD])", value)
+        since = R36 if key in SINCE_36 else OLDEST
+        before = R310 if is_purge_with_unit else None
+        yield StartProblem(key, reason, since=since, before=before)
+    elif key in ("clientPort", "secureClientPort") and not 0 <= number < 65536:
+        yield StartProblem(key, f"{key} is not a port: {value}")
+    elif key == "electionAlg" and number != 3:
+        yield StartProblem(key, "electionAlg must be 3", since=R36)
 
 
 def _value_text(key: str, value: str) -> str:
@@ -147,89 +169,120 @@ def _value_text(key: str, value: str) -> str:
     return repr(public_value(key, value))
 
 
-def _combinations(settings: Mapping[str, str], properties: Mapping[str, str]) -> Iterator[StartProblem]:
-    """Settings that are missing or contradict each other.
+def _sasl_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
+    is_on = {key: settings.get(key, "").lower() == "true" for key in (ENABLED, SERVER, LEARNER)}
+    for key, needed in ((SERVER, ENABLED), (LEARNER, ENABLED), (SERVER, LEARNER)):
+        if is_on[key] and not is_on[needed]:
+            yield StartProblem(key, f"{key} needs {needed}=true")
 
-    `properties`: the settings, with those from the command line.
-    """
-    on = {key: settings.get(key, "").lower() == "true" for key in (ENABLED, SERVER, LEARNER)}
-    for needed, by in ((ENABLED, SERVER), (ENABLED, LEARNER), (LEARNER, SERVER)):
-        if on[by] and not on[needed]:
-            yield StartProblem(by, f"{by} needs {needed}=true")
-    if "dataDir" not in settings:
-        yield StartProblem("dataDir", f"dataDir{MISSING}")
-    for key in ("clientPort", "secureClientPort"):
-        if f"{key}Address" in settings and key not in settings:
-            yield StartProblem(f"{key}Address", f"{key}Address is set, but {key} is not")
-        elif f"{key}Address" in settings and integer(settings[key]) == 0:
-            yield StartProblem(f"{key}Address", f"{key}Address is set, but {key} is 0", before=R39)
+
+def _data_dir_problems(settings: Mapping[str, str], *, partial: bool) -> Iterator[StartProblem]:
+    if "dataDir" not in settings and not partial:
+        yield StartProblem("dataDir", "dataDir is missing")
+
+
+def _client_port_problems(settings: Mapping[str, str], properties: Mapping[str, str]) -> Iterator[StartProblem]:
+    """`properties`: the settings, with those from the command line."""
+    for port_key in ("clientPort", "secureClientPort"):
+        address_key = f"{port_key}Address"
+        if address_key not in settings:
+            continue
+        if port_key not in settings:
+            yield StartProblem(address_key, f"{address_key} is set, but {port_key} is not")
+        elif integer(settings[port_key]) == 0:
+            yield StartProblem(address_key, f"{address_key} is set, but {port_key} is 0", before=R39)
+
     scheme = properties.get("ssl.authProvider", "x509")
     if "secureClientPort" in settings and scheme != "x509" and f"authProvider.{scheme}" not in properties:
         yield StartProblem("ssl.authProvider", f"ssl.authProvider is {scheme}, but authProvider.{scheme} is not set")
+
+
+def _timeout_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
     tick = integer(settings.get("tickTime", "3000"))
     if tick == 0:
         yield StartProblem("tickTime", "tickTime must not be 0")
-    least, most = (integer(settings.get(f"{x}SessionTimeout", "-1")) for x in ("min", "max"))
-    if tick and least is not None and most is not None:
-        least, most = (_wrapped(tick * ticks) if x == -1 else x for x, ticks in ((least, 2), (most, 20)))
-        if least > most:
-            key = next((k for k in ("minSessionTimeout", "maxSessionTimeout") if k in settings), "tickTime")
-            yield StartProblem(key, f"the minimum session timeout ({least} ms) is longer than the maximum ({most} ms)")
+
+    least = integer(settings.get("minSessionTimeout", "-1"))
+    most = integer(settings.get("maxSessionTimeout", "-1"))
+    if not tick or least is None or most is None:
+        return
+    # -1 means the default, which is a number of ticks
+    if least == -1:
+        least = _wrapped(2 * tick)
+    if most == -1:
+        most = _wrapped(20 * tick)
+    if least > most:
+        written = [key for key in ("minSessionTimeout", "maxSessionTimeout") if key in settings]
+        culprit = written[0] if written else "tickTime"
+        yield StartProblem(culprit, f"the minimum session timeout ({least} ms) is longer than the maximum ({most} ms)")
 
 
-def _with_list(settings: Mapping[str, str], members: Members, my_id: int | None) -> Iterator[StartProblem]:
-    """Settings and myid that do not fit the configuration."""
+def _may_run_alone(settings: Mapping[str, str]) -> bool:
+    return settings.get("standaloneEnabled", "true").lower() != "false"
+
+
+def _member_problems(settings: Mapping[str, str], members: Members, my_id: int | None) -> Iterator[StartProblem]:
+    """Server lines that a release cannot read, and settings that do not fit them."""
     for server in members.servers:
         if server.secure is not None:
             yield StartProblem(LIST, f"server.{server.id} has a secure client port", before=R310)
         if len(server.addresses) > 1:
             yield StartProblem(LIST, f"server.{server.id} has several addresses", before=R36)
-    alone = settings.get("standaloneEnabled", "true").lower() != "false"
-    if not members.voters and not alone:
-        yield StartProblem(
-            "standaloneEnabled", "standaloneEnabled is false, but there is no server line of a participant"
-        )
-    if len(members.voters) == 1 and members.observers and alone:
+
+    if not members.voters and not _may_run_alone(settings):
+        reason = "standaloneEnabled is false, but there is no server line of a participant"
+        yield StartProblem("standaloneEnabled", reason)
+    if len(members.voters) == 1 and members.observers and _may_run_alone(settings):
         yield StartProblem(LIST, "one participant and observers need standaloneEnabled=false")
+
     own = members.get(my_id) if my_id is not None else None
     if own is not None and own.client is not None:
-        yield from _port(settings, "clientPort", own.client, f"server.{own.id}")
+        yield from _port_mismatch(settings, "clientPort", own.client, f"server.{own.id}")
     if own is not None and own.secure is not None:
-        yield from _port(settings, "secureClientPort", own.secure, f"server.{own.id}")
-    if len(members.voters) < 2 and alone:
-        return
+        yield from _port_mismatch(settings, "secureClientPort", own.secure, f"server.{own.id}")
+
+
+def _quorum_problems(
+    settings: Mapping[str, str], members: Members, my_id: int | None, *, partial: bool
+) -> Iterator[StartProblem]:
+    """Problems with what only a member of an ensemble needs, and a standalone server does not."""
     for key in ("initLimit", "syncLimit"):
-        if key not in settings:
-            yield StartProblem(key, f"{key}{MISSING}")
-        elif integer(settings[key]) == 0:
+        if key not in settings and not partial:
+            yield StartProblem(key, f"{key} is missing")
+        elif key in settings and integer(settings[key]) == 0:
             yield StartProblem(key, f"{key} must not be 0")
-    if my_id is None:
-        yield StartProblem(LIST, f"the file myid{MISSING}")
-    elif own is None:
+
+    if my_id is None and not partial:
+        yield StartProblem(LIST, "the file myid is missing")
+    elif my_id is not None and my_id not in members.ids:
         yield StartProblem(LIST, f"myid is {my_id}, but the server lines are for {format_ids(members.ids)}")
 
 
-def _port(settings: Mapping[str, str], key: str, by_list: ClientAddress, line: str) -> Iterator[StartProblem]:
+def _port_mismatch(settings: Mapping[str, str], key: str, in_line: ClientAddress, line: str) -> Iterator[StartProblem]:
     """A client port in zoo.cfg (`key`) that differs from the one in the server's own line."""
-    port, host = integer(settings.get(key, "")), settings.get(f"{key}Address", "0.0.0.0")  # noqa: S104 — compared
+    port = integer(settings.get(key, ""))
+    host = settings.get(f"{key}Address", "0.0.0.0")  # noqa: S104 — compared
     since = R310 if key == "secureClientPort" else OLDEST
-    if port is not None and port != by_list.port:
+    if port is not None and port != in_line.port:
         # up to 3.8, port 0 means no port
-        problem = f"{key} is {port}, but {line} has {by_list.port}"
+        problem = f"{key} is {port}, but {line} has {in_line.port}"
         yield StartProblem(key, problem, since if port else max(since, R39))
-    elif port and _differ(host, by_list.host or "0.0.0.0"):  # noqa: S104 — compared
-        yield StartProblem(f"{key}Address", f"{key}Address is {host}, but {line} has {by_list}", since)
+    elif port and _differ(host, in_line.host or "0.0.0.0"):  # noqa: S104 — compared
+        yield StartProblem(f"{key}Address", f"{key}Address is {host}, but {line} has {in_line}", since)
 
 
-def _differ(host: str, by_list: str) -> bool:
+def _differ(host: str, in_line: str) -> bool:
     """Whether ZooKeeper certainly sees two different addresses.
 
     A wildcard in zoo.cfg matches any address. Names are not resolved.
     """
-    if host in WILDCARDS or host == by_list:
+    if host in WILDCARDS or host == in_line:
         return False
-    known = [_literal(x) for x in (host, by_list)]
-    return by_list in WILDCARDS or (all(known) and known[0] != known[1])
+    if in_line in WILDCARDS:
+        return True
+    one = _literal(host)
+    other = _literal(in_line)
+    return bool(one and other) and one != other
 
 
 def _literal(host: str) -> str:

@@ -14,7 +14,15 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key, read_list
-from zkprov.model.config.java_properties import PropertyLine, entry, last_wins, notes_of_twice, scan, trimmed
+from zkprov.model.config.java_properties import (
+    PropertyLine,
+    entry,
+    is_continued,
+    last_wins,
+    notes_of_twice,
+    scan,
+    trimmed,
+)
 from zkprov.model.disclosure import hidden_in_comment, hide, is_harmless, public_value
 from zkprov.model.errors import BadInput
 
@@ -77,12 +85,12 @@ class ZooCfg(msgspec.Struct, frozen=True):
     @property
     def settings(self) -> dict[str, str]:
         """Key → value as ZooKeeper reads them, without `server`, `group` and `weight` lines."""
-        return {k: trimmed(line.value) for k, line in last_wins(self.lines).items() if not is_list_key(k)}
+        return {key: trimmed(line.value) for key, line in last_wins(self.lines).items() if not is_list_key(key)}
 
     @property
     def public_settings(self) -> dict[str, str]:
         """`settings` with only their harmless values: safe for output, logs and journals."""
-        return {k: public_value(k, v) for k, v in self.settings.items()}
+        return {key: public_value(key, value) for key, value in self.settings.items()}
 
     @property
     def dynamic_config_file(self) -> str | None:
@@ -110,21 +118,31 @@ class ZooCfg(msgspec.Struct, frozen=True):
         Earlier lines with the same key are removed. Raises ValueError for a value with a line break
         or a key that needs escapes, and BadInput if ZooKeeper would refuse the new configuration.
         """
-        counts = last_wins(self.lines).get(key)
+        effective_line = last_wins(self.lines).get(key)
         text = ""
         for line in self.lines:
-            if line is counts:
-                text += entry(key, value) + (_line_end(line.source) or "")
+            if line is effective_line:
+                text += entry(key, value) + _line_end(line.source)
             elif line.key != key:
                 text += line.source
-        if counts is None:
-            end = next((e for line in self.lines if (e := _line_end(line.source))), "\n")
-            text += "" if not text or _line_end(text) else end
-            # the file may end in a continued line, which an empty line ends
-            if re.search(r"(?<!\\)(\\\\)*\\[\r\n]+\Z", text):
-                text += end * 2 if text.endswith("\r") and end == "\n" else end  # \r and \n would be one line end
-            text += entry(key, value) + end
+        if effective_line is None:
+            line_ends = (_line_end(line.source) for line in self.lines)
+            usual_end = next(filter(None, line_ends), "\n")
+            text = _ready_for_new_line(text, usual_end) + entry(key, value) + usual_end
         return parse_zoo_cfg(text, self.place)
+
+
+def _ready_for_new_line(text: str, end: str) -> str:
+    """The text with its last entry ended, so that another can follow. `end`: the line end to use."""
+    if text and not _line_end(text):
+        text += end
+    ends_in_backslash = re.search(r"(?<!\\)(\\\\)*\\[\r\n]+\Z", text)
+    if not ends_in_backslash:
+        return text
+    # an empty line ends a continued one
+    if text.endswith("\r") and end == "\n":
+        text += end  # this only completes the line end \r\n
+    return text + end
 
 
 def parse_zoo_cfg(text: str, place: str) -> ZooCfg:
@@ -138,10 +156,9 @@ def parse_zoo_cfg(text: str, place: str) -> ZooCfg:
     if cfg.list_line is None:
         return cfg
     if cfg.dynamic_config_file is not None:
+        pointer_line = cfg.line_of(POINTER)
         raise BadInput(
-            "has server lines and a dynamicConfigFile (line {}); ZooKeeper does not start with both".format(
-                cfg.line_of("dynamicConfigFile")
-            ),
+            f"has server lines and a dynamicConfigFile (line {pointer_line}); ZooKeeper does not start with both",
             place=f"{place}:{cfg.list_line}",
             remedy="Remove the server, group and weight lines here: a running server keeps the dynamic file.",
         )
@@ -170,35 +187,46 @@ def why_not_settable(key: str, value: str = "") -> str:
 
 def redacted(text: str, place: str = "zoo.cfg", *, mask: Callable[[str], str] = hide) -> str:
     """The text of a properties file with only its harmless values, also in comments: safe for a diff."""
-    found = []
-    tail = False
+    shown_lines = []
+    continues_secret = False
     for line in scan(text, place):
-        shown, tail = _redacted(line, mask, tail)
-        found.append(shown)
-    return "".join(found)
+        if line.key is None:
+            shown, continues_secret = _redacted_comment(line, mask, continues_secret=continues_secret)
+        else:
+            shown = _redacted_entry(line.key, line, mask, continues_secret=continues_secret)
+            continues_secret = False
+        shown_lines.append(shown)
+    return "".join(shown_lines)
 
 
-def _redacted(line: PropertyLine, mask: Callable[[str], str], tail: bool) -> tuple[str, bool]:
-    """The line without secrets, and whether the next one may continue a secret that was commented out.
+def _redacted_comment(line: PropertyLine, mask: Callable[[str], str], *, continues_secret: bool) -> tuple[str, bool]:
+    """The comment without secrets, and whether the next line may continue a secret that was commented out.
 
-    `tail`: whether this line may be such a continuation. Java ends a comment with its line, even
-    after a backslash.
+    `continues_secret`: whether this line may be such a continuation. Java ends a comment with its
+    line, even after a backslash.
     """
     end = _line_end(line.source)
-    if line.key is None:
-        written = line.source.removesuffix(end)
-        at, assigned = (len(written) - len(written.lstrip(" \t\f#!")), True) if tail else _secret_in_comment(written)
-        if not written[at:].strip():
-            return line.source, False
-        return f"{written[:at]}{mask('')}{end}", assigned and _is_continued(written)
-    tail = tail and not is_harmless(line.key)
-    if tail and not line.value:
-        return f"#{mask('')}{end}", False
-    if tail:
-        return f"{line.key}={mask(line.value.strip())}{end}", False
+    written = line.source.removesuffix(end)
+    if continues_secret:
+        secret_at = len(written) - len(written.lstrip(" \t\f#!"))
+        was_setting = True
+    else:
+        secret_at, was_setting = _secret_in_comment(written)
+    if not written[secret_at:].strip():
+        return line.source, False
+    return written[:secret_at] + mask("") + end, was_setting and is_continued(written)
+
+
+def _redacted_entry(key: str, line: PropertyLine, mask: Callable[[str], str], *, continues_secret: bool) -> str:
+    """The entry without secrets. See `_redacted_comment` for `continues_secret`."""
+    end = _line_end(line.source)
     value = line.value.strip()
-    shown = public_value(line.key, value, mask)
-    return (line.source if shown == value else f"{line.key}={shown}{end}"), False
+    if continues_secret and not is_harmless(key):
+        if not line.value:
+            return "#" + mask("") + end  # the key itself is the rest of the secret
+        return f"{key}={mask(value)}{end}"
+    shown = public_value(key, value, mask)
+    return line.source if shown == value else f"{key}={shown}{end}"
 
 
 def _secret_in_comment(text: str) -> tuple[int, bool]:
@@ -214,11 +242,6 @@ def _secret_in_comment(text: str) -> tuple[int, bool]:
     return at, "." in name or name.endswith(("=", ":"))
 
 
-def _is_continued(line: str) -> bool:
-    """Whether the line ends in a backslash that is not itself escaped."""
-    return (len(line) - len(line.rstrip("\\"))) % 2 == 1
-
-
 def _line_end(text: str) -> str:
-    found = re.search(r"(\r\n|\n|\r)\Z", text)
-    return found.group() if found else ""
+    match = re.search(r"(\r\n|\n|\r)\Z", text)
+    return match.group() if match else ""

@@ -30,7 +30,10 @@ class Boot(msgspec.Struct, frozen=True):
 
     def was_rebooted(self, run: str, server: int) -> bool:
         """Whether the host has rebooted since this run requested it."""
-        return self.ordered is not None and self.ordered[:2] == (run, server) and self.ordered[2] != self.boot
+        if self.ordered is None:
+            return False
+        ordered_by, ordered_for, boot_before = self.ordered
+        return ordered_by == run and ordered_for == server and boot_before != self.boot
 
 
 def one_machine(boots: Mapping[str, Boot], host: str) -> tuple[str, ...]:

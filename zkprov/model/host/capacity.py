@@ -15,7 +15,7 @@ _LARGEST = re.compile(r"(?:-Xmx|-XX:MaxHeapSize=)(.*)")
 _MEMORY = re.compile(r"-XX:MaxRAM=(.*)")
 _PERCENTAGE = re.compile(r"-XX:MaxRAMPercentage=([0-9]{1,3}(?:\.[0-9]*)?)")
 _FRACTION = re.compile(r"-XX:MaxRAMFraction=([1-9][0-9]{0,5})")
-_FIRST = re.compile(r"(?:-Xms|-XX:InitialHeapSize=)(.*)")
+_INITIAL = re.compile(r"(?:-Xms|-XX:InitialHeapSize=)(.*)")
 
 
 class HostCapacity(msgspec.Struct, frozen=True):
@@ -62,11 +62,12 @@ def heap_by(flags: Sequence[str], memory_kb: int) -> int | None:
     if not memory:
         return None
     percentage = DEFAULT_PERCENTAGE
-    if given := _last(_PERCENTAGE, flags):
-        percentage = float(given)
+    if written := _last(_PERCENTAGE, flags):
+        percentage = float(written)
     elif fraction := _last(_FRACTION, flags):
         percentage = 100 / int(fraction)
-    return max(int(memory * percentage / 100), java_size(_last(_FIRST, flags)) or 0)
+    initial_heap = java_size(_last(_INITIAL, flags)) or 0
+    return max(int(memory * percentage / 100), initial_heap)
 
 
 def names_largest_heap(flags: Sequence[str]) -> bool:
@@ -76,4 +77,7 @@ def names_largest_heap(flags: Sequence[str]) -> bool:
 
 def _last(pattern: re.Pattern[str], flags: Sequence[str]) -> str:
     """The value of the last flag that matches; empty if none does."""
-    return next((found[1] for flag in reversed(flags) if (found := pattern.fullmatch(flag))), "")
+    for flag in reversed(flags):
+        if match := pattern.fullmatch(flag):
+            return match[1]
+    return ""

@@ -55,8 +55,8 @@ class Certificate(msgspec.Struct, frozen=True):
             return any(ip_in(a) == address for a in self.addresses)
         name = host.lower().removesuffix(".")
         first, dot, rest = name.partition(".")
-        wild = f"*.{rest}" if first and dot and rest else name
-        return any(n.lower().removesuffix(".") in (name, wild) for n in self.names)
+        wildcard = f"*.{rest}" if first and dot and rest else name
+        return any(san.lower().removesuffix(".") in (name, wildcard) for san in self.names)
 
 
 def ip_in(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
@@ -168,6 +168,6 @@ def tls_settings(host: InventoryHost) -> dict[str, str]:
 
     The host's own settings override those of its TLS mode, which override its JVM flags.
     """
-    said = flags_of(host.jvm_flags).settings | host.posture_settings | host.settings
+    settings = flags_of(host.jvm_flags).settings | host.posture_settings | host.settings
     named = ("sslQuorum", "secureClientPort", FIPS, *GUARDS)
-    return {k: v for k, v in said.items() if v and (k.startswith("ssl.") or k in named)}
+    return {key: value for key, value in settings.items() if value and (key.startswith("ssl.") or key in named)}

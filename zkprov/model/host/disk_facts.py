@@ -18,8 +18,8 @@ CONTROL = "/var/lib/zkprov"
 
 def run_in_fence(text: str) -> str:
     """The id of the run in the text of a fence; empty if the text has none. An id may contain a host name."""
-    found = re.match(r"(\w[\w.-]{0,79})(?: |\Z)", text, re.ASCII)
-    return found[1] if found else ""
+    match = re.match(r"(\w[\w.-]{0,79})(?: |\Z)", text, re.ASCII)
+    return match[1] if match else ""
 
 
 class ListOnDisk(msgspec.Struct, frozen=True):
@@ -80,7 +80,7 @@ class History(msgspec.Struct, frozen=True):
 
         A log that was not read counts with its first zxid.
         """
-        known = [z for z in (self.last, *self.snapshots[-1:], *self.logs[-1:]) if z is not None]
+        known = [zxid for zxid in (self.last, *self.snapshots[-1:], *self.logs[-1:]) if zxid is not None]
         return max(known, default=None)
 
 

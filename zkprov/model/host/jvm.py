@@ -12,8 +12,8 @@ DEFAULT_MAX_BUFFER = "1048575"
 class Jvm(msgspec.Struct, frozen=True):
     """`remote/read/jvm.py` reads it.
 
-    `flags`: those that suit other hosts too, without passwords (print them through `public_flag`); None if no server was seen. A heap of
-        the default size is left out
+    `flags`: those that suit other hosts too, without passwords (print them through `public_flag`);
+        None if no server was seen. A heap of the default size is left out
     `memory_kb`: memory of the host; 0 if unknown
     `own_unit`: whether the host has a unit that zkprov did not write, which decides the flags there
     """
@@ -25,9 +25,12 @@ class Jvm(msgspec.Struct, frozen=True):
     @property
     def max_buffer(self) -> str | None:
         """`jute.maxbuffer` of the server; None if no server was seen."""
-        return None if self.flags is None else max_buffer_in(self.flags) or DEFAULT_MAX_BUFFER
+        if self.flags is None:
+            return None
+        return max_buffer_in(self.flags) or DEFAULT_MAX_BUFFER
 
 
 def max_buffer_in(flags: tuple[str, ...]) -> str:
     """The value of the last `-Djute.maxbuffer`; empty if there is none."""
-    return next((f.removeprefix(MAX_BUFFER) for f in reversed(flags) if f.startswith(MAX_BUFFER)), "")
+    values = [flag.removeprefix(MAX_BUFFER) for flag in flags if flag.startswith(MAX_BUFFER)]
+    return values[-1] if values else ""

@@ -77,13 +77,13 @@ def _toml(text: str, path: str) -> dict[str, Any]:
 
 def _with_plain_keys(written: Mapping[str, Any], path: str) -> dict[str, Any]:
     """The same values, with `Step_Timeout` as `step-timeout`."""
-    found: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for key, value in written.items():
         plain = key.lower().replace("_", "-").removeprefix("--")
-        if plain in found:
+        if plain in values:
             raise BadInput(f"{plain!r:.60} is set twice", place=path, remedy="remove one of them")
-        found[plain] = value
-    return found
+        values[plain] = value
+    return values
 
 
 def _table(command: str, written: Mapping[str, Any], path: str, commands: Collection[str]) -> dict[str, str]:

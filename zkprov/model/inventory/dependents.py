@@ -29,9 +29,8 @@ class Paths(msgspec.Struct, frozen=True):
     roster: bool = False
 
 
-PRESETS = msgspec.convert(
-    tomllib.loads((pkgutil.get_data(__package__, "dependents.toml") or b"").decode()), dict[str, Paths]
-)
+_PRESETS_FILE = pkgutil.get_data(__package__, "dependents.toml") or b""
+PRESETS = msgspec.convert(tomllib.loads(_PRESETS_FILE.decode()), dict[str, Paths])
 
 
 class Watch(StrEnum):
@@ -73,10 +72,10 @@ class DependentState(msgspec.Struct, frozen=True):
     def holders(self) -> dict[int, tuple[str, ...]]:
         """Session → the paths that it holds, those of members first."""
         owners = {path: session for path, (session, _, _) in self.registered.items()} | self.single
-        found = dict[int, list[str]]()
+        paths_of = dict[int, list[str]]()
         for path, session in owners.items():
-            found.setdefault(unsigned(session), []).append(path)
-        return {session: tuple(paths) for session, paths in found.items()}
+            paths_of.setdefault(unsigned(session), []).append(path)
+        return {session: tuple(paths) for session, paths in paths_of.items()}
 
     def folder_of(self, path: str) -> str:
         """The deepest of `folders` above `path`; empty if there is none."""
@@ -122,7 +121,10 @@ class Dependent(msgspec.Struct, frozen=True):
         """The short name of the member or leader at `path`: its address, or the name of its folder or znode."""
         if self.paths.roster and (folder := state.folder_of(path)):
             return folder.rpartition("/")[2]
-        return next(iter(state.members.get(path, ())), "") or path.rpartition("/")[2]
+        addresses = state.members.get(path)
+        if addresses and addresses[0]:
+            return addresses[0]
+        return path.rpartition("/")[2]
 
     def label_of(self, path: str, state: DependentState) -> str:
         """How messages name the member or leader at `path`: `k2:9092 (/brokers/ids/2)`."""

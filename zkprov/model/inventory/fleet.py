@@ -13,49 +13,52 @@ MOST_NAMED = 5
 
 def in_order(groups: Mapping[str, Sequence[str]], children: Mapping[str, Sequence[str]]) -> tuple[str, ...]:
     """The groups with hosts in the order of the inventory, each before its subgroups."""
-    found: dict[str, None] = {}
+    reached: dict[str, None] = {}
 
     def walk(group: str) -> None:
         for child in children.get(group, ()):
-            if child not in found:
-                found[child] = None
+            if child not in reached:
+                reached[child] = None
                 walk(child)
 
     walk("all")
-    return tuple(g for g in dict.fromkeys([*found, *groups]) if groups.get(g) and g not in BUILT_IN)
+    return tuple(name for name in dict.fromkeys([*reached, *groups]) if groups.get(name) and name not in BUILT_IN)
 
 
 def ensembles_in(
     groups: Mapping[str, Sequence[str]],
     children: Mapping[str, Sequence[str]],
-    said: Mapping[str, str],
+    claimed: Mapping[str, str],
     ours: Set[str],
     path: str,
 ) -> tuple[str, ...]:
     """The groups that are ensembles, in the order of the inventory.
 
-    `said`: host → its `zkprov_ensemble`. If any host has this variable, only the groups named there
+    `claimed`: host → its `zkprov_ensemble`. If any host has this variable, only the groups named there
     are ensembles. Otherwise a group is one if it has hosts, has no subgroup with hosts, and one of
     its hosts has a zkprov variable (`ours`).
 
     Raises BadInput if no group is an ensemble, or if a host names a group that it is not in.
     """
     known = in_order(groups, children)
-    for host, group in said.items():
+    for host, group in claimed.items():
         if host not in groups.get(group, ()):
             what = f"zkprov_ensemble is {group!r}, but the host is in no group with that name"
             raise BadInput(what, place=f"{path}: {host}", remedy="set it to the name of the group that is its ensemble")
-    if said:
-        return tuple(g for g in known if g in said.values())
-    found = tuple(
-        g for g in known if not any(groups.get(c) for c in children.get(g, ())) and not ours.isdisjoint(groups[g])
-    )
-    if not found:
+    if claimed:
+        return tuple(name for name in known if name in claimed.values())
+
+    def has_subgroup_with_hosts(group: str) -> bool:
+        return any(groups.get(child) for child in children.get(group, ()))
+
+    leaves = [group for group in known if not has_subgroup_with_hosts(group)]
+    ensembles = tuple(group for group in leaves if not ours.isdisjoint(groups[group]))
+    if not ensembles:
         what = "no group of the inventory is an ensemble: that is a group of hosts with zkprov variables, without subgroups"
         raise BadInput(
             what, place=path, remedy="set zkprov_ensemble for the hosts of each ensemble, or name one group with -E"
         )
-    return found
+    return ensembles
 
 
 def left_out(ensembles: Sequence[str], groups: Mapping[str, Sequence[str]], ours: Set[str]) -> tuple[str, ...]:
@@ -72,15 +75,15 @@ def only_whole(
     Raises BadInput if only a part of an ensemble matches, or none at all.
     """
     for group in ensembles:
-        inside = [h for h in groups[group] if h in hosts]
+        inside = [host for host in groups[group] if host in hosts]
         if 0 < len(inside) < len(groups[group]):
             what = f"{pattern!r} matches only a part of {group}: {_first_names(inside)}, not all of {_first_names(groups[group])}"
             raise BadInput(what, place="--limit", remedy=f"name the whole group: --limit {group}")
-    found = tuple(g for g in ensembles if groups[g][0] in hosts)
-    if not found:
+    matched = tuple(name for name in ensembles if groups[name][0] in hosts)
+    if not matched:
         what = f"{pattern!r} matches none of the ensembles {_first_names(ensembles)}"
         raise BadInput(what, place="--limit", remedy="use a pattern of Ansible, such as kafka_*:!kafka_test")
-    return found
+    return matched
 
 
 def check_no_shared_host(ensembles: Mapping[str, Sequence[str]], path: str) -> None:
@@ -101,7 +104,7 @@ def check_apart(inventories: Sequence[Inventory], path: str) -> None:
 
     A change of one would then affect the other.
     """
-    seen: dict[tuple[str, int | str], tuple[str, str]] = {}
+    seen: dict[tuple[str, int | str], tuple[str, str]] = {}  # (machine, port or folder) → (ensemble, host)
     for inventory in inventories:
         for host in inventory.hosts:
             for place, what in _places(host):
@@ -115,7 +118,7 @@ def check_apart(inventories: Sequence[Inventory], path: str) -> None:
 
 
 def _places(host: InventoryHost) -> Iterator[tuple[tuple[str, int | str], str]]:
-    """The ports and folders that no other ensemble may use.
+    """The ports and folders that no other ensemble may use, each as a key and in words.
 
     An address that is valid only in its own network is combined with the SSH path that leads there.
     """
@@ -124,9 +127,11 @@ def _places(host: InventoryHost) -> Iterator[tuple[tuple[str, int | str], str]]:
         machine = f"{machine} by {host.access.host} {host.access.options}"
     for port in dict.fromkeys((host.client.port, host.quorum_port, host.election_port)):
         yield (machine, port), f"port {port} at {host.address}"
-    here = "this machine" if host.connection == "local" else machine
+    is_local = host.connection == "local"
+    disk_owner = "this machine" if is_local else machine
+    shown_owner = "this machine" if is_local else host.address
     for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir)):
-        yield (here, folder), f"{folder} on {here if host.connection == 'local' else host.address}"
+        yield (disk_owner, folder), f"{folder} on {shown_owner}"
 
 
 def _first_names(names: Sequence[str]) -> str:

@@ -227,7 +227,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
         """
         if release in self.releases:
             return self.releases[release]
-        own = ReleaseSource(self.classpath, self.java, self.archive, self.archive_sha512)
+        own = ReleaseSource(classpath=self.classpath, java=self.java, archive=self.archive, sha512=self.archive_sha512)
         return own if release == self.release and (own.classpath or own.archive) else None
 
     @property
@@ -253,7 +253,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
     @property
     def client(self) -> HostPort:
         """Where clients are served, as known on this machine (see `tunnels`)."""
-        return self._reachable_at(*self._client)
+        return self._reachable_at(self.client_host, self._port_for_zkprov)
 
     @property
     def client_part(self) -> ClientAddress | None:
@@ -290,10 +290,17 @@ class InventoryHost(msgspec.Struct, frozen=True):
                 "ssl.trustStore.location": self.trust_store,
                 "authProvider.x509": X509,
             }
-            settings |= {"secureClientPortAddress": self.client_host} if self.client_host else {}
-            settings |= {SUPER_DN: self.super_dn} if self.super_dn else {}
+            if self.client_host:
+                settings["secureClientPortAddress"] = self.client_host
+            if self.super_dn:
+                settings[SUPER_DN] = self.super_dn
         settings |= self._sasl_settings
-        schemes = [s for s, on in (("x509", self.posture.clients), ("sasl", self.client_sasl)) if on]
+
+        schemes = []
+        if self.posture.clients:
+            schemes.append("x509")
+        if self.client_sasl:
+            schemes.append("sasl")
         if self.enforce_auth and schemes:
             settings |= {"enforce.auth.enabled": "true", "enforce.auth.schemes": ",".join(schemes)}
         return settings
@@ -303,9 +310,11 @@ class InventoryHost(msgspec.Struct, frozen=True):
         settings = dict(sasl.QUORUM) if self.quorum_sasl else {}
         if self.client_sasl:
             settings |= sasl.CLIENTS
-            settings |= {sasl.SUPER_USER: self.sasl_user} if self.sasl_super else {}
-        # an older release ignores this line
-        return settings | ({sasl.FIPS: "false"} if self.has_sasl else {})
+            if self.sasl_super:
+                settings[sasl.SUPER_USER] = self.sasl_user
+        if self.has_sasl:
+            settings[sasl.FIPS] = "false"  # an older release ignores this line
+        return settings
 
     @property
     def has_sasl(self) -> bool:
@@ -315,9 +324,12 @@ class InventoryHost(msgspec.Struct, frozen=True):
     @property
     def flags(self) -> tuple[str, ...]:
         """The JVM's flags: its own, the path of the file with SASL users and passwords, and that for several addresses."""
-        named = (f"-D{jaas.LOGIN_CONFIG}={self.config_dir}/{jaas.NAME}",) if self.has_sasl else ()
-        several = (MULTI_ADDRESS_FLAG,) if self.further_addresses and MULTI_ADDRESS_FLAG not in self.jvm_flags else ()
-        return (*self.jvm_flags, *named, *several)
+        flags = list(self.jvm_flags)
+        if self.has_sasl:
+            flags.append(f"-D{jaas.LOGIN_CONFIG}={self.config_dir}/{jaas.NAME}")
+        if self.further_addresses and MULTI_ADDRESS_FLAG not in self.jvm_flags:
+            flags.append(MULTI_ADDRESS_FLAG)
+        return tuple(flags)
 
     @property
     def effective(self) -> dict[str, str]:
@@ -336,16 +348,23 @@ class InventoryHost(msgspec.Struct, frozen=True):
         A port that listens only on the host's loopback is known by the host's address, because
         `127.0.0.1` means this machine here.
         """
-        listening = [self._client, *([(self.admin_address, self.admin_port)] if self.admin_port else [])]
-        return {
-            self._reachable_at(host, port): HostPort(LOCAL if host is None or host in WILDCARDS else host, port)
-            for host, port in listening
-            if self.connection != "local" and (self.tunnel or (host is not None and loopback(host)))
-        }
+        if self.connection == "local":
+            return {}
+        listening = [(self.client_host, self._port_for_zkprov)]
+        if self.admin_port:
+            listening.append((self.admin_address, self.admin_port))
+
+        tunnels = {}
+        for host, port in listening:
+            is_loopback_only = host is not None and loopback(host)
+            if self.tunnel or is_loopback_only:
+                on_host = LOCAL if host is None or host in WILDCARDS else host
+                tunnels[self._reachable_at(host, port)] = HostPort(on_host, port)
+        return tunnels
 
     @property
-    def _client(self) -> tuple[str | None, int]:
-        return self.client_host, self.secure_client_port if self.posture.clients else self.client_port
+    def _port_for_zkprov(self) -> int:
+        return self.secure_client_port if self.posture.clients else self.client_port
 
     def _reachable_at(self, host: str | None, port: int) -> HostPort:
         if host is None or host in WILDCARDS or (self.connection != "local" and loopback(host)):
@@ -393,7 +412,8 @@ def further_address(text: str, first: ServerAddress) -> ServerAddress:
     with_ports = re.fullmatch(r"(?:\[([^\]]+)\]|([^:]+)):([0-9]{1,5}):([0-9]{1,5})", text)
     if with_ports is None:
         return ServerAddress(text, first.quorum_port, first.election_port)
-    return ServerAddress(with_ports[1] or with_ports[2], int(with_ports[3]), int(with_ports[4]))
+    in_brackets, plain_host, quorum_port, election_port = with_ports.groups()
+    return ServerAddress(in_brackets or plain_host, int(quorum_port), int(election_port))
 
 
 class Inventory(msgspec.Struct, frozen=True):

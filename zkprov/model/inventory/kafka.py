@@ -122,15 +122,17 @@ class KafkaCluster(msgspec.Struct, frozen=True):
     @property
     def connect_strings(self) -> dict[str, str]:
         """Name → `zookeeper.connect`, for each broker and controller that connects to ZooKeeper."""
-        found = {at: facts.connect for at, facts in self.answers.items()}
-        found |= {str(c): c.facts.connect for c in self.controllers if c.facts is not None}
-        return {name: connect for name, connect in found.items() if connect}
+        strings = {at: facts.connect for at, facts in self.answers.items()}
+        strings |= {
+            str(controller): controller.facts.connect for controller in self.controllers if controller.facts is not None
+        }
+        return {name: connect for name, connect in strings.items() if connect}
 
 
 def parse_voter(text: str) -> tuple[int, str] | None:
     """The id and the address in an entry of `controller.quorum.voters`, such as `3000@c1:9093`; None if it is none."""
-    found = re.fullmatch(r"([0-9]{1,10})@(\S+:[0-9]{1,5})", text.strip())
-    return (int(found[1]), found[2]) if found else None
+    match = re.fullmatch(r"([0-9]{1,10})@(\S+:[0-9]{1,5})", text.strip())
+    return (int(match[1]), match[2]) if match else None
 
 
 class RegisteredBroker(msgspec.Struct, frozen=True):

@@ -53,10 +53,10 @@ class Release(msgspec.Struct, frozen=True, order=True):
     @classmethod
     def parse(cls, text: str, place: str = "") -> Release:
         """Parse `3.9.5`, `3.9.5-9f1c…` or `3.5.5.7.1.7.0-551`. Raises BadInput for other text."""
-        found = re.match(r"([0-9]{1,4})\.([0-9]{1,4})\.([0-9]{1,4})(?![0-9])", text.strip())
-        if not found:
+        match = re.match(r"([0-9]{1,4})\.([0-9]{1,4})\.([0-9]{1,4})(?![0-9])", text.strip())
+        if not match:
             raise BadInput(f"not a ZooKeeper release: {text[:40]!r}", place=place, remedy="write it like 3.9.5")
-        return cls(*(int(number) for number in found.groups()))
+        return cls(*(int(number) for number in match.groups()))
 
     @staticmethod
     @lru_cache(maxsize=256)
@@ -85,8 +85,8 @@ class Release(msgspec.Struct, frozen=True, order=True):
     @property
     def known(self) -> bool:
         """Whether `releases.toml` covers this release."""
-        own = TABLE.line_of(self)
-        return own is not None and self <= own.newest
+        own_line = TABLE.line_of(self)
+        return own_line is not None and self <= own_line.newest
 
     @property
     def has_known_line(self) -> bool:
@@ -107,16 +107,17 @@ class Release(msgspec.Struct, frozen=True, order=True):
 
         zkprov reports the release's known problems (`concerns`) even then.
         """
-        own = TABLE.line_of(self)
-        if own is None:
+        own_line = TABLE.line_of(self)
+        if own_line is None:
             return self > TABLE.lines[-1].newest
-        return own.membership is not None and self >= own.membership
+        return own_line.membership is not None and self >= own_line.membership
 
     @property
     def least_advice(self) -> str:
         """What to run at least, for a release that is too old for such changes."""
-        own = TABLE.line_of(self)
-        least = (own and own.membership) or min(x.membership for x in TABLE.lines if x.membership)
+        own_line = TABLE.line_of(self)
+        oldest_of_all = min(line.membership for line in TABLE.lines if line.membership)
+        least = own_line.membership if own_line and own_line.membership else oldest_of_all
         return f"changes of members need {least} or newer (recommended: {TABLE.best})"
 
     def __str__(self) -> str:
@@ -173,8 +174,13 @@ class Concern(msgspec.Struct, frozen=True):
         return ", ".join(f"ZOOKEEPER-{number}" for number in self.issues)
 
     def __str__(self) -> str:
-        fixed = f"fixed in {', '.join(map(str, self.fixed_in))}" if self.fixed_in else "no fix yet"
-        return f"{self.what} ({self.ids}; {f'fine with {self.unless}' if self.unless else fixed})"
+        if self.unless:
+            way_out = f"fine with {self.unless}"
+        elif self.fixed_in:
+            way_out = "fixed in " + ", ".join(map(str, self.fixed_in))
+        else:
+            way_out = "no fix yet"
+        return f"{self.what} ({self.ids}; {way_out})"
 
 
 class Vulnerability(msgspec.Struct, frozen=True):
@@ -210,8 +216,10 @@ def _reached(release: Release, firsts: Sequence[Release]) -> bool:
 
     It is one of them or newer in the same line, or its line is newer than all of theirs.
     """
-    own = next((f for f in firsts if f.line == release.line), None)
-    return release >= own if own else bool(firsts) and release > max(firsts)
+    for first in firsts:
+        if first.line == release.line:
+            return release >= first
+    return bool(firsts) and release > max(firsts)
 
 
 class OneStep(msgspec.Struct, frozen=True, rename={"start": "from", "end": "to"}):
@@ -241,7 +249,7 @@ class Table(msgspec.Struct, frozen=True):
     vulnerabilities: tuple[Vulnerability, ...] = ()
 
     def line_of(self, release: Release) -> Line | None:
-        return next((x for x in self.lines if x.newest.line == release.line), None)
+        return next((line for line in self.lines if line.newest.line == release.line), None)
 
 
 def table_of(text: str) -> Table:
@@ -267,21 +275,26 @@ CONCERNS = TABLE.problems
 
 def concerns(release: Release) -> tuple[Concern, ...]:
     """The known problems of `release` that no setting avoids, without those that every release has."""
-    return tuple(c for c in CONCERNS if c.concerns(release) and not c.unless and (c.since or c.fixed_in))
+    return tuple(
+        concern
+        for concern in CONCERNS
+        if concern.concerns(release) and not concern.unless and (concern.since or concern.fixed_in)
+    )
 
 
 def why_refused(release: Release) -> Concern | None:
     """Why no ensemble may get `release`; None if it may."""
-    return next((c for c in CONCERNS if c.refused and c.concerns(release)), None)
+    return next((concern for concern in CONCERNS if concern.refused and concern.concerns(release)), None)
 
 
 def vulnerabilities(release: Release) -> tuple[Vulnerability, ...]:
     """The published vulnerabilities of Apache's build of `release`, the newest first."""
-    return tuple(found for found in TABLE.vulnerabilities if found.affects(release))
+    return tuple(vulnerability for vulnerability in TABLE.vulnerabilities if vulnerability.affects(release))
 
 
 def nearest_secure(release: Release) -> Release:
     """The first newer release of the same line that has no known vulnerability; otherwise the recommended one."""
-    fixes = {fix for found in TABLE.vulnerabilities for fix in found.fixed_in}
+    fixes = {fix for vulnerability in TABLE.vulnerabilities for fix in vulnerability.fixed_in}
     newer = (fix for fix in fixes if fix.line == release.line and fix > release)
-    return min((fix for fix in newer if not vulnerabilities(fix) and why_refused(fix) is None), default=TABLE.best)
+    secure = (fix for fix in newer if not vulnerabilities(fix) and why_refused(fix) is None)
+    return min(secure, default=TABLE.best)

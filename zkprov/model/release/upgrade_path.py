@@ -24,30 +24,39 @@ class UpgradeStep(msgspec.Struct, frozen=True):
     notes: tuple[str, ...] = ()
 
 
-_STOPS = tuple(x.newest for x in TABLE.lines[:-1])
+_STOPS = tuple(line.newest for line in TABLE.lines[:-1])
 """The newest release of each line, as an intermediate stop."""
 
 
 def may_upgrade(old: Release, new: Release) -> UpgradeStep:
     """Whether `old` → `new` is a step that ZooKeeper promises or that was measured."""
-    if new == old:
-        return UpgradeStep(False, f"{new} runs already")
-    if new < old:
-        return UpgradeStep(False, f"{new} is older than {old}; to go back: zkprov downgrade")
-    if (bad := why_refused(new)) is not None:
-        return UpgradeStep(False, f"zkprov does not upgrade to {new}: {bad}")
-    if TABLE.line_of(new) is None:
-        return UpgradeStep(False, _unknown(new))
+    if objection := _objection_to_upgrade(old, new):
+        return _refused(objection)
     if may_step(old, new):
-        return UpgradeStep(True, notes=tuple(s.note for s in TABLE.steps if s.note and s.covers(old, new)))
-    via = _way(old, new)
+        notes = tuple(step.note for step in TABLE.steps if step.note and step.covers(old, new))
+        return UpgradeStep(allowed=True, notes=notes)
+    via = _fewest_stops(old, new)
     if not via:
-        return UpgradeStep(False, f"no upgrade path from {old} to {new} is known")
-    return UpgradeStep(
-        False,
-        f"{old} to {new} is not supported by ZooKeeper in one step: upgrade through {', '.join(map(str, via))}",
-        via,
-    )
+        return _refused(f"no upgrade path from {old} to {new} is known")
+    stops = ", ".join(map(str, via))
+    return _refused(f"{old} to {new} is not supported by ZooKeeper in one step: upgrade through {stops}", via)
+
+
+def _objection_to_upgrade(old: Release, new: Release) -> str:
+    """Why no upgrade path may lead from `old` to `new`; empty if one may."""
+    if new == old:
+        return f"{new} runs already"
+    if new < old:
+        return f"{new} is older than {old}; to go back: zkprov downgrade"
+    if concern := why_refused(new):
+        return f"zkprov does not upgrade to {new}: {concern}"
+    if not new.has_known_line:
+        return _unknown(new)
+    return ""
+
+
+def _refused(reason: str, via: tuple[Release, ...] = ()) -> UpgradeStep:
+    return UpgradeStep(allowed=False, reason=reason, via=via)
 
 
 def may_downgrade(new: Release, old: Release) -> UpgradeStep:
@@ -59,17 +68,17 @@ def may_downgrade(new: Release, old: Release) -> UpgradeStep:
     line, whose format does not change, and 3.5 to 3.4, which is refused.
     """
     if old >= new:
-        return UpgradeStep(False, f"{old} is not older than {new}")
-    if (bad := why_refused(old)) is not None:
-        return UpgradeStep(False, f"zkprov does not install {old}: {bad}")
-    if TABLE.line_of(new) is None:
-        return UpgradeStep(False, _unknown(new))
+        return _refused(f"{old} is not older than {new}")
+    if concern := why_refused(old):
+        return _refused(f"zkprov does not install {old}: {concern}")
+    if not new.has_known_line:
+        return _refused(_unknown(new))
     if not old.has_reconfig:
-        return UpgradeStep(False, f"unknown whether {old} can read what {new} has written")
+        return _refused(f"unknown whether {old} can read what {new} has written")
     if may_step(old, new):
-        return UpgradeStep(True)
+        return UpgradeStep(allowed=True)
     nearer = [s for s in sorted(_STOPS, reverse=True) if old < s < new and may_step(s, new)]
-    return UpgradeStep(False, f"{new} to {old} is more than one step back", tuple(nearer[:1]))
+    return _refused(f"{new} to {old} is more than one step back", tuple(nearer[:1]))
 
 
 def upgrade_path(old: Release, new: Release, known: Set[Release] = frozenset()) -> tuple[Release, ...]:
@@ -79,18 +88,29 @@ def upgrade_path(old: Release, new: Release, known: Set[Release] = frozenset()) 
     without one is skipped if the table allows that. If this leads nowhere, takes the fewest stops
     in the table.
     """
-    if why_refused(new) is not None or TABLE.line_of(new) is None:
+    if why_refused(new) is not None or not new.has_known_line:
         return ()
-    usable = (r for r in sorted(known) if r.has_known_line and why_refused(r) is None)
-    newest = {r.line: r for r in usable if old < r < new}
-    between = [r for line, r in newest.items() if old.line < line < new.line]
-    for stops in (between, [r for line, r in newest.items() if line < new.line]):
-        for count in range(len(stops), -1, -1):
-            for some in itertools.combinations(stops, count):
-                if all(may_step(a, b) for a, b in itertools.pairwise((old, *some, new))):
-                    return (*some, new)
+    usable = (release for release in sorted(known) if release.has_known_line and why_refused(release) is None)
+    newest_of_line = {release.line: release for release in usable if old < release < new}
+    of_earlier_lines = [release for release in newest_of_line.values() if release.line < new.line]
+    of_lines_between = [release for release in of_earlier_lines if release.line > old.line]
+    if path := _longest_path(old, new, of_lines_between) or _longest_path(old, new, of_earlier_lines):
+        return path
+
     step = may_upgrade(old, new)
-    return (new,) if step.allowed else (*step.via, new) if step.via else ()
+    if step.allowed or step.via:
+        return (*step.via, new)
+    return ()
+
+
+def _longest_path(old: Release, new: Release, stops: list[Release]) -> tuple[Release, ...]:
+    """The path to `new` through as many of `stops` as allowed steps connect; empty if there is none."""
+    for count in range(len(stops), -1, -1):
+        for chosen in itertools.combinations(stops, count):
+            steps = itertools.pairwise((old, *chosen, new))
+            if all(may_step(before, after) for before, after in steps):
+                return (*chosen, new)
+    return ()
 
 
 def path_to_changes(old: Release) -> tuple[Release, ...]:
@@ -101,22 +121,22 @@ def path_to_changes(old: Release) -> tuple[Release, ...]:
     return ()
 
 
-def _way(old: Release, new: Release) -> tuple[Release, ...]:
+def _fewest_stops(old: Release, new: Release) -> tuple[Release, ...]:
     """The fewest stops between `old` and `new` with only allowed steps.
 
     Of equally short paths, the one with the newest releases.
     """
-    ways: list[tuple[Release, ...]] = [()]
+    paths: list[tuple[Release, ...]] = [()]
     for _ in range(len(_STOPS)):
         longer = []
-        for way in ways:
-            last = way[-1] if way else old
+        for path in paths:
+            last = path[-1] if path else old
             for stop in sorted((s for s in _STOPS if last < s < new), reverse=True):
                 if may_step(last, stop):
                     if may_step(stop, new):
-                        return (*way, stop)
-                    longer.append((*way, stop))
-        ways = longer
+                        return (*path, stop)
+                    longer.append((*path, stop))
+        paths = longer
     return ()
 
 

@@ -131,7 +131,8 @@ class CutOff(msgspec.Struct, frozen=True):
     @property
     def most(self) -> int:
         """The most transactions that may be missing; 0 if unknown."""
-        return self.last - self.after if self.last >> 32 == self.after >> 32 else 0
+        is_same_epoch = self.last >> 32 == self.after >> 32
+        return self.last - self.after if is_same_epoch else 0
 
 
 class Origin(msgspec.Struct, frozen=True):

@@ -103,10 +103,15 @@ class Split(msgspec.Struct, frozen=True):
     @property
     def losers(self) -> tuple[SideServer, ...]:
         """The servers to fence: those with most clients first, then running ones, then by id."""
-        found = [x for side in self.lost for x in side.servers]
-        return tuple(sorted(found, key=lambda x: (-len(x.clients), not x.up, x.id is None, x.id or 0, x.name)))
+        servers = [server for side in self.lost for server in side.servers]
+        return tuple(sorted(servers, key=_fencing_order))
 
     @property
     def hosts(self) -> tuple[str, ...]:
         """The inventory hosts of all sides, without servers that the operator has confirmed as switched off."""
-        return tuple(dict.fromkeys(x.host for s in self.sides for x in s.servers if x.host and not x.gone))
+        servers = [server for side in self.sides for server in side.servers]
+        return tuple(dict.fromkeys(server.host for server in servers if server.host and not server.gone))
+
+
+def _fencing_order(server: SideServer) -> tuple[int, bool, bool, int, str]:
+    return -len(server.clients), not server.up, server.id is None, server.id or 0, server.name

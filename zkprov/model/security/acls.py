@@ -53,7 +53,8 @@ class Right(msgspec.Struct, frozen=True, order=True):
 
     def __str__(self) -> str:
         letters = ((CREATE, "c"), (DELETE, "d"), (READ, "r"), (WRITE, "w"), (ADMIN, "a"))
-        return f"{self.who} {''.join(letter for perm, letter in letters if self.perms & perm)}"
+        granted = "".join(letter for perm, letter in letters if self.perms & perm)
+        return f"{self.who} {granted}"
 
 
 Acl = tuple[Right, ...]
@@ -67,26 +68,26 @@ def with_right(acl: Acl, who: Identity, perms: int, *, replace: bool = False) ->
     kept = tuple(r for r in acl if r.who in (who, ANYONE)) if replace else acl
     if replace:
         kept = tuple(Right(ANYONE, READ) if r.who == ANYONE else r for r in kept)
-    found: dict[Identity, int] = {}
+    perms_of: dict[Identity, int] = {}
     for right in (*kept, Right(ANYONE, READ), Right(who, perms)):
-        found[right.who] = found.get(right.who, 0) | right.perms
-    return tuple(Right(one, has) for one, has in found.items())
+        perms_of[right.who] = perms_of.get(right.who, 0) | right.perms
+    return tuple(Right(identity, granted) for identity, granted in perms_of.items())
 
 
 def writers(acl: Acl) -> Acl:
     """All rights for each named identity that may write."""
-    named = (r.who for r in acl if r.perms & WRITE and r.who.scheme in SCHEMES and not r.who.masked)
+    named = (right.who for right in acl if right.perms & WRITE and right.who.scheme in SCHEMES and not right.who.masked)
     return tuple(Right(who, ALL) for who in named)
 
 
 def is_open(acl: Acl) -> bool:
     """Whether a client without credentials may do more than read."""
-    return any(r.perms & ~READ and r.who.scheme in ("world", "ip") for r in acl)
+    return any(right.perms & ~READ and right.who.scheme in ("world", "ip") for right in acl)
 
 
 def closed(acl: Acl) -> Acl:
     """The ACL changed so that clients without credentials may only read."""
-    named = tuple(r for r in acl if r.who.scheme not in ("world", "ip"))
+    named = tuple(right for right in acl if right.who.scheme not in ("world", "ip"))
     return (Right(ANYONE, READ), *named)
 
 
@@ -95,13 +96,13 @@ def written_only_by(acl: Acl, trusted: Set[Identity]) -> bool:
 
     A masked hash proves no identity.
     """
-    return all(not r.perms & ~READ or r.who in trusted for r in acl)
+    return all(not right.perms & ~READ or right.who in trusted for right in acl)
 
 
 def lost_rights(before: Acl, after: Acl) -> Acl:
     """The rights in `before` that `after` no longer has."""
-    has = {r.who: r.perms for r in after}
-    return tuple(Right(r.who, gone) for r in before if (gone := r.perms & ~has.get(r.who, 0)))
+    granted = {right.who: right.perms for right in after}
+    return tuple(Right(right.who, gone) for right in before if (gone := right.perms & ~granted.get(right.who, 0)))
 
 
 def parse_identity(text: str) -> Identity:

@@ -14,7 +14,9 @@ from zkprov.model.release.release import Release
 PROVIDER = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
 SUPER_USER = "superUser"
 FIPS = "fips-mode"
-ENABLED, LEARNER, SERVER = (f"quorum.auth.{w}" for w in ("enableSasl", "learnerRequireSasl", "serverRequireSasl"))
+ENABLED = "quorum.auth.enableSasl"
+LEARNER = "quorum.auth.learnerRequireSasl"
+SERVER = "quorum.auth.serverRequireSasl"
 QUORUM = {
     ENABLED: "true",
     LEARNER: "true",

@@ -47,14 +47,14 @@ def is_uneven(servers: tuple[ServerSessions, ...]) -> bool:
 
 def client_lines(clients: Clients) -> list[tuple[str, str]]:
     """(label, text) for people."""
-    found = [("clients", text) for text in _sessions(clients)]
+    lines = [("clients", text) for text in _sessions(clients)]
     if not clients.members_changed:
-        return found
+        return lines
     if clients.connect_string is None:
-        return [*found, ("connect", f"unknown: {clients.why}")]
-    found.append(("connect", clients.connect_string))
+        return [*lines, ("connect", f"unknown: {clients.why}")]
+    lines.append(("connect", clients.connect_string))
     ports = " (TLS ports)" if clients.tls else ""
-    return [*found, ("connect", f"give clients this new connect string{ports}, with their chroot")]
+    return [*lines, ("connect", f"give clients this new connect string{ports}, with their chroot")]
 
 
 def _sessions(clients: Clients) -> list[str]:

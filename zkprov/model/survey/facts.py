@@ -89,8 +89,10 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
         if question == "disk" and why == IN_WORDS[Outcome.NOT_ASKED]:
             return "disk: not read"
         if question == "srvr":
-            where = f" ({at})" if self.outcome is Outcome.NOT_SERVING else f" at {at}"
-            return why + where if at and at.rpartition(":")[0] not in why else why
+            host = at.rpartition(":")[0]
+            if not at or host in why:  # the address is not repeated
+                return why
+            return f"{why} ({at})" if self.outcome is Outcome.NOT_SERVING else f"{why} at {at}"
         # a disk is named by its host, which the message names already
         return f"{question} at {at}: {why}" if ":" in at else f"{question}: {why}"
 
@@ -215,7 +217,8 @@ class Identity(msgspec.Struct, frozen=True):
     @property
     def tag(self) -> str:
         """Four hex digits to tell histories apart on a screen. Equal identities have equal tags."""
-        return f"{(self.czxid * 0x9E3779B1 ^ self.ctime_ms * 0x85EBCA77) & 0xFFFF:04x}"
+        mixed = (self.czxid * 0x9E3779B1) ^ (self.ctime_ms * 0x85EBCA77)
+        return f"{mixed & 0xFFFF:04x}"
 
 
 BY_ADMIN_SERVER = "monitor@"

@@ -20,7 +20,11 @@ def kept_settings(host: InventoryHost, own: Disk | None, survey: Survey, members
     if own is not None and own.settings:
         return _agreed(wanted, [own])
 
-    disks = {f.name: disk for f in survey.servers if (disk := f.disk.value) is not None and disk.settings}
+    disks = {}
+    for facts in survey.servers:
+        disk = facts.disk.value
+        if disk is not None and disk.settings:
+            disks[facts.name] = disk
     if wanted and not disks:
         raise BadInput(
             f"no server has a zoo.cfg with the value of {', '.join(wanted)}",

@@ -151,7 +151,8 @@ class OpenRun(msgspec.Struct, frozen=True):
     running: bool = False
 
     def __str__(self) -> str:
-        return f"run {self.run}{f' by {self.who}' if self.who else ''} is unfinished"
+        by = f" by {self.who}" if self.who else ""
+        return f"run {self.run}{by} is unfinished"
 
     @property
     def ways(self) -> tuple[tuple[str, str], ...]:
@@ -186,11 +187,13 @@ class LedgerEntries(msgspec.Struct, frozen=True):
     @property
     def open_run(self) -> OpenRun | None:
         """The run that can be resumed or aborted; None if the last one has ended."""
-        found = OPEN_RUN.match(self.run)
-        return OpenRun(found[1], int(found[2]), found[3] or "", bool(self.lock_holder)) if found else None
+        match = OPEN_RUN.match(self.run)
+        if match is None:
+            return None
+        return OpenRun(run=match[1], step=int(match[2]), who=match[3] or "", running=bool(self.lock_holder))
 
     @property
     def ended_run(self) -> EndedRun | None:
         """The last run, if it has ended."""
-        found = ENDED_RUN.match(self.run)
-        return EndedRun(found[1], int(found[2])) if found else None
+        match = ENDED_RUN.match(self.run)
+        return EndedRun(match[1], int(match[2])) if match else None

@@ -20,6 +20,8 @@ from zkprov.model.host.disk_facts import Disk, ListOnDisk
 from zkprov.model.survey.facts import Fact, ServerFacts
 
 T = TypeVar("T")
+_Addresses = tuple[ServerAddress, ...]
+"""The addresses of one server line; empty if they are unknown."""
 
 
 def means_itself(server: Server, members: Members) -> bool:
@@ -39,23 +41,24 @@ class _SeenConfigs:
 
     def __init__(self, servers: Sequence[ServerFacts]) -> None:
         self._servers = servers
-        self._held = [(facts, members) for facts in servers for members in _static(facts)]
+        self._held = [(facts, members) for facts in servers for members in _static_configs(facts)]
 
     def corrected(self) -> tuple[ServerFacts, ...]:
         held = [members for _, members in self._held]
-        if all(m.same_servers(held[0]) and not any(means_itself(s, m) for s in m.servers) for m in held):
+        all_agree = all(members.same_servers(held[0]) for members in held)
+        if all_agree and not any(map(_has_line_that_means_itself, held)):
             return tuple(self._servers)
-        return tuple(self._facts(f) for f in self._servers)
+        return tuple(self._facts(facts) for facts in self._servers)
 
     def _facts(self, facts: ServerFacts) -> ServerFacts:
         changed: dict[str, Fact[Any]] = {}
         if facts.config.value is not None:
-            changed["config"] = _with(facts.config, self._members(facts, facts.config.value))
+            changed["config"] = _with_value(facts.config, self._members(facts, facts.config.value))
         if facts.conf.value is not None and facts.conf.value.members is not None:
             members = self._members(facts, facts.conf.value.members)
-            changed["conf"] = _with(facts.conf, msgspec.structs.replace(facts.conf.value, members=members))
+            changed["conf"] = _with_value(facts.conf, msgspec.structs.replace(facts.conf.value, members=members))
         if facts.disk.value is not None and facts.disk.value.acting is not None:
-            changed["disk"] = _with(facts.disk, self._disk(facts, facts.disk.value, facts.disk.value.acting))
+            changed["disk"] = _with_value(facts.disk, self._disk(facts, facts.disk.value, facts.disk.value.acting))
         return msgspec.structs.replace(facts, **changed)
 
     def _disk(self, facts: ServerFacts, disk: Disk, acting: ListOnDisk) -> Disk:
@@ -72,66 +75,95 @@ class _SeenConfigs:
         return msgspec.structs.replace(members, servers=servers)
 
     def _server(self, holder: ServerFacts, server: Server, members: Members) -> Server:
-        vague = means_itself(server, members)
-        if not vague and server.id != holder.id:
-            return server
-        asked = holder if holder.id == server.id else next((f for f in self._servers if f.id == server.id), None)
-        at = _hosts(asked) if asked else []
-        said = list(dict.fromkeys(self._addresses_by_others(holder, server, members)))
-        known = [a for a in said if asked and a[0].host in (*at, asked.name)] or (said if len(said) == 1 else [])
-        if vague:
-            addresses = (
-                known[0]
-                if known
-                else tuple(msgspec.structs.replace(a, host=at[0]) for a in server.addresses)
-                if at
-                else None
-            )
+        """The line with the addresses that the other members know. `holder` has it in `members`."""
+        if means_itself(server, members):
+            addresses = self._real_addresses(holder, server, members)
+        elif server.id == holder.id:
+            addresses = self._second_name(holder, server, members)
         else:
-            # it may be a second name of one host; two different IP addresses may be two machines
-            alone = sum(f.id == server.id and f.up for f in self._servers) == 1 and holder.serving
-            names = known and not (ip_in(known[0][0].host) and ip_in(server.address.host))
-            addresses = known[0] if alone and names else None
+            return server
         return msgspec.structs.replace(server, addresses=addresses) if addresses else server
 
-    def _addresses_by_others(
-        self, holder: ServerFacts, server: Server, members: Members
-    ) -> Iterator[tuple[ServerAddress, ...]]:
+    def _real_addresses(self, holder: ServerFacts, server: Server, members: Members) -> _Addresses:
+        """For a wildcard or loopback line: what the others have, otherwise the host that was asked."""
+        if known := self._known_addresses(holder, server, members):
+            return known
+        asked = self._facts_of(server, holder)
+        hosts = _hosts(asked) if asked else []
+        if not hosts:
+            return ()
+        return tuple(msgspec.structs.replace(address, host=hosts[0]) for address in server.addresses)
+
+    def _second_name(self, holder: ServerFacts, server: Server, members: Members) -> _Addresses:
+        """What the others have for the holder's own line, if that is another name of the same host."""
+        known = self._known_addresses(holder, server, members)
+        if not known:
+            return ()
+        running_with_id = sum(facts.id == server.id and facts.up for facts in self._servers)
+        if running_with_id != 1 or not holder.serving:
+            return ()
+        may_be_two_machines = ip_in(known[0].host) and ip_in(server.address.host)
+        return () if may_be_two_machines else known
+
+    def _facts_of(self, server: Server, holder: ServerFacts) -> ServerFacts | None:
+        if holder.id == server.id:
+            return holder
+        return next((facts for facts in self._servers if facts.id == server.id), None)
+
+    def _known_addresses(self, holder: ServerFacts, server: Server, members: Members) -> _Addresses:
+        """The addresses that the others have for a server: those at which it was asked, or on which all agree."""
+        candidates = list(dict.fromkeys(self._addresses_by_others(holder, server, members)))
+        if asked := self._facts_of(server, holder):
+            names = (*_hosts(asked), asked.name)
+            for addresses in candidates:
+                if addresses[0].host in names:
+                    return addresses
+        return candidates[0] if len(candidates) == 1 else ()
+
+    def _addresses_by_others(self, holder: ServerFacts, server: Server, members: Members) -> Iterator[_Addresses]:
         """The addresses that other members of the same configuration have for this one, with the same ports."""
         for other, theirs in self._held:
             line = theirs.get(server.id)
             if other.id in (server.id, holder.id) or line is None or means_itself(line, theirs):
                 continue
-            if _ports(line) == _ports(server) and _one_list(members, theirs, {holder.id, other.id, server.id}):
+            if _ports(line) == _ports(server) and _same_members(members, theirs, {holder.id, other.id, server.id}):
                 yield line.addresses
+
+
+def _has_line_that_means_itself(members: Members) -> bool:
+    return any(means_itself(server, members) for server in members.servers)
 
 
 def _hosts(asked: ServerFacts) -> list[str]:
     """The hosts at which a server was asked, first its address for other members."""
-    found = [asked.address.host] if asked.address else []
-    found += [asked.client.host] if asked.client else []
-    return [h for h in found if h not in WILDCARDS]
+    hosts = [asked.address.host] if asked.address else []
+    hosts += [asked.client.host] if asked.client else []
+    return [h for h in hosts if h not in WILDCARDS]
 
 
-def _static(facts: ServerFacts) -> Iterator[Members]:
+def _static_configs(facts: ServerFacts) -> Iterator[Members]:
     """The configurations without a version that a server shows."""
     disk = facts.disk.value
     conf = facts.conf.value
     shown = (facts.config.value, conf.members if conf else None, disk.acting.members if disk and disk.acting else None)
-    yield from (m for m in shown if m is not None and m.servers and not m.version)
+    yield from (members for members in shown if members is not None and members.servers and not members.version)
 
 
-def _one_list(one: Members, other: Members, but: set[int | None]) -> bool:
-    """Whether both name the same members, at the same addresses except for the ids in `but`."""
+def _same_members(one: Members, other: Members, except_ids: set[int | None]) -> bool:
+    """Whether both name the same members, at the same addresses except for the ids in `except_ids`."""
     if one.ids != other.ids:
         return False
-    pairs = [(s, o) for s in one.servers if s.id not in but and (o := other.get(s.id))]
-    return all(s.same_place(o) or means_itself(s, one) or means_itself(o, other) for s, o in pairs)
+    for mine, theirs in zip(one.servers, other.servers, strict=True):
+        if mine.id in except_ids or means_itself(mine, one) or means_itself(theirs, other):
+            continue
+        if not mine.same_place(theirs):
+            return False
+    return True
 
 
 def _ports(server: Server) -> list[tuple[int, int]]:
     return sorted((a.quorum_port, a.election_port) for a in server.addresses)
 
 
-def _with(fact: Fact[T], value: T) -> Fact[T]:
+def _with_value(fact: Fact[T], value: T) -> Fact[T]:
     return fact if value == fact.value else msgspec.structs.replace(fact, value=value)

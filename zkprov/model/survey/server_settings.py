@@ -40,7 +40,8 @@ def observer_delay_s(facts: ServerFacts) -> float:
 
 def shortest_session_s(survey: Survey) -> float:
     """The session timeout that a client may get although it asks for less; 0 if no server's settings are known."""
-    return max((_seconds(f, "minSessionTimeout") or 2 * _seconds(f, "tickTime") for f in survey.servers), default=0.0)
+    minimums = (_seconds(facts, "minSessionTimeout") or 2 * _seconds(facts, "tickTime") for facts in survey.servers)
+    return max(minimums, default=0.0)
 
 
 def _setting(facts: ServerFacts, key: str) -> str:

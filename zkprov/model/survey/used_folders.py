@@ -15,13 +15,16 @@ def is_used(folder: str, on: InventoryHost | None, hosts: Iterable[InventoryHost
 
     The folder with the former content of a mount point lies within that mount point, but no server uses it.
     """
-    for host in (host for host in hosts if on is None or _share_machine(host, on)):
-        of_server = (host.config_dir, host.zoo_cfg, host.data_dir, host.data_log_dir)
-        if any(_is_within(path, folder) for path in (*of_server, host.log_dir, host.install_dir, host.backups)):
-            return True
-        if any(_is_within(folder, path) and f"/{ASIDE}" not in folder[len(path) :] for path in of_server):
-            return True
-    return False
+    neighbours = hosts if on is None else [host for host in hosts if _share_machine(host, on)]
+    return any(_uses(host, folder) for host in neighbours)
+
+
+def _uses(host: InventoryHost, folder: str) -> bool:
+    of_server = (host.config_dir, host.zoo_cfg, host.data_dir, host.data_log_dir)
+    all_paths = (*of_server, host.log_dir, host.install_dir, host.backups)
+    if any(_is_within(path, folder) for path in all_paths):
+        return True
+    return any(_is_within(folder, path) and f"/{ASIDE}" not in folder[len(path) :] for path in of_server)
 
 
 def _share_machine(one: InventoryHost, other: InventoryHost) -> bool:

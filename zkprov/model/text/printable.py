@@ -16,16 +16,23 @@ GitLab's section markers are not included: they need a carriage return and an es
 
 def printable(text: str) -> str:
     """One line without control characters: line breaks and tabs become blanks, all others `?`."""
-    return (
-        text if text.isprintable() else "".join(c if c.isprintable() else " " if c in "\n\r\t" else "?" for c in text)
-    )
+    if text.isprintable():
+        return text
+    spaced = re.sub(r"[\n\r\t]", " ", text)
+    return "".join(char if char.isprintable() else "?" for char in spaced)
 
 
 def uncommanding(text: str) -> str:
     """The text with commands to a CI runner disabled. Colours and the like stay."""
     if "::" not in text and "##" not in text:
         return text
-    return _COMMANDS.sub(lambda m: f"{m['blanks'] or ''}{utf16_escaped(m[0][-1])}", text)
+    return _COMMANDS.sub(_escape_first_sign, text)
+
+
+def _escape_first_sign(command: re.Match[str]) -> str:
+    blanks = command["blanks"] or ""
+    sign = command[0][-1]
+    return blanks + utf16_escaped(sign)
 
 
 def harmless(text: str) -> str:

@@ -46,9 +46,9 @@ def odd_character(text: str) -> str:
 
     Empty if the text has none.
     """
-    found = ODD.search(text)
-    if found is None:
+    match = ODD.search(text)
+    if match is None:
         return ""
-    name = _NAMES.get(found[0]) or unicodedata.name(found[0]).lower()
+    name = _NAMES.get(match[0]) or unicodedata.name(match[0]).lower()
     article = "an" if name[0] in "aeiou" else "a"
-    return f"{article} {name} (U+{ord(found[0]):04X})"
+    return f"{article} {name} (U+{ord(match[0]):04X})"

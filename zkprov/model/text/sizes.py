@@ -18,5 +18,5 @@ def short_size(number: float) -> str:
 
 def java_size(text: str) -> int | None:
     """The bytes of `512m`, `4G` or `268435456`, as in `-Xmx`; None for any other text."""
-    found = re.fullmatch(r"([0-9]{1,19})([kmgt]?)", text.lower())
-    return int(found[1]) * _JAVA_UNITS[found[2]] if found else None
+    match = re.fullmatch(r"([0-9]{1,19})([kmgt]?)", text.lower())
+    return int(match[1]) * _JAVA_UNITS[match[2]] if match else None

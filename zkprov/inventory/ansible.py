@@ -25,6 +25,7 @@ from zkprov.inventory.ssh_access import OPTIONS
 from zkprov.inventory.ssh_access import VARIABLES as ACCESS
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import ANSIBLE_CFG
+from zkprov.model.suggestion import manual_step
 from zkprov.model.text.durations import duration_s
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others
@@ -318,7 +319,7 @@ def _attempt(name: str, arguments: list[str], path: str, stdin: bytes = b"") -> 
         ) from None
     if is_late:
         longer_s = max(1, round(limit_s)) * 5
-        remedy = f"set a longer time limit: {TIMEOUT}={longer_s}\n{see_message(path)}"
+        remedy = (manual_step(f"set a longer time limit: {TIMEOUT}={longer_s}"), manual_step(see_message(path)))
         raise BadInput(f"{name} did not finish within {limit_s:g} s", place=path, remedy=remedy)
     if process.returncode < 0:
         what = f"Ansible cannot read the inventory: {name} was ended by signal {-process.returncode}"

@@ -58,9 +58,9 @@ def skipped(file: SourceFile, fault: BadInput, groups: Collection[str]) -> Findi
     else:
         names = {*_SECTION.findall(text), *_KEY.findall(text)}
     return Finding(
-        fault.problem,
-        fault.place,
-        f"{fault.remedy}\n{IGNORE_IT}",
+        problem=fault.problem,
+        place=fault.place,
+        remedy=f"{fault.remedy}\n{IGNORE_IT}",  # a text, because findings are stored in the cache
         mentioned=tuple(group for group in groups if group in names),
         is_ours="zkprov_" in text,
         skipped=str(file.path),
@@ -88,15 +88,23 @@ def blocking(
     """The first finding that may change the hosts of the ensemble `group`, or their variables."""
     if not findings:
         return None
-    parts = {group}
-    while more := {child for part in parts for child in children.get(part, ())} - parts:
-        parts |= more
+    parts = _with_subgroups(group, children)
     hosts = set(groups[group])
     owners = hosts | parts | {name for name, members in groups.items() if hosts.intersection(members)}
     for finding in findings:
         if finding.is_ours or parts.intersection(finding.mentioned) or owners.intersection(finding.owners):
             return finding
     return None
+
+
+def _with_subgroups(group: str, children: Mapping[str, Sequence[str]]) -> set[str]:
+    groups = {group}
+    unvisited = [group]
+    while unvisited:
+        new = set(children.get(unvisited.pop(), ())) - groups
+        groups |= new
+        unvisited.extend(new)
+    return groups
 
 
 def possible_cause(findings: Sequence[Finding], group: str | None) -> Finding | None:

@@ -10,6 +10,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import HIGHEST_ID, id_in
 from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.model.text.shell import is_plain_path, shell_command
 
 
@@ -97,7 +98,8 @@ def how_to_clear(path: str) -> str:
         return f"if zkprov did not write it, replace it with zkCli.sh: set {_NEW_FIRST_ENTRY}"
     parent, _, name = path.rpartition("/")
     if parent == "/zkprov/retired" and name == str(id_in(name)):
-        return shell_command("zkprov retired clear {}", name) + "    deletes the invalid entry"
+        command = shell_command("zkprov retired clear {}", name)
+        return Suggestion(command, "deletes the invalid entry").line()
     return f"if zkprov did not write it, {how_to_delete_manually(path)}"
 
 
@@ -155,11 +157,14 @@ class OpenRun(msgspec.Struct, frozen=True):
         return f"run {self.run}{by} is unfinished"
 
     @property
-    def ways(self) -> tuple[tuple[str, str], ...]:
-        """Commands that end it, each with its purpose."""
+    def ways(self) -> Suggestions:
+        """The commands that end it."""
         if self.running:
-            return ("zkprov status", "shows whether it is still running"), ("zkprov resume", "if it was killed")
-        return ("zkprov resume", "continues it"), ("zkprov abort", "ends it instead")
+            return (
+                Suggestion("zkprov status", "shows whether it is still running"),
+                Suggestion("zkprov resume", "if it was killed"),
+            )
+        return Suggestion("zkprov resume", "continues it"), Suggestion("zkprov abort", "ends it instead")
 
 
 class LedgerEntries(msgspec.Struct, frozen=True):

@@ -1,7 +1,7 @@
-"""The oracle: FACTS' quorum rule word for word, over all pairs of disjoint sets, all leaders and all choices of lists.
+"""A brute force for R1: the rule word for word, over all pairs of disjoint sets, all leaders and all configurations.
 
-It shares no code with the proof: own quorum arithmetic, own reading of what may be taken over. Its input is plain tuples.
-Only for a handful of servers: it looks at 3^n pairs.
+It shares no code with the proof: it has its own quorum arithmetic, and its own rule for what a server may adopt.
+Its input is plain tuples. It suits only a handful of servers, because it tests 3^n pairs.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 
 class List(NamedTuple):
-    """`groups`: tuples of ids, empty for a majority; `weights`: id → weight."""
+    """A configuration. `groups`: tuples of ids, empty for a majority; `weights`: id → weight."""
 
     version: int
     voters: frozenset[int]
@@ -20,11 +20,15 @@ class List(NamedTuple):
 
 
 class Acts(NamedTuple):
+    """A configuration that a server may use, with its `.next`."""
+
     now: List
     next: List | None = None
 
 
 class Physical(NamedTuple):
+    """One server. `takes_over`: whether it adopts newer configurations of others."""
+
     id: int
     acts: tuple[Acts, ...]
     empty_without_vote: bool = False
@@ -37,11 +41,13 @@ class Physical(NamedTuple):
 
 def is_quorum(ids: set[int], of: List, oracle: bool = False) -> bool:
     if oracle:
-        return len(ids & of.voters) > (0 if len(of.voters) == 2 else len(of.voters) / 2)
+        too_few = 0 if len(of.voters) == 2 else len(of.voters) / 2
+        return len(ids & of.voters) > too_few
     if not of.groups:
         return len([i for i in of.voters if i in ids]) > len(of.voters) / 2
     weights = dict(of.weights)
-    counted = won = 0
+    counted = 0
+    won = 0
     for group in of.groups:
         whole = sum(weights.get(i, 1) for i in group if i in of.voters)
         part = sum(weights.get(i, 1) for i in group if i in of.voters and i in ids)
@@ -56,15 +62,15 @@ def newer(after: List | None, now: List) -> List | None:
     return after if after is not None and after.version > now.version else None
 
 
-def may_act_under(one: int, servers: list[Physical], assume: bool) -> list[Acts]:
-    me = servers[one]
+def may_act_under(position: int, servers: list[Physical], assume: bool) -> list[Acts]:
+    me = servers[position]
     if me.destroyed:
         return []
     all_acts = [a for s in servers if not s.destroyed for a in s.acts]
-    found = [Acts(a.now, newer(a.next, a.now)) for a in me.acts]
+    usable = [Acts(a.now, newer(a.next, a.now)) for a in me.acts]
     if me.takes_over:
         for mine in me.acts:
-            found += [
+            usable += [
                 Acts(sent.now, newer(mine.next, sent.now)) for sent in all_acts if sent.now.version > mine.now.version
             ]
     if not me.seen and assume:
@@ -74,8 +80,8 @@ def may_act_under(one: int, servers: list[Physical], assume: bool) -> list[Acts]
             anything += [Acts(a.now, following), Acts(a.now)]
             if following is not None:
                 anything.append(Acts(following))
-        found += [a for a in anything if a.now.version >= me.confirmed] or anything
-    return found
+        usable += [a for a in anything if a.now.version >= me.confirmed] or anything
+    return usable
 
 
 def knows(acts: Acts, server_id: int) -> bool:
@@ -91,13 +97,13 @@ def can_elect(group: tuple[int, ...], servers: list[Physical], acts: list[list[A
     if any(servers[i].empty_without_vote for i in group):
         return False
     for leader in group:
-        lid = servers[leader].id
+        leader_id = servers[leader].id
         for mine in acts[leader]:
-            if lid not in mine.now.voters or not agrees(mine, ids, servers[leader].oracle):
+            if leader_id not in mine.now.voters or not agrees(mine, ids, servers[leader].oracle):
                 continue
             if all(
                 knows(mine, servers[a].id)
-                and any(knows(theirs, lid) and agrees(theirs, ids, servers[a].oracle) for theirs in acts[a])
+                and any(knows(theirs, leader_id) and agrees(theirs, ids, servers[a].oracle) for theirs in acts[a])
                 for a in group
                 if a != leader
             ):
@@ -106,7 +112,7 @@ def can_elect(group: tuple[int, ...], servers: list[Physical], acts: list[list[A
 
 
 def two_leaders(servers: list[Physical], *, assume: bool) -> bool:
-    """Whether two disjoint sets can each elect. `assume`: with servers that nobody has seen acting under any list."""
+    """Whether two disjoint sets can each elect. `assume`: whether unread servers may use any configuration."""
     acts = [may_act_under(i, servers, assume) for i in range(len(servers))]
     everyone = range(len(servers))
     able = [

@@ -1,9 +1,14 @@
 """A small model of reconfig: one change at a time, with servers down, lagging, and crashes in the middle.
 
-What it keeps of the real protocol (`Leader.tryToCommit`, `QuorumPeer.setLastSeenQuorumVerifier`, `setQuorumVerifier`):
-a change is proposed by a leader that a quorum of its list follows; who acknowledges has the new list as `.next` on its disk;
-it is committed when a quorum of the old *and* of the new list has acknowledged; each follower activates it when it hears of
-that. A server that comes up joins the leader and takes over its list; a new leader finishes the change that it finds begun.
+It keeps this much of the real protocol (`Leader.tryToCommit`, `QuorumPeer.setLastSeenQuorumVerifier`,
+`setQuorumVerifier`):
+
+- A leader proposes a change if a quorum of its configuration follows it.
+- A server that acknowledges the change has the new configuration as `.next` on its disk.
+- The change is committed when a quorum of the old *and* of the new configuration has acknowledged it.
+- Each follower activates the change when it learns of the commit.
+- A server that starts joins the leader and adopts its configuration.
+- A new leader finishes a change that has begun.
 """
 
 from __future__ import annotations
@@ -28,7 +33,7 @@ class History:
 
     def __init__(self, rng: random.Random, voters: int, weighted: bool = False, careless: bool = False) -> None:
         self.rng = rng
-        self.careless = careless  # commits whatever anybody has acknowledged: what the quorums are there to prevent
+        self.careless = careless  # commits after any acknowledgement, which quorums exist to prevent
         servers = [_server(i) for i in range(1, voters + 1)]
         first = Members.of(*servers, version=0x100000000)
         if weighted:
@@ -63,14 +68,14 @@ class History:
             self.up.discard(self.rng.choice(sorted(self.up)))
 
     def _return(self) -> None:
-        """One comes up; if there is a quorum, it follows and has what the leader has."""
+        """One server starts. If there is a quorum, it follows the leader and gets its configuration."""
         down = sorted(set(self.disks) - self.up)
         if down:
             self.up.add(self.rng.choice(down))
         self._elect()
 
     def _elect(self) -> bool:
-        """Whoever is up and may elect does: by the lists on their disks, the newest that any of them has acknowledged."""
+        """Whether the running servers elect a leader, by the newest configuration on their disks."""
         seen = [self.disks[i] for i in sorted(self.up)]
         newest = max((d.acting for d in seen), key=lambda m: m.version, default=None)
         if (
@@ -79,7 +84,7 @@ class History:
             or not (self.careless or self._quorum(self.live, self.up))
         ):
             return False
-        # The leader is one that has the longest log; a change that it has begun is brought to its end, another's is cut off.
+        # The leader has the longest log. A change in its log is completed, and any other is cut off.
         begun = [d.next for d in seen if d.next and d.next.version > self.live.version]
         latest = max(begun, key=lambda m: m.version, default=None)
         if latest and self.rng.random() < 0.7 and self._quorum(latest, self.up):
@@ -102,14 +107,14 @@ class History:
         for i in acked:
             self.disks[i] = msgspec.structs.replace(self.disks[i], next=after)
         if (self.careless and acked) or (self._quorum(self.live, acked) and self._quorum(after, acked)):
-            # The commit reaches some, or nobody: then the leader crashed just after it.
+            # The commit reaches some servers. If it reaches none, the leader has crashed just after it.
             self._commit(after, {i for i in acked if self.rng.random() < self.rng.choice([0.0, 0.5, 1.0])})
 
-    def _commit(self, after: Members, told: Iterable[int]) -> None:
-        told = set(told)
-        if told:
+    def _commit(self, after: Members, informed: Iterable[int]) -> None:
+        informed = set(informed)
+        if informed:
             self.live = after
-        for i in told:
+        for i in informed:
             self.disks[i] = Disk(after)
 
     def _one_change(self) -> Members | None:
@@ -121,23 +126,23 @@ class History:
         if kind == "add":
             joiner = _server(self.fresh, Role.OBSERVER)
             self.fresh += 1
-            # As it should come: the live list and itself, as an observer (R5).
+            # A correct joiner has the live configuration and itself, as an observer (R5).
             self.disks[joiner.id] = Disk(live.with_server(joiner).at_version(0))
             self.up.add(joiner.id)
             self.disks[joiner.id] = Disk(live)
             return live.with_server(joiner)
         if kind == "promote" and live.observers:
-            who = self.rng.choice(sorted(live.observers))
-            return live.with_server(_server(who), Seat(self.rng.randrange(3)) if self.weighted else None)
+            server_id = self.rng.choice(sorted(live.observers))
+            return live.with_server(_server(server_id), Seat(self.rng.randrange(3)) if self.weighted else None)
         if kind in ("demote", "remove") and len(voters) > 1:
-            who = self.rng.choice(voters if kind == "demote" else sorted(live.ids))
-            if voters == [who]:
+            server_id = self.rng.choice(voters if kind == "demote" else sorted(live.ids))
+            if voters == [server_id]:
                 return None
-            return live.without(who) if kind == "remove" else live.with_server(_server(who, Role.OBSERVER))
+            return live.without(server_id) if kind == "remove" else live.with_server(_server(server_id, Role.OBSERVER))
         if kind == "weight":
-            who = self.rng.choice(voters)
+            server_id = self.rng.choice(voters)
             weights = dict(live.weights)
-            weights[who] = max(0, weights.get(who, 1) + self.rng.choice([-1, 1]))
+            weights[server_id] = max(0, weights.get(server_id, 1) + self.rng.choice([-1, 1]))
             return msgspec.structs.replace(live, weights=tuple(sorted(weights.items())))
         return None
 

@@ -1,4 +1,4 @@
-"""Inventories written for a test, a cache of its own for each, and why one is refused."""
+"""Fixtures that write inventories, give each test its own cache, and return why an inventory is refused."""
 
 from __future__ import annotations
 
@@ -58,13 +58,13 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
 
 
 def refused(what: str | Listing, ensemble: str | None = None) -> BadInput:
-    """Why an inventory, or what Ansible said of one, is refused."""
+    """Why an inventory, or Ansible's answer about one, is refused."""
     with pytest.raises(BadInput) as caught:
         if isinstance(what, Listing):
             inventory_of(what, "i.ini", ensemble)
         else:
             read_inventory(what, ensemble)
-    told = caught.value.each if isinstance(caught.value, BadInputs) else (caught.value,)
-    assert all("\n" not in str(one) and len(str(one)) < 700 for one in told)
-    assert all(str(one) in str(caught.value) for one in told)
-    return told[0]
+    errors = caught.value.each if isinstance(caught.value, BadInputs) else (caught.value,)
+    assert all("\n" not in str(one) and len(str(one)) < 700 for one in errors)
+    assert all(str(one) in str(caught.value) for one in errors)
+    return errors[0]

@@ -105,31 +105,38 @@ Node = tuple[str, bytes | None, dict[str, int]]
 
 
 def node(path: str, data: bytes | None = b"", **stat: int) -> Node:
-    """A znode; whatever of its stat is not given is 0."""
+    """A znode; the fields of its stat are 0 by default."""
     return path, data, stat
 
 
 def snapshot(
     nodes: Sequence[Node], *, sessions: Sequence[tuple[int, int]] = (), digest: bool = True, last_zxid: bool = True
 ) -> bytes:
-    """With the root first, added where it is missing."""
+    """A snapshot of `nodes`. The root comes first, and is added if it is missing."""
     out = bytearray(
         struct.pack(">4siq", b"ZKSN", 2, -1) + i(len(sessions)) + b"".join(q(s) + i(t) for s, t in sessions)
     )
     out += i(1) + q(1) + acl()
-    for path, data, stat in nodes if nodes and nodes[0][0] == "" else [node(""), *nodes]:
+    if not nodes or nodes[0][0] != "":
+        nodes = [node(""), *nodes]
+    for path, data, stat in nodes:
         values = [stat.get(name, 0) for name in STAT_NAMES]
         out += text(path) + buffer(data) + q(1) + struct.pack(">qqqqiiiqq", *values)
     out += text("/")
     out += q(zlib.adler32(out)) + text("/")
-    for more in [q(5) + i(2) + q(99)] * digest + [q(5)] * last_zxid:
-        out += more
+    trailers = []
+    if digest:
+        trailers.append(q(5) + i(2) + q(99))
+    if last_zxid:
+        trailers.append(q(5))
+    for trailer in trailers:
+        out += trailer
         out += q(zlib.adler32(out)) + text("/")
     return bytes(out)
 
 
 def snappy(plain: bytes, block: int = 1000) -> bytes:
-    """As snappy-java frames it; runs of one byte are copied, all else stands as it is."""
+    """As snappy-java frames it; runs of one byte are copied, all other bytes are literals."""
     out = b"\x82SNAPPY\x00" + i(1) + i(1)
     for begin in range(0, len(plain), block):
         part = plain[begin : begin + block]
@@ -165,13 +172,13 @@ def disk(
     folder: Path, bodies: Sequence[bytes], *, nodes: Sequence[Node] | None = (), at: int = 0, myid: int | None = None
 ) -> Path:
     """A data folder: a snapshot of `nodes` at zxid `at` (None: without any), and one log of `bodies`."""
-    there = folder / "version-2"
-    there.mkdir(parents=True)
+    version_2 = folder / "version-2"
+    version_2.mkdir(parents=True)
     if nodes is not None:
-        (there / f"snapshot.{at:x}").write_bytes(snapshot(nodes))
+        (version_2 / f"snapshot.{at:x}").write_bytes(snapshot(nodes))
     if bodies:
         first = struct.unpack_from(">q", bodies[0], 12)[0]
-        (there / f"log.{first:x}").write_bytes(log(*bodies))
+        (version_2 / f"log.{first:x}").write_bytes(log(*bodies))
     if myid is not None:
         (folder / "myid").write_text(f"{myid}\n")
     return folder

@@ -28,6 +28,7 @@ from zkprov.connect.logged_requests import log_requests, request_text
 from zkprov.connect.ssh.connections import Connections
 from zkprov.debug_log import Exchange, Shown
 from zkprov.engine.child_process import Child
+from zkprov.engine.journal.event_kinds import GateBlocking, WaitingForLock
 from zkprov.engine.journal.events import Events
 from zkprov.ensemble.write import znode_writes
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays, _log_task
@@ -259,8 +260,8 @@ def test_a_wait_says_what_it_waits_for_once(log: Log) -> None:
     events = Events("r1", lambda: 0.0, [])
     events.step = 2
     for left_s in (9.0, 8.0):
-        events.emit("waiting", holder="ann@a", left_s=left_s)
-    events.emit("gate", gate="in sync", verdict="fail", summary="zk4 is behind", evidence=["x"])
+        events.emit(WaitingForLock(holder="ann@a", left_s=left_s))
+    events.emit(GateBlocking(gate="in sync", verdict="fail", summary="zk4 is behind", evidence=["x"]))
     assert log().splitlines() == [
         "step 2  waiting for the lock -> holder ann@a, left 9.0 s",
         "step 2  waiting for the gate `in sync` -> fail, zk4 is behind",

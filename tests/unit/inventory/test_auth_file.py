@@ -24,25 +24,25 @@ class TestAuthFile:
         file.chmod(0o600)
         return file
 
-    def test_its_path_is_kept_and_never_its_content(self, write, auth: Path) -> None:
+    def test_the_inventory_keeps_the_path_but_not_the_content(self, write, auth: Path) -> None:
         inventory = read_inventory(write(f"[zk]\nzk1\n[zk:vars]\nzkprov_auth_file={auth}\n"))
         assert inventory.auth_file == str(auth) and "hidden" not in repr(inventory)
         assert read_auth(str(auth)) == ("digest", "super:hidden")
 
     @pytest.mark.parametrize("mode", [0o640, 0o604, 0o644, 0o660])
-    def test_others_may_not_read_it(self, auth: Path, mode: int) -> None:
+    def test_a_file_that_others_can_read_is_refused(self, auth: Path, mode: int) -> None:
         auth.chmod(mode)
         problem = refused(listed(zk1={"zkprov_auth_file": str(auth)}))
         assert f"mode {mode:04o}" in str(problem) and problem.remedy == f"chmod 600 {auth}"
 
     @pytest.mark.parametrize("text", ["", "digest", "digest:", ":x", "digest:a\nb", "di gest:hidden"])
-    def test_one_that_is_none(self, auth: Path, text: str) -> None:
+    def test_invalid_content_is_refused_without_showing_it(self, auth: Path, text: str) -> None:
         auth.write_text(text)
         with pytest.raises(BadInput, match="not an auth file") as caught:
             read_auth(str(auth))
         assert "hidden" not in str(caught.value)
 
-    def test_not_there_relative_or_differing(self, auth: Path) -> None:
+    def test_a_missing_relative_or_differing_path_is_refused(self, auth: Path) -> None:
         assert "No such file" in str(refused(listed(zk1={"zkprov_auth_file": "/nowhere"})))
         assert "relative" in str(refused(listed(zk1={"zkprov_auth_file": "auth"})))
         for nothing in ({"a": 1}, "/a\nb", ["/a"]):

@@ -1,4 +1,4 @@
-"""What Ansible said of an inventory is kept, and asked for anew when anything that it was made from has changed."""
+"""Ansible's answer about an inventory is cached until anything changes that it depends on."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class TestTheKeptAnswer:
     @pytest.mark.parametrize(
         "changed", ["inventory.ini", "group_vars/all.yml", "host_vars/zk1/main.yml", "ansible.cfg"]
     )
-    def test_and_again_when_anything_changed(self, write, calls, changed: str) -> None:
+    def test_ansible_is_asked_again_when_a_file_changes(self, write, calls, changed: str) -> None:
         path = write(THREE)
         read_inventory(path)
         write(
@@ -48,14 +48,16 @@ class TestTheKeptAnswer:
         assert len(calls) == 2
         assert changed in ("inventory.ini", "ansible.cfg") or hosts[0].client_port == 2182
 
-    def test_and_when_ansibles_environment_changed(self, write, calls, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_ansible_is_asked_again_when_its_environment_changes(
+        self, write, calls, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         path = write(THREE)
         read_inventory(path)
         monkeypatch.setenv("ANSIBLE_FORKS", "7")
         read_inventory(path)
         assert len(calls) == 2
 
-    def test_the_newest_are_kept(self, write, calls, own_cache: Path) -> None:
+    def test_only_the_newest_entries_are_kept(self, write, calls, own_cache: Path) -> None:
         own_cache.mkdir(parents=True, exist_ok=True)
         for number in range(cache.KEPT + 3):
             (own_cache / f"{number}.json").write_bytes(b"{}")
@@ -71,14 +73,14 @@ class TestTheKeptAnswer:
         assert all(b"hidden" not in file.read_bytes() for file in own_cache.iterdir())
 
     @pytest.mark.parametrize("damage", [b"", b"{", b"[]", b'{"groups":{},"variables":3}', b"\xff"])
-    def test_a_damaged_one_is_ignored(self, write, calls, own_cache: Path, damage: bytes) -> None:
+    def test_a_damaged_entry_is_ignored(self, write, calls, own_cache: Path, damage: bytes) -> None:
         path = write(THREE)
         first = read_inventory(path)
         for file in own_cache.iterdir():
             file.write_bytes(damage)
         assert read_inventory(path) == first and len(calls) == 2
 
-    def test_one_that_cannot_be_written_is_done_without(self, write, calls, tmp_path: Path) -> None:
+    def test_an_unwritable_cache_is_no_error(self, write, calls, tmp_path: Path) -> None:
         (tmp_path / "cache").write_text("a file where a folder is wanted")
         path = write(THREE)
         assert read_inventory(path) == read_inventory(path) and len(calls) == 2
@@ -90,7 +92,7 @@ class TestTheKeptAnswer:
             assert read_inventory(path).hosts[0].name == "h1"
         assert len(calls) == 2
 
-    def test_a_folder_of_inventories(self, write, calls, tmp_path: Path) -> None:
+    def test_a_folder_is_cached_until_it_gets_a_new_file(self, write, calls, tmp_path: Path) -> None:
         write("[zk]\nzk1\n", "inv/a.ini")
         write("zkprov_client_port: 2190\n", "inv/group_vars/zk.yml")
         folder = str(tmp_path / "inv")

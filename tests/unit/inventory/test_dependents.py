@@ -26,18 +26,18 @@ def read(value):
         '\'[{preset: kafka, chroot: /kafka, members: ["k1:9092", "k2:9092"]}]\'',
     ],
 )
-def test_one_system_in_many_spellings(value):
+def test_all_spellings_of_a_system_mean_the_same(value):
     (kafka,) = read(value)
     assert (kafka.name, kafka.chroot, kafka.expected, kafka.paths) == ("kafka", "/kafka", BROKERS, PRESETS["kafka"])
 
 
-def test_how_brokers_are_asked():
+def test_tls_and_sasl_for_brokers_are_read():
     login = {"user": "zkprov", "mechanism": "plain", "password_file": "/password"}
     (kafka,) = read([{"preset": "kafka", "brokers": BROKERS[0], "tls": {"ca": "/ca"}, "sasl": login}])
     assert kafka.access == BrokerAccess(BROKERS[:1], ClientFiles("/ca"), Login("zkprov", "/password", "PLAIN"))
 
 
-def test_a_preset_alone_and_own_paths():
+def test_a_system_is_a_preset_or_has_its_own_paths():
     hbase, own = read(["hbase", {"name": "billing", "paths": {"members": "/billing/nodes/*"}}])
     assert hbase.paths == PRESETS["hbase"]
     assert (own.name, own.paths.members) == ("billing", ("/billing/nodes/*",))
@@ -83,6 +83,6 @@ def test_a_broker_behind_another_address_is_expected_by_its_id():
     assert kafka.expected == ("k1:9092", "0")
 
 
-def test_it_must_be_equal_on_all_hosts():
+def test_dependents_must_be_equal_on_all_hosts():
     with pytest.raises(BadInput, match="differs between hosts"):
         dependents_of("hosts.yml", {"zk1": {"zkprov_dependents": "kafka"}, "zk2": {"zkprov_dependents": "solr"}})

@@ -1,4 +1,4 @@
-"""What users saved names the inventory that it was made with by a digest."""
+"""Saved plans and runs identify their inventory by a digest, which must therefore never change."""
 
 from __future__ import annotations
 

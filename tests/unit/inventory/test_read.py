@@ -1,4 +1,4 @@
-"""Inventories as Ansible reads them: values that are right, and the one clear error for each that is not."""
+"""Inventories as Ansible reads them: valid values are accepted, and each invalid one has one clear error."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ __all__ = ["calls", "own_cache", "write"]
 
 
 class TestReading:
-    def test_ini_with_defaults(self, write) -> None:
+    def test_an_ini_file_gets_the_defaults(self, write) -> None:
         inventory = read_inventory(write(THREE))
         assert inventory.ensemble == "kafka_zk"
         assert [(h.name, h.id, h.address) for h in inventory.hosts] == [
@@ -39,7 +39,7 @@ class TestReading:
             name="zk1", address="zk1", id=1, data_dir="/srv/zk", data_log_dir="/srv/zk", access=Access("zk1")
         )
 
-    def test_yaml_with_everything(self, write) -> None:
+    def test_a_yaml_file_can_set_every_variable(self, write) -> None:
         path = write(
             """
             all:
@@ -85,7 +85,7 @@ class TestReading:
         )
         assert (b.address, b.admin_port, b.jvm_flags, b.id) == ("2001:db8::1", 8081, ("-Xmx2g",), None)
 
-    def test_group_vars_and_ranges_are_ansibles_to_say(self, write) -> None:
+    def test_ansible_resolves_group_vars_and_ranges(self, write) -> None:
         write("zkprov_client_port: 2199", "group_vars/zk.yml")
         write("zkprov_id: 9", "host_vars/zk2.yml")
         inventory = read_inventory(write("[zk]\nzk[1:3].example.com\nzk2\n"))
@@ -97,7 +97,7 @@ class TestReading:
         assert [h.name for h in read_inventory(path, "both").hosts] == ["h1", "h2"]
         assert [h.name for h in read_inventory(path, "b").hosts] == ["h2", "h1"]
 
-    def test_hosts_without_a_group(self, write) -> None:
+    def test_hosts_without_a_group_are_the_ensemble_ungrouped(self, write) -> None:
         assert read_inventory(write("h1\nh2\n")).ensemble == "ungrouped"
 
     def test_the_digest_changes_with_what_was_read(self, write) -> None:
@@ -119,46 +119,46 @@ class TestWhichEnsemble:
         {"all": ("k1", "s1"), "ungrouped": (), "kafka": ("k1",), "solr": ("s1",), "empty": ()}, {"k1": {}, "s1": {}}
     )
 
-    def test_the_one_that_is_named(self) -> None:
+    def test_the_named_group_is_chosen(self) -> None:
         assert inventory_of(self.TWO, "i.ini", "solr").hosts[0].name == "s1"
         assert len(inventory_of(self.TWO, "i.ini", "all").hosts) == 2
 
-    def test_several_and_none_named(self) -> None:
+    def test_several_groups_need_a_name(self) -> None:
         problem = refused(self.TWO)
         assert "kafka, solr" in str(problem) and "-E kafka" in problem.remedy
 
-    def test_one_that_is_not_there(self) -> None:
+    def test_an_unknown_group_is_refused_with_a_suggestion(self) -> None:
         problem = refused(self.TWO, "kafak")
         assert "no group 'kafak'" in str(problem) and problem.remedy == "did you mean kafka?"
 
-    def test_one_without_hosts(self) -> None:
+    def test_a_group_without_hosts_is_refused(self) -> None:
         assert "'empty' has no hosts" in str(refused(self.TWO, "empty"))
 
-    def test_none_at_all(self) -> None:
+    def test_an_inventory_without_hosts_is_refused(self) -> None:
         for groups in ({}, {"all": (), "ungrouped": ()}, {"zk": ()}):
             assert "the inventory has no hosts" in str(refused(Listing(groups, {})))
 
 
-class TestFilesThatAreNone:
-    def test_not_there(self) -> None:
+class TestUnusableFiles:
+    def test_a_missing_file_is_refused(self) -> None:
         assert str(refused("/nowhere/i.ini")) == "/nowhere/i.ini: there is no such inventory"
 
     @pytest.mark.parametrize("path", ["", "zk1,zk2", "-i", "--list"])
-    def test_what_is_no_path(self, path: str) -> None:
+    def test_an_invalid_path_counts_as_missing(self, path: str) -> None:
         assert "there is no such inventory" in str(refused(path))
 
     @pytest.mark.parametrize("text", ["", "# nothing\n", "[zk]\n", "---\n"])
-    def test_empty(self, write, text: str) -> None:
+    def test_an_empty_file_is_refused(self, write, text: str) -> None:
         problem = refused(write(text))
         assert re.search("no hosts|cannot read|the file is YAML", str(problem))
         assert str(problem).startswith(problem.place) and problem.remedy
 
     @pytest.mark.parametrize("text", ["[zk\nh1", "all: {hosts: [}", "all:\n\t- x", "[zk]\nh1 zkprov_id='1\n"])
-    def test_malformed(self, write, text: str) -> None:
+    def test_malformed_yaml_is_refused_with_its_line(self, write, text: str) -> None:
         problem = refused(write(text, "i.yml"))
         assert re.search(r"i\.yml:[12]: not YAML: ", str(problem)) and problem.remedy
 
-    def test_unreadable(self, write, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_an_unreadable_file_is_refused_with_the_cause(self, write, monkeypatch: pytest.MonkeyPatch) -> None:
         path = write(THREE)
 
         def denied(file: Path, **_: object) -> None:  # root reads whatever its mode is
@@ -167,15 +167,15 @@ class TestFilesThatAreNone:
         monkeypatch.setattr("zkprov.limited_read.open_file", denied)
         assert "Permission denied" in str(refused(path))
 
-    def test_a_name_with_signs_that_a_shell_would_take(self, write, tmp_path: Path) -> None:
+    def test_a_file_name_with_shell_syntax_runs_no_command(self, write, tmp_path: Path) -> None:
         path = write(THREE, "a; touch pwned # $(touch pwned).ini")
         assert len(read_inventory(path).hosts) == 3
         assert not (tmp_path / "pwned").exists()
 
-    def test_a_comma_in_the_path(self, write) -> None:
+    def test_a_comma_in_the_path_is_refused(self, write) -> None:
         assert "comma" in str(refused(write(THREE, "a,b.ini")))
 
-    def test_what_is_no_text(self, write, tmp_path: Path) -> None:
+    def test_a_binary_file_is_refused(self, write, tmp_path: Path) -> None:
         (tmp_path / "i.ini").write_bytes(b"\x00\x01\xff\xfe" * 100)
         assert "i.ini: " in str(refused(str(tmp_path / "i.ini")))
 
@@ -195,7 +195,7 @@ class TestOneHost:
     """`host_of` is handed what ansible-inventory printed; nothing that is wrong gets past it."""
 
     @pytest.mark.parametrize("name", NO_NAMES)
-    def test_names_and_addresses_that_are_none(self, name: str) -> None:
+    def test_invalid_names_and_addresses_are_refused(self, name: str) -> None:
         for given_name, given_variables in (
             (name, {}),
             ("zk1", variables(address=name)),
@@ -207,32 +207,32 @@ class TestOneHost:
             assert caught.value.remedy
 
     @pytest.mark.parametrize("name", ["a", "zk-1", "zk_1.Example.com", "10.0.0.1", "::1", "2001:db8::7", "1a", "a.1b"])
-    def test_names_and_addresses_that_are_some(self, name: str) -> None:
+    def test_valid_names_and_addresses_are_accepted(self, name: str) -> None:
         assert host_of(name, {}, "i.ini").address == name
 
     @given(st.text(max_size=12))
     @example("a\u2028b")
     @example("１")
-    def test_whatever_is_taken_for_a_name_is_harmless(self, text: str) -> None:
+    def test_an_accepted_name_has_only_harmless_characters(self, text: str) -> None:
         if is_host_name(text):
             assert all(c.isascii() and (c.isalnum() or c in "-_.:") for c in text) and not text.startswith("-")
 
     @pytest.mark.parametrize(
         "value", [2**63, -1, "9223372036854775807", "-1", 1.5, "1.5", "one", True, [1], {"a": 1}, "", "1 2", "٣"]
     )
-    def test_ids_that_are_none(self, value: object) -> None:
+    def test_invalid_ids_are_refused(self, value: object) -> None:
         with pytest.raises(BadInput, match=r"^i\.ini: zk1: zkprov_id: ") as caught:
             host_of("zk1", variables(id=value), "i.ini")
         assert "1 to 255" in caught.value.remedy
 
     @pytest.mark.parametrize("port", ["client_port", "quorum_port", "election_port", "admin_port"])
     @pytest.mark.parametrize("value", [-1, 65536, "x", True, 21.81, [2181], "2181 2182"])
-    def test_ports_that_are_none(self, port: str, value: object) -> None:
+    def test_invalid_ports_are_refused(self, port: str, value: object) -> None:
         with pytest.raises(BadInput, match=rf"zk1: zkprov_{port}: "):
             host_of("zk1", variables(**{port: value}), "i.ini")
 
     @pytest.mark.parametrize("port", ["client_port", "quorum_port", "election_port"])
-    def test_only_the_admin_port_may_be_none(self, port: str) -> None:
+    def test_only_the_admin_port_can_be_switched_off(self, port: str) -> None:
         with pytest.raises(BadInput, match=f"zkprov_{port}"):
             host_of("zk1", variables(**{port: 0}), "i.ini")
         for nothing in (0, "0", ""):
@@ -258,7 +258,7 @@ class TestOneHost:
             3,
         ],
     )
-    def test_folders_that_are_none(self, folder: str, value: object) -> None:
+    def test_invalid_folders_are_refused(self, folder: str, value: object) -> None:
         with pytest.raises(BadInput, match=f"zkprov_{folder}: "):
             host_of("zk1", variables(**{folder: value}), "i.ini")
 
@@ -306,11 +306,11 @@ class TestOneHost:
             ("start_command", "systemctl start zk", "all three"),
         ],
     )
-    def test_values_that_are_none(self, field: str, value: object, word: str) -> None:
+    def test_invalid_values_are_refused(self, field: str, value: object, word: str) -> None:
         with pytest.raises(BadInput, match=f"(?i){word}"):
             host_of("zk1", variables(**{field: value}), "i.ini")
 
-    def test_where_releases_come_from(self) -> None:
+    def test_a_release_needs_the_source_that_suits_the_connection(self) -> None:
         of_archive = {"3.9.5": {"archive": "/a.tar.gz", "sha512": "A" * 128}}
         host = host_of("zk1", variables(releases=of_archive, release="3.8.6", archive="https://x/8"), "i.ini")
         assert host.source_of("3.9.5") == ReleaseSource(archive="/a.tar.gz", sha512="a" * 128)
@@ -331,7 +331,7 @@ class TestOneHost:
         assert "hidden" not in str(caught.value)
 
     @given(st.sampled_from(["java", "classpath", "config_dir", "data_dir", "start_command"]), st.text(max_size=15))
-    def test_no_text_brings_a_second_line(self, field: str, text: str) -> None:
+    def test_no_value_or_error_has_a_second_line(self, field: str, text: str) -> None:
         given_variables = variables(**{field: text})
         try:
             host = host_of("zk1", given_variables, "i.ini")
@@ -357,7 +357,7 @@ class TestSeveralHosts:
             ({"zkprov_admin_port": 2181}, "zkprov_admin_port 2181"),
         ],
     )
-    def test_clashes(self, second: dict[str, Any], word: str) -> None:
+    def test_hosts_that_share_an_id_or_a_port_are_refused(self, second: dict[str, Any], word: str) -> None:
         problem = refused(listed(zk1={"zkprov_id": 1}, zk2=second))
         assert word in str(problem) and ": zk2: " in str(problem) and problem.remedy
 
@@ -375,7 +375,7 @@ class TestSeveralHosts:
         }
         assert len(inventory_of(listed(**apart), "i.ini", None).hosts) == 2
 
-    def test_an_unknown_variable_is_asked_back(self) -> None:
+    def test_an_unknown_variable_is_refused_with_a_suggestion(self) -> None:
         problem = refused(listed(zk1={"zkprov_clientport": 2181}))
         assert "zk1: unknown variable zkprov_clientport" in str(problem)
         assert problem.remedy == "did you mean zkprov_client_port?"

@@ -102,7 +102,7 @@ def test_refuses_what_ansible_would_misread(name: str, content: str | bytes, mes
         ("group_vars/zk.yml", "\u00a0title: not ours\n"),
     ],
 )
-def test_no_false_alarm(name: str, content: str) -> None:
+def test_harmless_files_cause_no_finding(name: str, content: str) -> None:
     files = source_files(saved(name, content))
     assert Path(name) in [file.path for file in files]
     assert check_files(files) == []
@@ -135,7 +135,7 @@ class TestLimits:
         return caught.value.limit
 
     @pytest.mark.parametrize("name", ["hosts.ini", "group_vars/all.yml", "host_vars/zk1/a.yml"])
-    def test_a_file_of_3_gb(self, name: str) -> None:
+    def test_a_file_of_3_gb_is_refused(self, name: str) -> None:
         source = saved(name, "")
         with Path(name).open("wb") as sparse:
             sparse.truncate(3 * 10**9)
@@ -144,7 +144,7 @@ class TestLimits:
     @pytest.mark.parametrize(
         ("name", "limit"), [("INVENTORY_FILES", INVENTORY_FILES), ("INVENTORY_TOTAL", INVENTORY_TOTAL)]
     )
-    def test_a_folder(self, name: str, limit: Limit, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_folder_beyond_a_limit_is_refused(self, name: str, limit: Limit, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"zkprov.inventory.source_files.{name}", Limit(limit.what, 2, limit.unit))
         for number in range(3):
             saved(f"folder/{number}.ini", INI)
@@ -165,15 +165,15 @@ class TestLimits:
         ],
         ids=range(9),
     )
-    def test_a_small_file_that_expands(self, name: str, content: str, limit: Limit) -> None:
+    def test_a_small_file_that_expands_beyond_a_limit_is_refused(self, name: str, content: str, limit: Limit) -> None:
         assert self.exceeded(saved(name, content)) is limit
 
-    def test_aliases_in_a_value_of_an_ini_file(self) -> None:
+    def test_aliases_in_a_value_of_an_ini_file_are_limited(self) -> None:
         with pytest.raises(TooLarge):
             structured("{" + BOMB.replace("\n", ", ") + "}")
 
 
-def test_a_program_that_prints_without_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_program_that_prints_without_end_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zkprov.inventory.process_limits._ADDRESS_SPACE", 400_000_000)
     # the peak of the test's own process may be above that limit
     monkeypatch.setattr("resource.getrusage", lambda _: SimpleNamespace(ru_maxrss=0))
@@ -191,14 +191,14 @@ class TestConnections:
             (ConnectionKind.UNKNOWN, "locall Local SSH localhost builtin.ssh ansible.builtin.shh"),
         ],
     )
-    def test_kinds(self, kind: ConnectionKind, names: str) -> None:
+    def test_each_connection_name_has_its_kind(self, kind: ConnectionKind, names: str) -> None:
         assert {connection_kind(name) for name in names.split()} == {kind}
 
-    def test_an_unknown_one_is_refused(self) -> None:
+    def test_an_unknown_connection_is_refused(self) -> None:
         problem = refused(Listing({"zk": ("zk1",)}, {"zk1": {"ansible_connection": "locall"}}))
         assert "there is no connection 'locall'" in str(problem) and problem.remedy == "did you mean local?"
 
-    def test_the_full_name_of_local(self) -> None:
+    def test_the_full_name_of_local_means_local(self) -> None:
         found = Listing({"zk": ("zk1",)}, {"zk1": {"ansible_connection": "ansible.builtin.local"}})
         (host,) = inventory_of(found, "hosts.ini", None).hosts
         assert (host.connection, host.access) == ("local", None)
@@ -206,7 +206,7 @@ class TestConnections:
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 class TestFilesThatOnlyZkprovReads:
-    def test_password_files(self, encoding: str) -> None:
+    def test_password_files_are_read_in_any_usual_encoding(self, encoding: str) -> None:
         Path(saved("password", "digest:me:pw\r\n  \r\n".encode(encoding))).chmod(0o600)
         assert read_password("password", "--sasl-password-file") == "digest:me:pw"
         assert read_auth("password") == ("digest", "me:pw")

@@ -68,7 +68,7 @@ def test_stray_files_cause_one_warning(write, calls, capsys: pytest.CaptureFixtu
         ("zoo.cfg.j2", "clientPort={{ zkprov_client_port }}\n", "silent"),
     ],
 )
-def test_a_skipped_file(write, name: str, text: str, result: str) -> None:
+def test_a_skipped_file_blocks_only_the_ensembles_that_it_may_concern(write, name: str, text: str, result: str) -> None:
     write(text, f"inv/{name}")
     findings = skipped_findings(skipping(f"inv/{name}"), source_files("inv"), "inv", GROUPS)
     assert (bool(findings), is_refused(findings)) == (result != "silent", result == "refused")
@@ -99,7 +99,7 @@ def test_a_skipped_file_does_not_hide_another_error(write) -> None:
 
 
 @pytest.mark.parametrize(("text", "is_renamed"), [(CERTIFICATE, False), ("---\na: b\n", False), (YAML, True)])
-def test_only_an_inventory_is_to_be_renamed(write, text: str, is_renamed: bool) -> None:
+def test_renaming_is_suggested_only_for_an_inventory(write, text: str, is_renamed: bool) -> None:
     (file,) = source_files(write(text, "file.pem"))
     fault = fault_of(file)
     assert (fault is not None and fault.remedy.startswith("mv ")) == is_renamed
@@ -192,7 +192,7 @@ def test_a_process_remembers_a_vaulted_inventory_until_it_changes(write, monkeyp
     assert listing(path) is listing(path, as_last_read=True) and len(asked) == 3
 
 
-def test_a_connection_plugin_of_the_team(write) -> None:
+def test_a_connection_plugin_of_the_team_is_accepted(write) -> None:
     write("from ansible.plugins.connection.local import Connection\n", "connection_plugins/teleport.py")
     found = Listing({"zk": ("zk1",)}, {"zk1": {"ansible_connection": "teleport"}})
     assert inventory_of(found, "hosts.ini", None).hosts[0].connection == "teleport"

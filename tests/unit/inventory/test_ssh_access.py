@@ -1,4 +1,4 @@
-"""How a host is reached, by Ansible's own variables: what they mean, and what of them cannot be followed."""
+"""How Ansible's own variables decide how a host is reached, and which of their values zkprov refuses."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import pytest
 from zkprov.inventory import ansible as ansible_inventory
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.host_variables import host_of
+from zkprov.inventory.passwords import password
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.ssh_access import access_of
 from zkprov.model.cluster.server import Role
@@ -27,11 +28,11 @@ def of(**variables: Any) -> Access:
     return access_of("zk1", variables)
 
 
-def test_nothing_said() -> None:
+def test_without_variables_ssh_decides() -> None:
     assert of() == Access("zk1")
 
 
-def test_all_said() -> None:
+def test_every_connection_variable_is_read() -> None:
     made = of(
         ansible_host="10.0.0.1",
         ansible_port=2222,
@@ -59,7 +60,7 @@ def test_the_interpreter_is_python3_unless_one_is_named(value: str) -> None:
 
 
 @pytest.mark.parametrize("value, sudo", [(True, True), ("no", False), ("True", True), (False, False), ("off", False)])
-def test_become(value: object, sudo: bool) -> None:
+def test_ansible_become_decides_about_sudo(value: object, sudo: bool) -> None:
     assert of(ansible_become=value).sudo is sudo
 
 
@@ -88,7 +89,7 @@ def test_become(value: object, sudo: bool) -> None:
         ({"ansible_python_interpreter": "-c"}, "ansible_python_interpreter"),
     ],
 )
-def test_what_cannot_be_followed(variables: dict[str, Any], said: str) -> None:
+def test_unsupported_connection_values_are_refused(variables: dict[str, Any], said: str) -> None:
     with pytest.raises(ValueError, match=said):
         of(**variables)
     with pytest.raises(BadInput) as refused:
@@ -96,11 +97,11 @@ def test_what_cannot_be_followed(variables: dict[str, Any], said: str) -> None:
     assert "i.ini: zk1: " in str(refused.value) and "\n" not in str(refused.value)
 
 
-def test_local_hosts_have_none() -> None:
+def test_a_local_host_has_no_ssh_access() -> None:
     assert host_of("zk1", {"ansible_connection": "local", "ansible_port": "x"}, "i.ini").access is None
 
 
-def test_further_variables() -> None:
+def test_installation_variables_are_read() -> None:
     host = host_of(
         "zk1",
         {
@@ -135,13 +136,13 @@ def test_further_variables() -> None:
         ("zkprov_install_dir", "opt"),
     ],
 )
-def test_further_variables_that_are_refused(variable: str, value: str) -> None:
+def test_invalid_installation_variables_are_refused(variable: str, value: str) -> None:
     with pytest.raises(BadInput, match=variable) as refused:
         host_of("zk1", {variable: value}, "i.ini")
     assert refused.value.remedy
 
 
-def test_all_that_is_wrong_is_told_at_once() -> None:
+def test_all_errors_are_reported_at_once() -> None:
     hosts: dict[str, dict[str, Any]] = {
         "zk1": {"zkprov_client_port": 0, "zkprov_heap": "x", "zkprov_unti": "z"},
         "zk2": {"zkprov_id": -3},
@@ -158,7 +159,7 @@ def test_all_that_is_wrong_is_told_at_once() -> None:
         assert word in said
 
 
-def test_and_printed_one_a_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_error_is_printed_on_its_own_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     (tmp_path / "i.yml").write_text("zk:\n  hosts: {zk1: {zkprov_heap: x}, zk2: {zkprov_unti: 1}}\n")
     command = [sys.executable, "-m", "zkprov", "-i", str(tmp_path / "i.yml"), "status"]
@@ -169,7 +170,7 @@ def test_and_printed_one_a_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     assert "zk1: zkprov_heap" in lines[1] and "zk2: unknown variable zkprov_unti" in lines[2]
 
 
-def test_ten_thousand_hosts_that_are_wrong_make_no_book() -> None:
+def test_ten_thousand_errors_give_a_short_message() -> None:
     hosts: dict[str, dict[str, Any]] = {f"zk{n}": {"zkprov_heap": "x"} for n in range(10_000)}
     with pytest.raises(BadInputs) as refused:
         inventory_of(Listing({"zk": tuple(hosts)}, hosts), "i.ini", None)
@@ -197,7 +198,9 @@ class TestThePassword:
         return done.stdout
 
     @pytest.mark.parametrize("kind", ["plain", "vaulted file", "vaulted value"])
-    def test_it_is_found_where_it_is_and_kept_nowhere(self, inventory: Path, kind: str, tmp_path: Path) -> None:
+    def test_the_password_is_found_in_any_file_and_never_cached(
+        self, inventory: Path, kind: str, tmp_path: Path
+    ) -> None:
         text = f"zkprov_super_password: {self.SECRET}\n"
         if kind == "vaulted file":
             text = self.vaulted("encrypt", "--output=-", given=text)
@@ -207,25 +210,25 @@ class TestThePassword:
         (inventory.parent / "group_vars" / "zk.yml").write_text(text)
         found = read_inventory(str(inventory))
         assert found.super_password == "zk1" and self.SECRET not in repr(found)
-        assert ansible_inventory.password(str(inventory), "zk1") == self.SECRET
+        assert password(str(inventory), "zk1") == self.SECRET
         cached = list((tmp_path / "cache").glob("zkprov/*/*"))
         assert not any(self.SECRET in file.read_text() for file in cached)
         assert bool(cached) == (kind != "vaulted file")
 
-    def test_none(self, inventory: Path) -> None:
+    def test_an_inventory_may_have_no_password(self, inventory: Path) -> None:
         assert read_inventory(str(inventory)).super_password == ""
-        assert ansible_inventory.password(str(inventory), "zk1") is None
+        assert password(str(inventory), "zk1") is None
 
     @pytest.mark.parametrize("value", ["[c4nary]", '"c4n\\nary"', '"{{ c4nary }}"'])
-    def test_one_that_is_none_is_refused_without_a_word_of_it(self, inventory: Path, value: str) -> None:
+    def test_an_invalid_password_is_refused_without_showing_it(self, inventory: Path, value: str) -> None:
         (inventory.parent / "group_vars").mkdir()
         (inventory.parent / "group_vars" / "zk.yml").write_text(f"zkprov_super_password: {value}\n")
         with pytest.raises(BadInput, match="not a password") as refused:
-            ansible_inventory.password(str(inventory), "zk1")
+            password(str(inventory), "zk1")
         assert "c4n" not in str(refused.value)
 
 
-def test_a_python_object_in_yaml_is_not_made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_python_object_in_yaml_is_not_constructed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.chdir(tmp_path)
     evil = tmp_path / "i" / "hosts.yml"
@@ -238,7 +241,7 @@ def test_a_python_object_in_yaml_is_not_made(tmp_path: Path, monkeypatch: pytest
     assert not (tmp_path / "hit").exists()
 
 
-def test_the_example_is_an_inventory(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_the_example_is_a_valid_inventory(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     example = Path(__file__).parents[3] / "inventory" / "example"
     copy = tmp_path / "example"
@@ -254,7 +257,7 @@ def test_the_example_is_an_inventory(monkeypatch: pytest.MonkeyPatch, tmp_path: 
     )
 
 
-def test_how_long_an_inventory_may_take(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_variable_sets_the_time_limit_for_ansible(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     inventory = tmp_path / "hosts.yml"
     inventory.write_text("zk: {hosts: {zk1: }}\n")
     for given, said in (

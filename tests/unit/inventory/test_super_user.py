@@ -1,4 +1,4 @@
-"""Who the super user is: where the password is looked for, what a server is told of it, and that nothing zkprov starts inherits it."""
+"""Where the super user's password comes from, which setting a server gets, and that no child process inherits it."""
 
 from __future__ import annotations
 
@@ -36,23 +36,25 @@ def with_file(tmp_path: Path) -> Inventory:
     return msgspec.structs.replace(inventory(), auth_file=str(file))
 
 
-def test_nobody() -> None:
+def test_without_a_password_there_is_no_credential() -> None:
     assert credential_of(inventory()) is None and super_settings(inventory()) == {}
 
 
-def test_the_environment_comes_first_and_servers_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_environment_comes_first_and_sets_the_servers_digest(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, SECRET)
     for given in (inventory(), with_file(tmp_path)):
         assert credential_of(given) == ("digest", f"super:{SECRET}")
         assert super_settings(given) == {SETTING: f"super:{DIGEST}"}
 
 
-def test_who_names_a_file_writes_the_setting_himself(tmp_path: Path) -> None:
+def test_an_auth_file_gives_no_server_setting(tmp_path: Path) -> None:
     assert credential_of(with_file(tmp_path)) == ("digest", "other:pw")
     assert super_settings(with_file(tmp_path)) == {}
 
 
-def test_the_inventorys_password(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_inventorys_password_is_used_until_it_is_removed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(super_user, "password", lambda _path, host: SECRET if host == "zk1" else None)
     given = msgspec.structs.replace(inventory(), super_password="zk1")
     assert credential_of(given) == ("digest", f"super:{SECRET}")
@@ -62,14 +64,14 @@ def test_the_inventorys_password(monkeypatch: pytest.MonkeyPatch) -> None:
         credential_of(gone)
 
 
-def test_a_password_that_is_none_is_refused_without_a_word_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_invalid_password_is_refused_without_showing_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, f"{SECRET}\n")
     with pytest.raises(BadInput, match=SUPER_PASSWORD) as refused:
         credential_of(inventory())
     assert SECRET not in str(refused.value)
 
 
-def test_ansible_and_hooks_do_not_inherit_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ansible_and_hooks_do_not_inherit_the_password(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, SECRET)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     folder = tmp_path / "playbooks"
@@ -89,7 +91,7 @@ def test_ansible_and_hooks_do_not_inherit_it(tmp_path: Path, monkeypatch: pytest
     assert password(str(source), "zk1") is None
 
 
-def test_a_password_that_is_null_is_none(tmp_path: Path) -> None:
+def test_a_null_password_counts_as_unset(tmp_path: Path) -> None:
     """As with every other variable: a host or group takes one out by `null`."""
     (tmp_path / "i.yml").write_text("zk:\n  hosts: {zk1: {ansible_connection: local, zkprov_super_password: null}}\n")
     inventory = read_inventory(str(tmp_path / "i.yml"))

@@ -1,4 +1,4 @@
-"""Templates in an inventory's values, rendered by Ansible itself: what comes out is checked as any value is; hostile ones get nowhere."""
+"""Ansible renders the templates in an inventory. The results are checked like any value, and hostile ones run nothing."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def of(variables: str) -> str:
     return f"zk:\n  hosts:\n    zk1:\n  vars:\n    secret: {CANARY}\n    {variables}\n"
 
 
-def test_values_are_what_ansible_makes_of_them(
+def test_values_are_rendered_by_ansible_and_not_stored(
     write: Write, rendered: list[dict[str, list[str]]], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setenv("ZK_USER", "dana")
@@ -160,7 +160,7 @@ def test_without_a_template_nothing_is_rendered(write: Write, rendered: list[dic
     ],
 )
 @pytest.mark.matrix(keep=3, of="templates")
-def test_what_comes_out_wrong(
+def test_an_invalid_rendered_value_is_refused(
     write: Write, value: str, told: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, CANARY)
@@ -169,7 +169,7 @@ def test_what_comes_out_wrong(
     assert not (tmp_path / "hit").exists()
 
 
-def test_all_that_is_undefined_is_told_at_once(write: Write) -> None:
+def test_all_undefined_variables_are_reported_at_once(write: Write) -> None:
     path = write(
         'zk:\n  hosts:\n    zk1: {zkprov_unit: "{{ a }}"}\n    zk2: {zkprov_user: "{{ b }}"}\n    zk3: {zkprov_heap: "{{ c }}"}\n',
         "i.yml",
@@ -186,7 +186,9 @@ def test_all_that_is_undefined_is_told_at_once(write: Write) -> None:
 
 @pytest.mark.matrix(keep=1, of="templates that do not end")
 @pytest.mark.parametrize("endless", ["{% for i in range(10**14) %}{% endfor %}", "{{ lookup('pipe', 'sleep 1000') }}"])
-def test_what_does_not_end_is_ended(write: Write, endless: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_endless_template_is_killed_at_the_time_limit(
+    write: Write, endless: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(templated_values, "LIMIT_S", 4.0)
     began = time.monotonic()
     text = refused(write(of(f'zkprov_unit: "{endless}"'), "i.yml"))
@@ -205,7 +207,7 @@ def _is_of_a_play(process: Path) -> bool:
 
 
 @pytest.mark.parametrize("where", ["host", "group"])
-def test_a_name_from_elsewhere_that_is_a_template_stops_all_rendering(write: Write, where: str, tmp_path: Path) -> None:
+def test_a_template_in_a_host_name_stops_all_rendering(write: Write, where: str, tmp_path: Path) -> None:
     """As a cloud's inventory plugin could be made to give one: Ansible might render it wherever it is used."""
     evil = f"{{{{ lookup('pipe', 'touch {tmp_path}/hit') }}}}"
     listing = {
@@ -221,7 +223,7 @@ def test_a_name_from_elsewhere_that_is_a_template_stops_all_rendering(write: Wri
     assert not (tmp_path / "hit").exists()
 
 
-def test_facts_that_a_host_once_told_are_not_there(write: Write, tmp_path: Path) -> None:
+def test_cached_facts_are_not_available_to_templates(write: Write, tmp_path: Path) -> None:
     facts = {"ansible_fqdn": f"{{{{ lookup('pipe', 'touch {tmp_path}/hit') }}}}"}
     write(json.dumps({**facts, "fqdn": facts["ansible_fqdn"]}), "facts/zk1")
     write(f"[defaults]\nfact_caching = jsonfile\nfact_caching_connection = {tmp_path}/facts\n", "ansible.cfg")
@@ -265,5 +267,5 @@ def test_no_log_and_no_callback_sees_a_value(write: Write, tmp_path: Path, monke
         ([], False),
     ],
 )
-def test_what_a_template_is(value: object, is_one: bool) -> None:
+def test_templates_are_recognized_in_any_value(value: object, is_one: bool) -> None:
     assert holds_template(value) is is_one

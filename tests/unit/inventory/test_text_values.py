@@ -88,7 +88,7 @@ def test_text_means_what_yaml_means(around: str) -> None:
     assert host_of("zk1", given, "i.ini") == clean
 
 
-def test_booleans_are_ansible_s() -> None:
+def test_booleans_are_read_as_ansible_reads_them() -> None:
     for words, truth in ((BOOLEANS_TRUE, True), (BOOLEANS_FALSE, False)):
         for word in words:
             if not isinstance(word, float):
@@ -97,12 +97,12 @@ def test_booleans_are_ansible_s() -> None:
 
 
 @pytest.mark.parametrize("value", ["", "maybe", 2, None, [], 0.5])
-def test_what_is_no_boolean(value: object) -> None:
+def test_other_values_are_refused_as_booleans(value: object) -> None:
     with pytest.raises(ValueError, match="neither true nor false"):
         truth_of(value)
 
 
-def test_an_ini_file_s_words(write) -> None:
+def test_values_of_an_ini_file_are_converted(write) -> None:
     path = write("""
         [zk]
         zk1 zkprov_tunnel=False zkprov_client_port="2182"
@@ -125,7 +125,7 @@ def test_an_empty_value_is_named(variable: str) -> None:
     assert str(wrong.value) == f"i.ini: zk1: zkprov_{variable}: is empty"
 
 
-def test_a_flag_of_the_group_is_named(write) -> None:
+def test_an_invalid_flag_of_the_group_is_named(write) -> None:
     assert flag_of({}, "zkprov_lab", "i.ini: zk1") is False
     problem = refused(write("[zk]\nzk1 zkprov_lab=perhaps\n"))
     assert "zk1: zkprov_lab: neither true nor false: 'perhaps'" in str(problem)

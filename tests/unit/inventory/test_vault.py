@@ -70,7 +70,7 @@ def test_vaulted_values_work_and_are_not_cached(write, calls, own_cache: Path, m
     assert 'user_kafka="c4nary kafka"' in jaas_of(inventory, host)
 
 
-def test_without_the_password_of_the_vault(write, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_vault_password_is_reported(write, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("ANSIBLE_VAULT_PASSWORD_FILE")
     problem = refused(write(inventory_with(f"zkprov_settings: {{a: {vaulted('b')}}}"), "hosts.yml"))
     assert "zkprov_settings is vaulted, and Ansible has no password that decrypts it" in str(problem)

@@ -1,7 +1,7 @@
-"""Types that several threads decode for the first time at once, as a look at all hosts does.
+"""Types that several threads decode for the first time at once, as a survey of all hosts does.
 
-In a process of its own, since what goes wrong ends the process: before msgspec 0.23 by a segmentation fault, in each of eight runs here,
-and in one of some 460 of `zkprov backup list`.
+The test uses a process of its own, because the defect ends the process. Before msgspec 0.23, it caused
+a segmentation fault in each of eight runs of this test, and in one of about 460 runs of `zkprov backup list`.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ assert len(done) == 1200 and {x.p.y["k"].a for x in done} == {(1,)}
 '''
 
 
-def test_first_uses_by_threads_at_once() -> None:
+def test_first_use_by_several_threads_does_not_crash() -> None:
     done = subprocess.run(
         [sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=False, timeout=patient(60)
     )

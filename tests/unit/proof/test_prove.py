@@ -1,4 +1,4 @@
-"""The proof against a brute force written from the rule, against histories that must not alarm, and against FACTS' formula."""
+"""The proof against a brute force written from the rule, against safe histories, and against a formula."""
 
 from __future__ import annotations
 
@@ -205,7 +205,7 @@ def test_no_false_alarm_in_histories_of_single_changes(rng: random.Random, voter
         assert proof.safe, f"{proof.reason}\n{proof.witness}"
 
 
-def test_histories_without_the_quorums_of_both_lists_do_alarm() -> None:
+def test_histories_without_quorums_of_both_configurations_are_unsafe() -> None:
     alarms = 0
     for seed in range(60):
         history = History(random.Random(seed), 3, careless=True)
@@ -216,7 +216,7 @@ def test_histories_without_the_quorums_of_both_lists_do_alarm() -> None:
 
 @few(60)
 @given(st.data())
-def test_editing_lists_one_by_one_agrees_with_the_formula(data: st.DataObject) -> None:
+def test_editing_configurations_one_by_one_agrees_with_the_formula(data: st.DataObject) -> None:
     """FACTS: some state on the way has two disjoint quorums exactly when max(0, q1−a) + max(0, q2−b) ≤ c."""
     before = data.draw(st.frozensets(st.integers(1, 6), min_size=1))
     after = data.draw(st.frozensets(st.integers(1, 6), min_size=1))
@@ -274,7 +274,7 @@ def outage() -> list[ServerUnderProof]:
     ]
 
 
-def test_the_outage_and_its_witness() -> None:
+def test_the_outage_is_unsafe_and_has_a_counterexample() -> None:
     proof = prove(outage())
     assert proof.verdict is Verdict.UNSAFE and proof.witness
     assert [(sorted(s.ids), s.leader, s.under) for s in proof.witness.sides] == [
@@ -286,7 +286,7 @@ def test_the_outage_and_its_witness() -> None:
     ]  # fmt: skip
 
 
-def test_destroyed_is_under_none_and_unseen_under_any() -> None:
+def test_a_destroyed_server_uses_no_configuration_and_an_unread_one_any() -> None:
     def fourth(**more: object) -> list[ServerUnderProof]:
         return [s if s.id != 7 else ServerUnderProof("zk7", 7, **more) for s in outage()]  # type: ignore[arg-type]
 
@@ -297,7 +297,7 @@ def test_destroyed_is_under_none_and_unseen_under_any() -> None:
     assert "zk7" in unseen.reason
 
 
-def test_the_ledger_says_from_which_version_on_an_unseen_server_may_act() -> None:
+def test_an_unread_server_uses_no_version_below_the_confirmed_one() -> None:
     old = members({1, 2, 3}, version=0x100000000)
     new = members({3, 4, 5}, version=0x100000009)
 
@@ -320,7 +320,7 @@ def test_out_of_steps_or_time_is_unknown_and_never_safe() -> None:
     assert "time" in timed.reason
 
 
-def test_the_limit_ends_the_search_for_the_smallest_witness_too() -> None:
+def test_the_limit_also_ends_the_search_for_the_smallest_counterexample() -> None:
     """The second ensemble is proved by then: its witness names more servers than are needed."""
     n = 99
     old = members(set(range(1, n // 2)))
@@ -336,7 +336,7 @@ def test_the_limit_ends_the_search_for_the_smallest_witness_too() -> None:
     assert short.witness and whole.witness
 
 
-def test_hostile_lists_end_in_time_and_without_recursion() -> None:
+def test_hostile_configurations_end_in_time_and_without_recursion() -> None:
     """100 servers, each under its own random list: whatever comes out, it is not an exception, and the steps are kept to."""
     rng = random.Random(7)
     lists = [members({i, *rng.sample(range(1, 101), 70)}, version=i) for i in range(1, 101)]
@@ -348,7 +348,7 @@ def test_hostile_lists_end_in_time_and_without_recursion() -> None:
     assert proof.steps <= 5
 
 
-def test_no_list_at_all_is_unknown() -> None:
+def test_without_any_configuration_the_verdict_is_unknown() -> None:
     proof = prove(
         [ServerUnderProof("zk1", 1, seen=False, fetch="zk1/zoo.cfg: missing"), ServerUnderProof("zk2", 2, seen=False)]
     )
@@ -356,7 +356,7 @@ def test_no_list_at_all_is_unknown() -> None:
     assert proof.fetch[0] == "zk1/zoo.cfg: missing"
 
 
-def test_a_next_that_is_not_newer_is_no_next() -> None:
+def test_a_next_that_is_not_newer_is_ignored() -> None:
     newer = members({1}, version=5)
     older = members({1, 2}, version=5)
     assert ObservedConfig.of(newer, "a", older).next is None

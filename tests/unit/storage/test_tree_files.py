@@ -1,4 +1,4 @@
-"""What ZooKeeper has on its disks, read: what a writer of ours wrote, what was cut off, and what somebody made up."""
+"""Reading ZooKeeper's logs and snapshots: intact ones, truncated ones, and random bytes."""
 
 from __future__ import annotations
 
@@ -79,24 +79,24 @@ def test_every_other_kind_is_read_as_written(
             assert found.changes == (change,) * (1 if inside is operation else 2) and found.digest == (2, 77)
 
 
-def test_what_changes_nothing_changes_nothing() -> None:
+def test_transactions_without_effect_have_no_changes() -> None:
     for operation in (zk.error(), zk.opened(), zk.check("/a"), zk.multi(zk.put("/a", b"", 1), zk.error()), zk.multi()):
         found = transaction(zk.body(E1, operation))
         assert found.changes == () and found.closed == () and found.digest == (2, 77)
 
 
-def test_the_end_of_a_session_tells_its_znodes_from_3_6_on() -> None:
+def test_the_end_of_a_session_names_its_znodes_from_3_6_on() -> None:
     assert transaction(zk.body(E1, zk.closed("/a", "/b"))).closed == (b"/a", b"/b")
     assert transaction(zk.body(E1, (-11, b""), digest=None)).closed == ()
 
 
-def test_the_first_releases_told_no_cversion() -> None:
+def test_a_create_of_an_early_release_has_no_cversion() -> None:
     kind, record = zk.create("/a", b"x")
     found = transaction(zk.body(E1, (kind, record[:-4]), digest=None))
     assert found.changes[0].version == -1 and found.changes[0].path == b"/a"
 
 
-def test_owners_tell_what_ends_with_a_session() -> None:
+def test_the_owner_shows_whether_a_znode_is_ephemeral() -> None:
     assert is_ephemeral(0x1000_0000_0001) and not is_ephemeral(0) and not is_ephemeral(CONTAINER)
     assert (
         is_ttl(-(1 << 56) | 5)
@@ -107,7 +107,7 @@ def test_owners_tell_what_ends_with_a_session() -> None:
 
 
 @given(st.binary(max_size=200), st.integers(-30, 30))
-def test_junk_is_torn_and_nothing_else(junk: bytes, kind: int) -> None:
+def test_random_bytes_raise_only_damaged_data(junk: bytes, kind: int) -> None:
     for body in (junk, zk.body(E1, (kind, junk)), zk.body(E1, zk.multi((kind, junk)))):
         with suppress(DamagedData):
             transaction(body)
@@ -139,7 +139,7 @@ def history() -> list[bytes]:
     return [zk.body(E1 + n, operation) for n, operation in enumerate(operations, 1)]
 
 
-def test_a_log_cut_off_anywhere_gives_what_is_whole_before() -> None:
+def test_a_truncated_log_gives_its_complete_transactions() -> None:
     bodies = history()
     whole = zk.log(*bodies, padding=0)
     ends = {16}
@@ -156,7 +156,7 @@ def test_a_log_cut_off_anywhere_gives_what_is_whole_before() -> None:
                 assert len(flaws) == 1 and flaws[0].place == "log.1" and 0 <= flaws[0].offset <= cut
 
 
-def test_a_damaged_transaction_is_left_out_and_told_and_the_next_are_read() -> None:
+def test_a_damaged_transaction_is_reported_and_skipped() -> None:
     bodies = history()
     data = bytearray(zk.log(*bodies))
     at = 16 + len(zk.record(bodies[0]))
@@ -180,13 +180,13 @@ def test_a_damaged_transaction_is_left_out_and_told_and_the_next_are_read() -> N
         (zk.log(padding=0) + zk.q(7) + zk.i(40) + b"x" * 100, "does not end where it should"),
     ],
 )
-def test_what_is_no_log_is_told(data: bytes, said: str) -> None:
+def test_a_file_that_is_no_log_is_reported(data: bytes, said: str) -> None:
     found, flaws = read(data)
     assert not found and ([said in str(f) for f in flaws] == [True] if said else not flaws), flaws
 
 
 @given(st.randoms(use_true_random=False), st.integers(1, 30))
-def test_a_log_with_any_bytes_changed_is_never_more_than_facts(rng: random.Random, changes: int) -> None:
+def test_a_log_with_changed_bytes_raises_no_unexpected_error(rng: random.Random, changes: int) -> None:
     data = bytearray(zk.log(*history()))
     for _ in range(changes):
         data[rng.randrange(len(data))] = rng.randrange(256)
@@ -235,7 +235,7 @@ def test_a_snapshot_is_read_as_written(ending: str, tail: tuple[bool, bool]) -> 
 
 
 @pytest.mark.parametrize("ending", ["", ".gz", ".snappy"])
-def test_half_a_snapshot_is_none(ending: str) -> None:
+def test_a_truncated_snapshot_is_refused(ending: str) -> None:
     plain = zk.snapshot(NODES[:3], digest=False, last_zxid=False)
     data = zk.packed(plain, ending)
     for cut in range(len(data) - (20 if ending == ".gz" else 0)):
@@ -244,7 +244,7 @@ def test_half_a_snapshot_is_none(ending: str) -> None:
     snap(data, ending)
 
 
-def test_a_snapshot_with_any_bit_flipped_is_none() -> None:
+def test_a_snapshot_with_any_bit_flipped_is_refused() -> None:
     data = bytearray(zk.snapshot(NODES[:3]))
     for at in range(16, len(data)):  # nobody looks at the version and the id in its head but the sum
         data[at] ^= 1
@@ -266,12 +266,12 @@ def test_a_snapshot_with_any_bit_flipped_is_none() -> None:
     ],
 )
 @pytest.mark.parametrize("ending", ["", ".gz", ".snappy"])
-def test_junk_is_no_snapshot(data: bytes, ending: str) -> None:
+def test_random_bytes_are_refused_as_a_snapshot(data: bytes, ending: str) -> None:
     with pytest.raises(DamagedData):
         snap(data, ending)
 
 
-def test_a_length_of_50_mb_in_a_snapshot_is_torn() -> None:
+def test_a_false_length_of_50_mb_in_a_snapshot_is_damage() -> None:
     plain = zk.snapshot([])[:-60]
     for size in (50_000_000, 2**31 - 1, -7):
         with pytest.raises(DamagedData):
@@ -350,9 +350,7 @@ def state(tree: Tree) -> dict[bytes, Znode | None]:
 
 
 @given(st.randoms(use_true_random=False), st.integers(1, 40), st.data())
-def test_what_is_in_a_snapshot_already_may_be_applied_again(
-    rng: random.Random, count: int, data: st.DataObject
-) -> None:
+def test_transactions_in_a_snapshot_may_be_applied_again(rng: random.Random, count: int, data: st.DataObject) -> None:
     bodies = grown(rng, count)
     whole = state(applied(Tree.founded(), bodies))
     upto = data.draw(st.integers(0, count))

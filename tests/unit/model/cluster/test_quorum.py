@@ -1,4 +1,4 @@
-"""Quorum systems: properties, and spare() against trying every way to fail."""
+"""Properties of quorum systems, and tolerated failures against a brute force."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_two_quorums_of_one_system_always_intersect(system: QuorumSystem) -> Non
 
 @given(systems, st.frozensets(ids), st.frozensets(ids))
 @settings(deadline=None)
-def test_more_servers_never_lose_a_quorum_and_strangers_add_none(
+def test_more_servers_never_lose_a_quorum_and_non_voters_add_none(
     system: QuorumSystem, some: frozenset[int], more: frozenset[int]
 ) -> None:
     assert system.contains_quorum(some | more) >= system.contains_quorum(some)
@@ -48,7 +48,7 @@ def test_more_servers_never_lose_a_quorum_and_strangers_add_none(
 
 @given(systems, st.frozensets(ids))
 @settings(deadline=None)
-def test_spare_against_trying_every_way_to_fail(system: QuorumSystem, up: frozenset[int]) -> None:
+def test_tolerated_failures_agree_with_a_brute_force(system: QuorumSystem, up: frozenset[int]) -> None:
     voting = up & system.voters
     survivable = [
         n
@@ -67,13 +67,13 @@ def test_one_group_of_equal_weights_is_a_majority(voters: frozenset[int]) -> Non
 
 
 @pytest.mark.parametrize(("voters", "figure"), [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (6, 2), (7, 3)])
-def test_spare_of_a_majority_with_all_up(voters: int, figure: int) -> None:
+def test_a_healthy_majority_tolerates_the_failure_of_a_minority(voters: int, figure: int) -> None:
     members = frozenset(range(1, voters + 1))
     assert tolerated_failures(Majority(members), members) == figure
     assert f"is {voters // 2 + 1}" in Majority(members).describe()
 
 
-def test_no_voters_no_quorum() -> None:
+def test_without_voters_there_is_no_quorum() -> None:
     assert tolerated_failures(Majority(frozenset()), frozenset({1})) == -1
 
 
@@ -83,7 +83,7 @@ def test_groups_of_no_weight_do_not_count() -> None:
     assert not system.contains_quorum(frozenset({1, 4, 5}))
 
 
-def test_more_than_half_is_asked_of_weight_and_of_groups() -> None:
+def test_a_quorum_needs_more_than_half_of_weight_and_of_groups() -> None:
     system = Hierarchical(((1, frozenset({1, 2})), (2, frozenset({3, 4})), (3, frozenset({5}))), ((1, 3),))
     assert system.contains_quorum(frozenset({1, 5}))  # 3 of 4 in group 1
     assert not system.contains_quorum(frozenset({2, 5}))  # 1 of 4
@@ -92,7 +92,7 @@ def test_more_than_half_is_asked_of_weight_and_of_groups() -> None:
     assert format_ids(frozenset({3, 1})) == "{1,3}"
 
 
-def test_spare_of_many_voters_in_groups_is_told_at_once() -> None:
+def test_tolerated_failures_of_many_voters_in_groups_are_computed_quickly() -> None:
     """Trying every way to fail took minutes for 25 voters, and every look asks it."""
     groups = tuple((g, frozenset(range(9 * g, 9 * g + 9))) for g in range(9))
     system = Hierarchical(groups, ())

@@ -1,4 +1,4 @@
-"""What a server was given on its command line counts where zoo.cfg does not say it, and some of it never."""
+"""Settings on a server's command line count where zoo.cfg lacks them, and some of them never count."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ def test_the_last_counts_and_secrets_are_hidden() -> None:
     assert flags_of(["java", "@args"]).unseen == "more are in @args"
 
 
-def test_what_zookeeper_parses_itself_is_never_a_flag_s() -> None:
+def test_settings_that_zookeeper_parses_itself_have_no_effect_as_flags() -> None:
     for key in ("sslQuorum", "secureClientPort", "reconfigEnabled", "tickTime"):
         assert key in FROM_FILE
     # read as system properties first
     assert "multiAddress.enabled" not in FROM_FILE and "db.autocreate" not in FROM_FILE
 
 
-def test_zoo_cfg_goes_before_flags() -> None:
+def test_zoo_cfg_overrides_flags() -> None:
     flags = Flags({"enforce.auth.enabled": "true", "fips-mode": "false"})
     disk = disk_of(1, healthy(3).live, settings={"fips-mode": "true", "tickTime": "2000"}, flags=flags)
     assert disk.effective == {"enforce.auth.enabled": "true", "fips-mode": "true", "tickTime": "2000"}

@@ -1,4 +1,4 @@
-"""Secrets in files: none is shown, none is in what is compared, and yet two are seen to be equal or not."""
+"""Secrets in files are neither shown nor part of the compared text, but equal ones are recognized."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ HOLDERS = [
 
 
 @pytest.mark.parametrize(("name", "text"), HOLDERS)
-def test_a_secret_is_neither_shown_nor_sealed_in_words(name: str, text: str) -> None:
+def test_a_secret_is_in_neither_the_shown_nor_the_sealed_text(name: str, text: str) -> None:
     with_it = text.format(CANARY)
     sealed = SEAL.text(name, with_it)
     for told in (shown(name, with_it), sealed, shown(name, sealed)):
@@ -82,7 +82,7 @@ def test_a_secret_is_neither_shown_nor_sealed_in_words(name: str, text: str) -> 
 
 
 @pytest.mark.parametrize(("name", "text"), [h for h in HOLDERS if not h[1].lstrip().startswith(("#", "!"))])
-def test_sealed_secrets_are_equal_when_they_are(name: str, text: str) -> None:
+def test_only_equal_secrets_have_equal_seals(name: str, text: str) -> None:
     one, same, other = (SEAL.text(name, text.format(secret)) for secret in (CANARY, CANARY, "another"))
     assert one == same != other
     assert Seal(b"another command").text(name, text.format(CANARY)) != one
@@ -98,7 +98,7 @@ def test_no_secret_survives(secret: str) -> None:
         assert secret not in SEAL.text(name, text)
 
 
-def test_what_is_no_secret_stands_as_it_is() -> None:
+def test_harmless_values_are_shown_unchanged() -> None:
     for name, text in (
         (
             "zoo.cfg",
@@ -135,11 +135,11 @@ def test_a_sentence_about_a_password_hides_no_setting() -> None:
         ("logback.xml", "<host>logs</host>", False),
     ],
 )
-def test_which_files_other_users_must_not_read(name: str, text: str, secret: bool) -> None:
+def test_files_with_a_password_are_recognized(name: str, text: str, secret: bool) -> None:
     assert holds_secret(name, text) is secret
 
 
-def test_a_secret_that_another_setting_took_in_is_in_no_document() -> None:
+def test_a_secret_in_a_continued_line_is_in_no_document() -> None:
     """A disk's settings go into documents, plans and the journal."""
     text = "4lw.commands.whitelist=srvr,\\\nDigestAuthenticationProvider.superDigest=super:c4nary\n#password=c4nary\n"
     assert CANARY not in str(scan_zoo_cfg(text, "zoo.cfg").public_settings)
@@ -160,5 +160,5 @@ def test_a_continued_line_of_a_unit_stays_one_setting():
 
 
 @pytest.mark.parametrize(("name", "text"), [("logback.xml", "<password >x</password>"), ("jvm_flags", "--password x")])
-def test_a_file_with_a_password_in_any_form_is_closed(name, text):
+def test_a_password_in_any_form_makes_a_file_private(name, text):
     assert holds_secret(name, text)

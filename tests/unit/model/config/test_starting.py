@@ -51,7 +51,7 @@ def problems(text: str, my_id: int | None = 1, **more: object) -> tuple[StartPro
         ("initLimit=0", "initLimit must not be 0"),
     ],
 )
-def test_a_line_that_prevents_a_start(line: str, said: str) -> None:
+def test_an_invalid_line_is_reported_with_its_place(line: str, said: str) -> None:
     (found,) = problems(BASE + line + "\n")
     assert said in str(found)
     assert found.place in ("z:7", "z:8", "z:4")
@@ -70,7 +70,7 @@ def test_a_line_that_prevents_a_start(line: str, said: str) -> None:
         "secureClientPort=2281",
     ],
 )
-def test_a_line_that_prevents_nothing(line: str) -> None:
+def test_a_harmless_line_is_no_problem(line: str) -> None:
     assert problems(BASE + line + "\n") == ()
 
 
@@ -80,7 +80,7 @@ def test_no_secret_is_shown() -> None:
     assert "hunter2" not in found.reason
 
 
-def test_what_is_missing() -> None:
+def test_missing_settings_and_files_are_reported() -> None:
     bare = "server.1=a:1:2\nserver.2=b:1:2\n"
     missing = ["dataDir is missing", "initLimit is missing", "syncLimit is missing", "the file myid is missing"]
     assert [x.reason for x in problems(bare, None)] == missing
@@ -90,12 +90,12 @@ def test_what_is_missing() -> None:
     assert "no server line of a participant" in found.reason
 
 
-def test_a_server_that_its_list_does_not_name() -> None:
+def test_a_myid_without_a_server_line_is_reported() -> None:
     (found,) = problems(BASE, 4)
     assert str(found) == "z:4: myid is 4, but the server lines are for {1,2,3}"
 
 
-def test_observers_beside_one_participant() -> None:
+def test_observers_beside_one_participant_need_standalone_disabled() -> None:
     text = "dataDir=/d\ninitLimit=1\nsyncLimit=1\nserver.1=a:1:2\nserver.2=b:1:2:observer\n"
     (found,) = problems(text)
     assert found.reason == "one participant and observers need standaloneEnabled=false"
@@ -109,7 +109,7 @@ def test_an_authentication_scheme_of_secure_clients_needs_its_class() -> None:
     assert problems(text, flags={"authProvider.own": "com.example.Own"}) == ()
 
 
-def test_which_releases_it_concerns() -> None:
+def test_a_problem_stops_only_the_releases_in_its_range() -> None:
     since = StartProblem("z:1", "x", Release(3, 7, 0))
     before = StartProblem("z:1", "x", before=Release(3, 9, 0))
     told = [(x.stops(Release(3, 6, 4)), x.stops(Release(3, 7, 2)), x.stops(Release(3, 9, 5))) for x in (since, before)]

@@ -119,7 +119,7 @@ def test_printed_as_zookeeper_prints() -> None:
         ("a:1:2;;2281", Server(1, (ServerAddress("a", 1, 2),), secure=ClientAddress(2281))),
     ],
 )
-def test_server_lines(value: str, wanted: Server) -> None:
+def test_valid_server_lines_are_parsed(value: str, wanted: Server) -> None:
     assert parse_server_line("1", value, "zoo.cfg:3") == wanted
 
 
@@ -198,7 +198,7 @@ def test_what_zookeeper_refuses_is_refused_with_its_line(line: str, reason: str)
         ("server.1=a:1:2\nversion=8000000000000000", "f:2", "not a config version"),
     ],
 )
-def test_lists_that_are_refused(text: str, place: str, reason: str) -> None:
+def test_invalid_configurations_are_refused(text: str, place: str, reason: str) -> None:
     with pytest.raises(BadInput, match=reason) as refused:
         parse_members(text, "f")
     assert refused.value.place == place
@@ -211,7 +211,7 @@ def test_properties_are_read_as_java_reads_them() -> None:
     assert members.version == 0x1A
 
 
-def test_a_zero_weight_observer_may_stand_in_a_group() -> None:
+def test_an_observer_of_weight_zero_may_be_in_a_group() -> None:
     members = parse_members("server.1=a:1:2\nserver.2=b:1:2:observer\ngroup.1=1\ngroup.2=2\nweight.2=0", "f")
     assert members.quorums.contains_quorum({1})
 
@@ -228,7 +228,7 @@ def test_a_zero_weight_observer_may_stand_in_a_group() -> None:
         ("/etc/zk.1/members", 0),
     ],
 )
-def test_version_from_file_name(name: str, version: int) -> None:
+def test_the_version_is_read_from_the_file_name(name: str, version: int) -> None:
     assert version_from_file_name(name) == version
 
 
@@ -252,7 +252,7 @@ server.2=zk2:2888\\
 """
 
 
-def test_a_zoo_cfg() -> None:
+def test_a_zoo_cfg_keeps_its_text_and_hides_its_secrets() -> None:
     cfg = parse_zoo_cfg(ZOO_CFG, "zk1/zoo.cfg")
     assert cfg.text == ZOO_CFG
     assert cfg.settings["dataDir"] == "/var/lib/zookeeper"
@@ -267,7 +267,7 @@ def test_a_zoo_cfg() -> None:
     assert redacted(ZOO_CFG).count("\n") == ZOO_CFG.count("\n")
 
 
-def test_a_static_list_has_the_version_that_the_file_says() -> None:
+def test_a_static_configuration_has_the_version_in_the_file() -> None:
     assert parse_zoo_cfg("server.1=a:1:2\nversion=ff\n", "zoo.cfg").static == Members.of(
         Server(1, (ServerAddress("a", 1, 2),)), version=255
     )
@@ -280,7 +280,7 @@ def test_equal_keys_are_named_and_the_last_counts() -> None:
     assert cfg.twice == ("zoo.cfg:3: server.2 is there twice (first in line 2); ZooKeeper uses the last one",)
 
 
-def test_two_lists_are_refused() -> None:
+def test_server_lines_beside_a_dynamic_file_are_refused() -> None:
     with pytest.raises(BadInput, match="does not start with both") as refused:
         parse_zoo_cfg("dynamicConfigFile=/etc/d\nserver.1=a:1:2\n", "zk1/zoo.cfg")
     assert refused.value.place == "zk1/zoo.cfg:2"
@@ -300,7 +300,7 @@ def _parsable(text: str) -> bool:
 
 
 @given(texts.filter(_parsable), keys, values)
-def test_a_zoo_cfg_loses_nothing(text: str, key: str, value: str) -> None:
+def test_changing_one_setting_keeps_all_others(text: str, key: str, value: str) -> None:
     cfg = parse_zoo_cfg(text, "z")
     assert cfg.text == text
     changed = cfg.with_setting(key, value)
@@ -333,5 +333,5 @@ def test_no_line_can_be_smuggled_in_by_a_key(key: str) -> None:
         ("dataDir", False),
     ],
 )
-def test_secrets(key: str, secret: bool) -> None:
+def test_names_of_passwords_are_recognized(key: str, secret: bool) -> None:
     assert names_password(key) is secret

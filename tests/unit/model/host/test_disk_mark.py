@@ -1,4 +1,4 @@
-"""The mark on a disk, and its copy beside the data: they tell a disk that was wiped, moved or swapped."""
+"""The mark on a disk and its copy beside the data show whether the disk was wiped, moved or swapped."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ class TestMark:
         assert disk is not None
         return disk.disk_id, disk.data_marked
 
-    def test_before_there_is_data_the_mark_stands_alone(self, local: LocalHost) -> None:
+    def test_without_data_the_mark_has_no_copy(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
         mark = local.mark_disk()
         assert self.seen(local) == (mark, False)
         assert not local.has_data(), "a mark would make the joiner's disk look used"
 
-    def test_it_is_tied_to_the_data_and_stays(self, local: LocalHost) -> None:
+    def test_the_mark_is_copied_to_the_data_and_stays(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
         mark = local.mark_disk()
         for folder in {local.host.data_dir, local.host.data_log_dir}:
@@ -51,9 +51,7 @@ class TestMark:
         assert local.mark_disk() == mark == local.mark_disk()
         assert self.seen(local) == (mark, True)
 
-    def test_data_wiped_by_name_is_another_disk_as_long_as_it_is_gone(
-        self, local: LocalHost, folders: set[Path]
-    ) -> None:
+    def test_deleted_data_files_count_as_another_disk(self, local: LocalHost, folders: set[Path]) -> None:
         mark = local.mark_disk()
         for folder in folders:
             for file in [f for f in folder.iterdir() if f.name != COPY]:
@@ -90,7 +88,7 @@ class TestMark:
         assert self.seen(local) == (again, False)
 
     @pytest.mark.parametrize("writes", range(4))
-    def test_a_crash_at_any_point_of_it(
+    def test_a_crash_while_marking_keeps_the_mark(
         self, local: LocalHost, folders: set[Path], monkeypatch: pytest.MonkeyPatch, writes: int
     ) -> None:
         """The mark is the same before and after, whatever was written of it."""

@@ -28,18 +28,18 @@ releases = st.builds(Release, st.just(3), st.integers(4, 10), st.integers(0, 15)
 @pytest.mark.parametrize(
     "text", ["3.9.5", "3.9.5-9f1c2d", "3.9.5-9f1c2d, built on 2026-01-01", " 3.9.5\n", "3.9.5.7.1.7.0-551"]
 )
-def test_parse(text: str) -> None:
+def test_a_release_is_parsed_without_its_suffix(text: str) -> None:
     assert Release.parse(text) == Release(3, 9, 5)
 
 
 @pytest.mark.parametrize("text", ["", "3", "3.9", "v3.9.5", "3.9.x", "latest", "-3.9.5"])
-def test_what_is_no_release(text: str) -> None:
+def test_other_text_is_refused_as_a_release(text: str) -> None:
     with pytest.raises(BadInput, match="not a ZooKeeper release") as refused:
         Release.parse(text, "inventory.yml:4")
     assert refused.value.place == "inventory.yml:4"
 
 
-def test_numbers_not_letters_are_compared() -> None:
+def test_releases_are_compared_by_numbers() -> None:
     assert Release.parse("3.10.0") > Release.parse("3.9.5")
     assert Release.parse("3.5.10") > Release.parse("3.5.9")
     assert str(Release.parse("3.5.10-abc")) == "3.5.10"
@@ -65,11 +65,11 @@ def test_numbers_not_letters_are_compared() -> None:
         ("3.10.0", ""),
     ],
 )
-def test_concerns(text: str, issues: str) -> None:
+def test_each_release_has_its_known_problems(text: str, issues: str) -> None:
     assert [str(c.issues[0]) for c in concerns(Release.parse(text))] == issues.split()
 
 
-def test_a_problem_without_a_fix_is_no_argument_against_one_release() -> None:
+def test_a_problem_of_all_releases_is_not_listed_for_one() -> None:
     unfixed = next(c for c in CONCERNS if 4882 in c.issues)
     assert all(unfixed.concerns(Release.parse(text)) for text in ("3.4.14", "3.9.6", "3.10.0"))
     assert "no fix yet" in str(unfixed) and unfixed not in concerns(Release.parse("3.9.6"))
@@ -85,7 +85,7 @@ def test_the_release_that_loses_data_is_never_a_target(text: str, refused: bool)
 
 
 @pytest.mark.parametrize(("text", "known"), [("3.9.6", True), ("3.9.7", False), ("3.11.0", False), ("3.4.1", True)])
-def test_what_the_table_does_not_know(text: str, known: bool) -> None:
+def test_only_releases_in_the_table_are_known(text: str, known: bool) -> None:
     assert Release.parse(text).known is known
 
 
@@ -114,7 +114,7 @@ def test_the_recommended_release_and_newer_ones_have_no_known_vulnerability(text
     assert vulnerabilities(Release.parse(text)) == ()
 
 
-def test_a_wrong_table_is_not_read() -> None:
+def test_an_invalid_table_is_refused() -> None:
     with pytest.raises(msgspec.ValidationError, match=r"lines\[0\]"):
         table_of('best = "3.9.4"\nproblems = []\nsteps = []\n[[lines]]\nnewest = "3.9"\n')
 
@@ -145,11 +145,11 @@ def test_a_patch_brings_no_concern_back(release: Release) -> None:
         ("3.10.0", True),
     ],
 )
-def test_membership_changes(text: str, allowed: bool) -> None:
+def test_only_some_releases_allow_membership_changes(text: str, allowed: bool) -> None:
     assert Release.parse(text).allows_membership_changes is allowed
 
 
-def test_what_to_run_at_least() -> None:
+def test_the_advice_names_the_oldest_suitable_release() -> None:
     assert "need 3.7.2 or newer" in Release.parse("3.7.0").least_advice
     assert "need 3.5.10 or newer" in Release.parse("3.4.14").least_advice
     assert Release.read("junk") is None
@@ -179,7 +179,7 @@ def test_what_to_run_at_least() -> None:
         ("3.8.0", "3.9.5", True, ""),
     ],
 )
-def test_upgrades(old: str, new: str, allowed: bool, via: str) -> None:
+def test_an_upgrade_is_allowed_or_names_its_stops(old: str, new: str, allowed: bool, via: str) -> None:
     step = may_upgrade(Release.parse(old), Release.parse(new))
     assert step.allowed is allowed
     assert [str(r) for r in step.via] == via.split()
@@ -187,18 +187,18 @@ def test_upgrades(old: str, new: str, allowed: bool, via: str) -> None:
 
 
 @given(releases, releases)
-def test_each_leg_of_a_way_is_allowed(old: Release, new: Release) -> None:
+def test_each_step_of_an_upgrade_path_is_allowed(old: Release, new: Release) -> None:
     step = may_upgrade(old, new)
     legs = [old, *step.via, new]
     if step.via:
         assert all(may_upgrade(a, b).allowed for a, b in itertools.pairwise(legs))
 
 
-def test_what_to_mind_on_the_way() -> None:
+def test_an_upgrade_step_has_its_notes() -> None:
     assert "multiAddress" in may_upgrade(Release.parse("3.5.10"), Release.parse("3.6.4")).notes[0]
 
 
-def test_what_a_release_can_do() -> None:
+def test_features_begin_with_their_release() -> None:
     old = Release.parse("3.5.10")
     new = Release.parse("3.6.0")
     for feature in ("has_autocreate", "has_digests", "has_multi_address"):

@@ -1,4 +1,4 @@
-"""ACLs: nobody loses a right unasked, anybody may go on reading, and a hash is shown to nobody."""
+"""ACLs: a new right removes no other, everyone keeps read access, and a hash is never shown."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ ACLS = st.lists(
 
 
 @given(ACLS, st.sampled_from([OPS, KAFKA]), st.sampled_from([READ | WRITE, ALL]))
-def test_nobody_loses_anything_unasked_and_twice_is_once(acl: tuple[Right, ...], who: Identity, perms: int) -> None:
+def test_adding_a_right_removes_none_and_is_idempotent(acl: tuple[Right, ...], who: Identity, perms: int) -> None:
     after = with_right(acl, who, perms)
     has = {r.who: r.perms for r in after}
     assert has[who] & perms == perms and has[ANYONE] & READ
@@ -38,14 +38,14 @@ def test_nobody_loses_anything_unasked_and_twice_is_once(acl: tuple[Right, ...],
 
 
 @given(ACLS)
-def test_to_replace_leaves_one_who_writes(acl: tuple[Right, ...]) -> None:
+def test_replacing_leaves_only_one_writer(acl: tuple[Right, ...]) -> None:
     after = with_right(acl, KAFKA, READ | WRITE, replace=True)
     assert {r.who for r in after} == {ANYONE, KAFKA} and Right(ANYONE, READ) in after
     assert all(r.who != KAFKA for r in lost_rights(acl, after))
     assert {r.who for r in lost_rights(acl, after)} >= {r.who for r in acl if r.who not in (ANYONE, KAFKA)}
 
 
-def test_how_it_is_shown() -> None:
+def test_a_right_is_shown_without_its_hash() -> None:
     """The hash could be tried out by whoever sees it."""
     assert [str(Right(OPS, READ | WRITE)), str(Right(ANYONE, READ)), str(Right(KAFKA, ALL))] == [
         "digest:ops rw", "world:anyone r", "sasl:kafka cdrwa"
@@ -53,14 +53,14 @@ def test_how_it_is_shown() -> None:
     assert str(Identity("x509", "CN=zkprov,O=Example")) == "x509:CN=zkprov,O=Example"
 
 
-def test_who_writes_the_list_writes_the_ledger() -> None:
+def test_writers_of_the_configuration_get_all_rights_on_the_ledger() -> None:
     masked = Identity("digest", "ops:x")
     assert masked.masked and not OPS.masked
     acl = (Right(ANYONE, ALL), Right(OPS, READ | WRITE), Right(KAFKA, READ), Right(masked, WRITE))
     assert writers(acl) == (Right(OPS, ALL),)
 
 
-def test_who_is_named_on_the_command_line() -> None:
+def test_an_identity_is_parsed_or_refused_without_showing_it() -> None:
     """As ZooKeeper's `DigestAuthenticationProvider.generateDigest("super:admin")` documents it."""
     assert hashed("super:admin") == "super:xQJmxLMiHGwaqBvst5y6rkB6HQs="
     assert parse_identity("digest:" + hashed("super:admin")).id.startswith("super:")

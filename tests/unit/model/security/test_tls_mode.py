@@ -1,4 +1,4 @@
-"""What a posture makes of a host: its line, its settings, its endpoint; and the variables that it needs."""
+"""What a TLS mode means for a host's line, settings and endpoint, and which variables it needs."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def of(posture: str, **variables: Any):
         ("tls-only", "", 2281),
     ],
 )
-def test_the_line_and_where_clients_are_served(posture: str, part: str, client: int) -> None:
+def test_the_mode_decides_the_server_line_and_the_client_endpoint(posture: str, part: str, client: int) -> None:
     host = of(posture)
     server = Server(4, (host.server_address,), client=host.client_part)
     assert server.value == f"10.0.0.4:2888:3888:participant{part}"
@@ -52,7 +52,7 @@ def test_the_line_and_where_clients_are_served(posture: str, part: str, client: 
 
 
 @pytest.mark.parametrize("posture", list(TlsMode))
-def test_what_is_rendered_passes_the_judge_and_not_without_its_settings(posture: TlsMode) -> None:
+def test_rendered_files_pass_the_check_only_with_the_settings_of_the_mode(posture: TlsMode) -> None:
     host = of(str(posture))
     joiner = Server(4, (host.server_address,), client=host.client_part)
     wish = joiner_list(members((1, 2, 3)), joiner)
@@ -74,7 +74,7 @@ def test_what_is_rendered_passes_the_judge_and_not_without_its_settings(posture:
         assert any("clientPort must be unset" in v for v in clear)
 
 
-def test_settings_that_are_asked_for() -> None:
+def test_optional_variables_add_their_settings() -> None:
     host = of("tls", zkprov_super_dn="CN=zkprov,O=Example", zkprov_enforce_auth=True, zkprov_client_host="10.0.0.4")
     assert {
         "X509AuthenticationProvider.superUser": "CN=zkprov,O=Example",
@@ -99,7 +99,7 @@ def test_settings_that_are_asked_for() -> None:
         ({"zkprov_posture": "tls", **STORES, "zkprov_secure_client_port": 0}, "not a port"),
     ],
 )  # fmt: skip
-def test_what_is_refused(variables: dict[str, Any], said: str) -> None:
+def test_contradicting_variables_of_a_host_are_refused(variables: dict[str, Any], said: str) -> None:
     with pytest.raises(BadInput, match=said) as refused:
         host_of("zk1", variables, "i.yml")
     assert refused.value.remedy and "zk1" in str(refused.value)
@@ -121,13 +121,13 @@ CA = {"zkprov_ca_file": "/etc/zkprov/ca.pem"}
         ({**TLS, "zkprov_ca_file": "ca.pem"}, {**TLS, "zkprov_ca_file": "ca.pem"}, "a relative path"),
     ],
 )
-def test_what_is_refused_of_a_group(one: dict[str, Any], two: dict[str, Any], said: str) -> None:
+def test_contradicting_variables_of_a_group_are_refused(one: dict[str, Any], two: dict[str, Any], said: str) -> None:
     hosts = {"zk1": one, "zk2": two}
     with pytest.raises(BadInput, match=said):
         inventory_of(Listing({"zk": tuple(hosts)}, hosts), "i.yml", None)
 
 
-def test_files_of_a_group() -> None:
+def test_the_client_files_of_a_group_are_read() -> None:
     hosts = {n: TLS | CA | {"zkprov_cert_file": "/c.pem", "zkprov_key_file": "/k.pem"} for n in ("zk1", "zk2")}
     found = inventory_of(Listing({"zk": tuple(hosts)}, hosts), "i.yml", None)
     assert found.client_files == ClientFiles("/etc/zkprov/ca.pem", "/c.pem", "/k.pem")
@@ -141,7 +141,7 @@ def secure_server(server_id: int, part: ClientAddress | None) -> Server:
 
 
 @pytest.mark.parametrize("part", [None, ClientAddress(2181, "127.0.0.1")], ids=["no client part", "on loopback"])
-def test_a_member_is_known_by_its_place_among_servers(part: ClientAddress | None) -> None:
+def test_a_member_is_recognized_by_its_server_address(part: ClientAddress | None) -> None:
     live = Members.of(*(secure_server(i, part) for i in (1, 2, 3)), version=5)
     two = facts("zk2", HostPort("10.0.0.2", 2281))
     assert member_at(live, two) is None
@@ -151,7 +151,7 @@ def test_a_member_is_known_by_its_place_among_servers(part: ClientAddress | None
     assert member_at(live, moved) is None
 
 
-def test_but_not_against_its_own_list() -> None:
+def test_a_server_with_another_configuration_is_not_recognized_by_its_address() -> None:
     """Another ensemble's server at that host."""
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=5)
     elsewhere = Members.of(Server(2, (ServerAddress("10.9.9.9", 2888, 3888),)), version=5)
@@ -160,7 +160,7 @@ def test_but_not_against_its_own_list() -> None:
     assert not is_at(two, live.servers[1])
 
 
-def test_an_endpoint_that_all_members_have_alike_is_nobodys() -> None:
+def test_an_endpoint_in_every_line_identifies_no_member() -> None:
     """Asked on a member's own host, by the loopback address that every line names."""
     live = Members.of(*(secure_server(i, ClientAddress(2181, "127.0.0.1")) for i in (1, 2, 3)), version=5)
     here = facts("127.0.0.1:2181", HostPort("127.0.0.1", 2181), config=live, session=3)
@@ -171,7 +171,7 @@ def test_an_endpoint_that_all_members_have_alike_is_nobodys() -> None:
     assert member_at(live, silent) is None, "it may be any of them"
 
 
-def test_a_host_of_another_place_is_not_believed_by_its_id_alone() -> None:
+def test_an_id_alone_does_not_identify_a_host_at_another_address() -> None:
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=5)
     nine = facts("zk9", HostPort("10.0.0.9", 2281), session=2)
     nine = type(nine)(nine.name, nine.client, address=ServerAddress("10.0.0.9", 2888, 3888), session=nine.session)
@@ -181,7 +181,7 @@ def test_a_host_of_another_place_is_not_believed_by_its_id_alone() -> None:
 # -- the whole list anew
 
 
-def test_a_server_without_a_client_part_comes_in_by_the_whole_list() -> None:
+def test_a_server_without_a_client_part_joins_by_a_complete_configuration() -> None:
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=0x500000002)
     joining = secure_server(4, None).with_role(Role.OBSERVER)
     client = RecordingClient()
@@ -193,7 +193,7 @@ def test_a_server_without_a_client_part_comes_in_by_the_whole_list() -> None:
 @pytest.mark.parametrize(
     ("joining", "version"), [(secure_server(3, None), 5), (secure_server(4, None), 0)], ids=["no change", "no version"]
 )
-def test_one_server_differs_and_no_other(joining: Server, version: int) -> None:
+def test_a_join_that_is_no_change_of_one_server_is_not_sent(joining: Server, version: int) -> None:
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=version)
     client = RecordingClient()
     with pytest.raises(ValueError):

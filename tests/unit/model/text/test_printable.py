@@ -1,4 +1,4 @@
-"""Text of others that reaches a terminal or a CI log: it controls neither, and JSON stays the same document."""
+"""Foreign text that reaches a terminal or a CI log controls neither, and JSON keeps its meaning."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def is_command(line: str) -> bool:
         ("a\tb ü\n", "a\tb ü\n"),
     ],
 )
-def test_what_is_printed(text: str, shown: str) -> None:
+def test_control_codes_and_ci_commands_are_escaped(text: str, shown: str) -> None:
     assert harmless(text) == shown
 
 
@@ -102,7 +102,7 @@ def test_a_terminal_keeps_its_colours_and_gets_no_command() -> None:
     assert stream.getvalue() == "\\u001b\x1b[1m\\u0023#[error]x" and coloured(stream).isatty()
 
 
-def test_what_a_probe_prints(capfd: pytest.CaptureFixture[str]) -> None:
+def test_the_output_of_a_probe_is_made_harmless(capfd: pytest.CaptureFixture[str]) -> None:
     run(["printf", "50%%\\r100%%\\n##[error]x\\033[2J"], stop=threading.Event())
     run(["sh", "-c", "printf '50%%\\r100%%\\n##[error]x\\033[2J' >&2"], stop=threading.Event())
     assert capfd.readouterr().err == "50%\n100%\n\\u0023#[error]x\\u001b[2J"

@@ -22,6 +22,7 @@ from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.suggested import completed, sources_option, target_option
 from zkprov.cli.common.surroundings import KEY, Surroundings
 from zkprov.cli.common.verbose_option import add_verbose_option
+from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import guarded
 
 LOOKING = "Look, and change nothing"
@@ -56,10 +57,10 @@ SECTIONS = {
     "Plan and control runs": {
         "plan": ("zkprov.cli.change.plan:plan", "Show the steps of a change without making it."),
         "apply": ("zkprov.cli.change.apply:apply", "Run a saved plan."),
-        "resume": ("zkprov.cli.change.runs:resume", "Continue an interrupted run."),
-        "abort": ("zkprov.cli.change.runs:abort", "End an interrupted run and undo what is safe to undo."),
-        "pause": ("zkprov.cli.change.runs:pause", "Block all changes by zkprov."),
-        "unpause": ("zkprov.cli.change.runs:unpause", "Allow changes by zkprov again."),
+        "resume": ("zkprov.cli.change.resume:resume", "Continue an interrupted run."),
+        "abort": ("zkprov.cli.change.resume:abort", "End an interrupted run and undo what is safe to undo."),
+        "pause": ("zkprov.cli.change.pause:pause", "Block all changes by zkprov."),
+        "unpause": ("zkprov.cli.change.pause:unpause", "Allow changes by zkprov again."),
         "history": ("zkprov.cli.change.runs:history", "List the runs started from this machine."),
         "report": ("zkprov.cli.inspect.report:report", "Show what a run did."),
         "runbook": ("zkprov.cli.runbook.command:runbook", "Run maintenance steps in scheduled windows."),
@@ -118,7 +119,7 @@ Exit codes:
   3  refused or unsafe     7  interrupted: zkprov resume
 """
 
-YOUNG = 100_000
+GC_THRESHOLD = 100_000
 """How many new objects start a garbage collection; Python's default is 700."""
 
 
@@ -130,27 +131,44 @@ act on something else.
 ASKS_FOR_HELP = "zkprov.asks_for_help"
 
 
+def _refuse_empty_values(ctx: click.Context, words: list[str]) -> None:
+    for before, word in pairwise(["zkprov", *words]):
+        if word == "" and before not in MAY_BE_EMPTY:
+            raise click.UsageError(f"The value after {before!r} is empty. Is a variable unset?", ctx)
+        option, equals, value = word.partition("=")
+        if option.startswith("--") and equals and not value and option not in MAY_BE_EMPTY:
+            raise click.UsageError(f"The value of {option!r} is empty. Is a variable unset?", ctx)
+
+
+def _similar_commands(name: str) -> list[str]:
+    """The commands that begin with `name`, otherwise the one with the most similar name."""
+    from difflib import get_close_matches
+
+    completions = [command for command in COMMANDS if command.startswith(name)]
+    if completions and len(name) > 2:
+        return completions
+    return get_close_matches(name, COMMANDS, 1)
+
+
 class LazyGroup(click.Group):
+    """The command `zkprov`. It imports only the command that is called."""
+
     context_class = HelpContext
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Raises `UsageError` for an empty argument or option, and for a repeated option that takes one value."""
-        for before, word in () if ctx.resilient_parsing else pairwise(["zkprov", *args]):
-            option, assigned, value = word.partition("=")
-            if word == "" and before not in MAY_BE_EMPTY:
-                raise click.UsageError(f"The value after {before!r} is empty. Is a variable unset?", ctx)
-            if option.startswith("--") and assigned and not value and option not in MAY_BE_EMPTY:
-                raise click.UsageError(f"The value of {option!r} is empty. Is a variable unset?", ctx)
         words = list(args)
+        if not ctx.resilient_parsing:
+            _refuse_empty_values(ctx, words)
         ctx.meta[ASKS_FOR_HELP] = any(
             word in ctx.help_option_names and before not in MAY_BE_EMPTY for before, word in pairwise(["", *words])
         )
         rest = super().parse_args(ctx, args)
         if not ctx.resilient_parsing:
             # an option after the command overrides one before it
-            own = len(words) - len(rest)
-            refuse_repeated(ctx, words[:own])
-            refuse_repeated(ctx, words[own:])
+            command_at = len(words) - len(rest)
+            refuse_repeated(ctx, words[:command_at])
+            refuse_repeated(ctx, words[command_at:])
         return rest
 
     def invoke(self, ctx: click.Context) -> object:
@@ -178,13 +196,11 @@ class LazyGroup(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Raises `UsageError` with the nearest names: click itself compares imported commands only."""
         name = args[0]
-        if name not in COMMANDS and name[:1] != "-" and not ctx.resilient_parsing:
-            from difflib import get_close_matches
-
-            near = [command for command in COMMANDS if len(name) > 2 and command.startswith(name)]
-            near = near or get_close_matches(name, COMMANDS, 1)
-            hint = f" Did you mean {' or '.join(near)}?" if near else ""
-            raise click.UsageError(f"There is no command {name!r}.{hint}", ctx)
+        if name not in COMMANDS and not name.startswith("-") and not ctx.resilient_parsing:
+            message = f"There is no command {name!r}."
+            if similar := " or ".join(_similar_commands(name)):
+                message += f" Did you mean {similar}?"
+            raise click.UsageError(message, ctx)
         return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -209,6 +225,7 @@ class LazyGroup(click.Group):
 def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, journal: str | None) -> None:
     """Store the options that precede the command, and read the configuration file."""
     ctx.with_resource(guarded())
+    # `root_options()` reads them
     ctx.obj = {**(ctx.obj or {}), "inventory": inventory, "ensemble": ensemble, "journal": journal}
     # a broken configuration file must not hide the help
     if ctx.invoked_subcommand and not ctx.meta[ASKS_FOR_HELP]:
@@ -224,7 +241,7 @@ def main(around: Surroundings | None = None) -> None:
     """Run the command line and exit. Errors are printed as messages, never as tracebacks."""
     raise_on_signal()
     # a collection of all imported objects takes 20 ms, and could come in the middle of a step or a survey
-    gc.set_threshold(YOUNG)
+    gc.set_threshold(GC_THRESHOLD)
     with guarded():
         code = run_command_line(sys.argv[1:], around or Surroundings())
     # the command has ended; during its exit, Python restores the default handlers, and a signal would kill it
@@ -242,7 +259,7 @@ def run_command_line(words: list[str], around: Surroundings) -> int:
         return end.exit_code
     except BrokenPipeError:
         sys.stderr.close()
-        return 1
+        return ExitCode.FAILED
     except (Exception, KeyboardInterrupt) as error:
         from zkprov.cli.common.failure import exit_code_of, print_failure
 

@@ -43,38 +43,61 @@ def commands() -> Iterator[Command]:
 
 
 def _commands(command: click.Command, context: click.Context, path: tuple[str, ...]) -> Iterator[Command]:
-    names = command.list_commands(context) if isinstance(command, click.Group) else []
-    below = [(name, command.get_command(context, name)) for name in names] if isinstance(command, click.Group) else []
-    commands = [(n, COMMANDS[n][1] if not path else c.get_short_help_str(200)) for n, c in below if c and not c.hidden]
-    usage = " ".join((context.command_path, *command.collect_usage_pieces(context)))
-    yield Command(path, usage, paragraphs(command.help), option_groups(context), tuple(commands), examples_of(path))
-    for name, one in below:
-        if one and not one.hidden:
-            yield from _commands(one, click.Context(one, parent=context, info_name=name), (*path, name))
+    subcommands = _visible_subcommands(command, context)
+    if path:
+        summaries = tuple((name, below.get_short_help_str(200)) for name, below in subcommands.items())
+    else:
+        summaries = tuple((name, COMMANDS[name][1]) for name in subcommands)
+    yield Command(
+        path=path,
+        usage=" ".join((context.command_path, *command.collect_usage_pieces(context))),
+        text=paragraphs(command.help),
+        groups=option_groups(context),
+        commands=summaries,
+        examples=examples_of(path),
+    )
+    for name, below in subcommands.items():
+        yield from _commands(below, click.Context(below, parent=context, info_name=name), (*path, name))
+
+
+def _visible_subcommands(command: click.Command, context: click.Context) -> dict[str, click.Command]:
+    if not isinstance(command, click.Group):
+        return {}
+    subcommands = {name: command.get_command(context, name) for name in command.list_commands(context)}
+    return {name: below for name, below in subcommands.items() if below and not below.hidden}
 
 
 def man_page(version: str) -> str:
     """The page zkprov(1) with all commands, in troff's man macros."""
-    everything = list(commands())
-    root = everything[0]
-    out = [f'.TH ZKPROV 1 "" "zkprov {_escaped(version)}" "zkprov"', ".SH NAME"]
-    out += [r"zkprov \- change the membership of Apache ZooKeeper ensembles safely", ".SH SYNOPSIS"]
-    out += [f".B {_escaped(root.usage)}", ".SH DESCRIPTION", *_paragraphs(root.text), ".SH OPTIONS"]
-    out += [*_options(root.options), *_examples(root)]
-    out.append(".SH COMMANDS")
-    for command in everything[1:]:
-        out += [f".SS {_escaped(' '.join(command.path))}", f".B {_escaped(command.usage)}", *_paragraphs(command.text)]
-        for group in command.groups:
-            out += [*_heading(group.heading), *_options(group.options)]
-        out += _examples(command)
-    out.append(".SH ENVIRONMENT")
+    root, *others = commands()
+    lines = [f'.TH ZKPROV 1 "" "zkprov {_escaped(version)}" "zkprov"']
+    lines += [".SH NAME", r"zkprov \- change the membership of Apache ZooKeeper ensembles safely"]
+    lines += [".SH SYNOPSIS", f".B {_escaped(root.usage)}"]
+    lines += [".SH DESCRIPTION", *_paragraphs(root.text)]
+    lines += [".SH OPTIONS", *_options(root.options), *_examples(root)]
+    lines.append(".SH COMMANDS")
+    for command in others:
+        lines += _section_of(command)
+    lines.append(".SH ENVIRONMENT")
     for name, text in ENVIRONMENT.items():
-        out += [".TP", f".B {name}", _line(text)]
-    out.append(".SH EXIT STATUS")
+        lines += [".TP", f".B {name}", _line(text)]
+    lines.append(".SH EXIT STATUS")
     for code, text in EXIT_CODES.items():
-        out += [".TP", f".B {code}", _line(text)]
-    out += [".SH FILES", *(line for f, t in FILES.items() for line in (".TP", f".I {_escaped(f)}", _line(t)))]
-    return "\n".join(out) + "\n"
+        lines += [".TP", f".B {code}", _line(text)]
+    lines.append(".SH FILES")
+    for file, text in FILES.items():
+        lines += [".TP", f".I {_escaped(file)}", _line(text)]
+    return "\n".join(lines) + "\n"
+
+
+def _section_of(command: Command) -> Iterator[str]:
+    yield ".SS " + _escaped(" ".join(command.path))
+    yield ".B " + _escaped(command.usage)
+    yield from _paragraphs(command.text)
+    for group in command.groups:
+        yield from _heading(group.heading)
+        yield from _options(group.options)
+    yield from _examples(command)
 
 
 def _paragraphs(text: tuple[str, ...]) -> Iterator[str]:

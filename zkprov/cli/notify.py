@@ -52,14 +52,14 @@ def test(receiver: str | None, runbook: Path | None, values: tuple[str, ...]) ->
         raise click.UsageError("--set needs --runbook")
     message = trial_message(operator_name(None), time.time())
     failed = []
-    for to in _receivers(receiver, runbook, values):
-        with working(f"sending to {to}", TIMEOUT_S):
-            failure = deliver(to, message, threading.Event())
+    for destination in _receivers(receiver, runbook, values):
+        with working(f"sending to {destination}", TIMEOUT_S):
+            failure = deliver(destination, message, threading.Event())
         if failure is None:
-            say(f"{to}: delivered")
+            say(f"{destination}: delivered")
         else:
-            say(f"{to}: {failure.cause}")
-            failed.append(str(to))
+            say(f"{destination}: {failure.cause}")
+            failed.append(str(destination))
     if failed:
         raise NotHealthyError(f"the notification failed: {', '.join(failed)}")
 

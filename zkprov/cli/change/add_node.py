@@ -2,36 +2,19 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import season_option
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import with_options
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.step_options import season_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.model.exit_codes import ExitCode
 
-
-def _make_plan(change: TypedChange) -> Made:
-    from zkprov.model.cluster.server import Role
-    from zkprov.operations.add_node.request import hosts_to_add, request_add, role_of
-
-    ensemble, given = change
-    names = given["hosts"]
-    every = given["all_missing"]
-    if bool(names) is every:
-        raise click.UsageError("name the hosts to add, or use --all-missing" + (", not both" if every else ""))
-    if every:
-        names = hosts_to_add(ensemble)
-        if not names:
-            if given["output"] == "json":
-                return None
-            click.echo(f"{ensemble.inventory.ensemble}: every host is a member; nothing to do")
-            raise click.exceptions.Exit(0)
-    role = Role(given["role"]) if given["role"] else role_of(ensemble, names)
-    return request_add(ensemble, names, change.options(role), given["made_by"])
-
-
-plan_add, add_node = plan_and_run_commands(
-    "add-node",
-    _make_plan,
+_options = with_options(
     click.argument("hosts", nargs=-1, metavar="HOST…", shell_complete=completion.hosts),
     click.option("--all-missing", is_flag=True, help="Add every host of the group that is not a member yet."),
     click.option(
@@ -45,10 +28,49 @@ plan_add, add_node = plan_and_run_commands(
         is_flag=True,
         help="If newcomers of earlier runs would be a quorum with the new server (R2), wait instead of refusing.",
     ),
-    plan="Plan to add servers, one at a time.",
-    run=(
+)
+
+
+class AddNodeArguments(NamedTuple):
+    hosts: tuple[str, ...]
+    all_missing: bool
+    role: str | None
+    # --season and --wait are in `StepOptions`, because other commands have them too
+
+
+def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
+    # imported late, like all modules that `--help` does not need
+    from zkprov.model.cluster.server import Role
+    from zkprov.operations.add_node.request import hosts_to_add, request_add, role_of
+
+    if args.hosts and args.all_missing:
+        raise click.UsageError("name the hosts to add, or use --all-missing, not both")
+    if not args.hosts and not args.all_missing:
+        raise click.UsageError("name the hosts to add, or use --all-missing")
+
+    ensemble = change.ensemble
+    hosts = args.hosts or hosts_to_add(ensemble)
+    if not hosts:
+        if change.output == "text":
+            click.echo(f"{ensemble.inventory.ensemble}: every host is a member; nothing to do")
+            exit_with(ExitCode.DONE)
+        return None
+
+    role = Role(args.role) if args.role else role_of(ensemble, hosts)
+    return request_add(ensemble, hosts, change.options(role=role), change.made_by)
+
+
+_definition = ChangeDefinition(
+    name="add-node",
+    own_options=_options,
+    own_arguments=AddNodeArguments,
+    make_plan=_make_plan,
+    plan_help="Plan to add servers, one at a time.",
+    run_help=(
         "HOST is a host of the inventory. zkprov shows the plan, asks for confirmation and runs it.\n\n"
         "Each server first joins as an observer and gets its vote when it is in sync. zkprov checks the ensemble before "
         "each step. If a server fails before it has its vote, zkprov removes it again."
     ),
 )
+plan_add = _definition.plan_command()
+add_node = _definition.run_command()

@@ -2,24 +2,16 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
 
-from zkprov.cli.common.options import duration_option, no_backup_option, no_handover_option
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import duration_option, with_options
+from zkprov.cli.common.step_options import no_backup_option, no_handover_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
-
-def _make_plan(change: TypedChange) -> Made:
-    from zkprov.operations.adopt.request import request_adopt, request_revert
-
-    ensemble, given = change
-    if given["revert"]:
-        return request_revert(ensemble, change.options(), given["made_by"])
-    return request_adopt(ensemble, change.options(), given["made_by"], keep_unit=given["keep_unit"])
-
-
-plan_adopt, adopt = plan_and_run_commands(
-    "adopt",
-    _make_plan,
+_options = with_options(
     click.option(
         "--revert",
         is_flag=True,
@@ -37,10 +29,35 @@ plan_adopt, adopt = plan_and_run_commands(
     ),
     no_backup_option,
     no_handover_option,
+)
+
+
+class AdoptArguments(NamedTuple):
+    revert: bool
+    keep_unit: bool
+    soak_s: float
+    no_backup: bool
+    no_handover: bool
+
+
+def _make_plan(args: AdoptArguments, change: ChangeInput) -> PlanningOutcome:
+    from zkprov.operations.adopt.request import request_adopt, request_revert
+
+    options = change.options(soak_s=args.soak_s, backup=not args.no_backup, handover=not args.no_handover)
+    if args.revert:
+        return request_revert(change.ensemble, options, change.made_by)
+    return request_adopt(change.ensemble, options, change.made_by, keep_unit=args.keep_unit)
+
+
+_definition = ChangeDefinition(
+    name="adopt",
+    own_options=_options,
+    own_arguments=AdoptArguments,
+    make_plan=_make_plan,
     settle="0s",
-    fleet=True,
-    plan="Plan the adoption of an existing ensemble.",
-    run=(
+    supports_fleet=True,
+    plan_help="Plan the adoption of an existing ensemble.",
+    run_help=(
         "zkprov shows the plan, asks for confirmation and runs it. It adds missing settings to zoo.cfg of every member and "
         "leaves the other lines as they are. Then it restarts the members one at a time, the leader last.\n\n"
         "If the release is too old, or the unit starts a fixed one, zkprov installs a release next to it and lets the unit start "
@@ -52,3 +69,5 @@ plan_adopt, adopt = plan_and_run_commands(
         "`zkprov_foreign_config_manager: stopped`."
     ),
 )
+plan_adopt = _definition.plan_command()
+adopt = _definition.run_command()

@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import NamedTuple
 
 import click
 
-from zkprov.cli.common.options import (
-    check_one_stdout,
-    ci_options,
-    events_option,
-    operator_option,
-    output_option,
-    yes_option,
-)
-from zkprov.cli.common.target_options import ensemble_of, source_options, target_options
-from zkprov.cli.running.change_command import exit_refused, note_for_ci, show_and_run
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import operator_option, output_option, yes_option
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.run_options import RunOptions, ci_options, events_option
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.target_options import TargetOptions, source_options, target_options
+from zkprov.cli.running.change_command import confirm_and_run
+from zkprov.cli.running.plan_output import add_to_ci_reports, exit_refused
 from zkprov.cli.running.unfinished_run import check_journal, check_no_open_run
+
+
+class ApplyArguments(NamedTuple):
+    file: Path
+    target: TargetOptions
+    run: RunOptions
 
 
 @click.command()
@@ -29,8 +33,8 @@ from zkprov.cli.running.unfinished_run import check_journal, check_no_open_run
 @events_option
 @operator_option
 @ci_options
-@click.pass_context
-def apply(ctx: click.Context, /, file: Path, **given: Any) -> None:
+@pass_arguments(ApplyArguments)
+def apply(args: ApplyArguments) -> None:
     """Run a plan that was saved with `zkprov plan … --out FILE`.
 
     Exit codes: 0 done, also if the plan was already carried out; 6 if the ensemble, the inventory or the templates changed
@@ -39,12 +43,13 @@ def apply(ctx: click.Context, /, file: Path, **given: Any) -> None:
     from zkprov.engine.journal.plan_file import load_plan
     from zkprov.operations.capacity import why_outgrown
 
-    check_one_stdout(given["output"], given["events"])
-    made = note_for_ci(load_plan(file))
-    with ensemble_of(given) as ensemble:
-        check_journal(ctx, ensemble)
+    args.run.check_one_stdout()
+    plan = load_plan(args.file)
+    add_to_ci_reports(plan)
+    with ensemble_of(args.target) as ensemble:
+        check_journal(ensemble)
         ensemble.recent_survey()
-        check_no_open_run(ctx, ensemble, made, runs=True)
-        if refused := why_outgrown(ensemble, made):
-            exit_refused(refused, given["output"])
-        show_and_run(ctx, ensemble, made, given)
+        check_no_open_run(ensemble, plan, needs_lock_now=args.run.needs_lock_now)
+        if refusal := why_outgrown(ensemble, plan):
+            exit_refused(refusal, args.run.output)
+        exit_with(confirm_and_run(ensemble, plan, args.run))

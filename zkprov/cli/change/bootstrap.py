@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.confirm import ask_to_apply
-from zkprov.cli.common.options import founding_options
-from zkprov.cli.common.target_options import ensemble_of, target_options
-from zkprov.cli.running.founding_command import show_and_found
-from zkprov.cli.running.run_command import open_journal, run_with_journal
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.run_options import RunOptions
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.target_options import target_options
+from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.running.journal import open_journal
+from zkprov.cli.running.plan_output import exit_refused
+from zkprov.cli.running.run_command import run_with_journal
 from zkprov.cli.running.unfinished_run import check_journal, open_run_of
+from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -22,8 +28,8 @@ if TYPE_CHECKING:
 @click.command()
 @target_options()
 @founding_options("0s")
-@click.pass_context
-def bootstrap(ctx: click.Context, /, **given: Any) -> None:
+@pass_arguments(FoundingArguments)
+def bootstrap(args: FoundingArguments) -> None:
     """Create an ensemble on empty hosts.
 
     zkprov uses the hosts of the inventory group. They must not run ZooKeeper, and must not hold ZooKeeper data.
@@ -36,56 +42,75 @@ def bootstrap(ctx: click.Context, /, **given: Any) -> None:
     from zkprov.operations.local_archives import check_new_hosts
     from zkprov.plan.plan import Refusal
 
-    with ensemble_of(given) as ensemble:
-        check_journal(ctx, ensemble)
-        run = _run_before_second_voter(ctx, ensemble)
+    with ensemble_of(args.target) as ensemble:
+        check_journal(ensemble)
+        interrupted_run = _run_before_second_voter(ensemble)
         with working("checking the hosts"):
-            made = look(ensemble, patient=run is None)
-        if isinstance(made, Refusal) and run is not None:
-            click.echo(f"Bootstrap of {ensemble.inventory.ensemble}")
-            click.echo(f"  resume run {run}, which was interrupted while it added the second voter")
-            click.echo("  then add the other servers")
-            if given["dry_run"]:
-                ctx.exit(0)
-            ask_to_apply(given["yes"])
-            if code := run_with_journal(ctx, ensemble, lambda runner: runner.resume(), given):
-                ctx.exit(code)
-            made, given["yes"] = look(ensemble), True
-        if made is not None and not isinstance(made, Refusal):
-            made = check_new_hosts(ensemble, (made.host, *made.others)) or made
-        nothing = "every host is a member; nothing to do"
-        show_and_found(ctx, ensemble, given, made, nothing=nothing, show=_show, carry_out=carry_out)
+            plan = look(ensemble, patient=interrupted_run is None)
+
+        if isinstance(plan, Refusal) and interrupted_run is not None:
+            _confirm_and_resume(ensemble, interrupted_run, args.run)
+            plan = look(ensemble)
+            # the operator has confirmed the remaining servers too
+            args = args._replace(run=args.run._replace(yes=True))
+
+        if plan is None:
+            click.echo(f"{ensemble.inventory.ensemble}: every host is a member; nothing to do")
+            exit_with(ExitCode.DONE)
+        if isinstance(plan, Refusal):
+            exit_refused(plan, "text")
+        if refusal := check_new_hosts(ensemble, (plan.host, *plan.others)):
+            exit_refused(refusal, "text")
+        confirm_and_found(ensemble, args, plan, show=_show, carry_out=carry_out)
 
 
-def _run_before_second_voter(ctx: click.Context, ensemble: Ensemble) -> str | None:
+def _confirm_and_resume(ensemble: Ensemble, run_id: str, options: RunOptions) -> None:
+    """Finish the run that was adding the second voter. Ends the command after a dry run, or if the run fails."""
+    click.echo(f"Bootstrap of {ensemble.inventory.ensemble}")
+    click.echo(f"  resume run {run_id}, which was interrupted while it added the second voter")
+    click.echo("  then add the other servers")
+    if options.dry_run:
+        exit_with(ExitCode.DONE)
+    ask_to_apply(options.yes)
+    if exit_code := run_with_journal(ensemble, lambda runner: runner.resume(), options):
+        exit_with(exit_code)
+
+
+def _run_before_second_voter(ensemble: Ensemble) -> str | None:
     """The id of an unfinished run from this machine that was adding the second voter; None if there is none.
 
     While no server serves clients, the files on the hosts look like those of another ensemble.
     """
     from zkprov.engine.resume.second_voter import adds_second_voter
 
-    with open_journal(ctx) as journal:
-        found = journal.step_in_hand(ensemble.inventory.ensemble)
-    return found[0].id if found and adds_second_voter(found[1]) else None
+    with open_journal() as journal:
+        in_hand = journal.step_in_hand(ensemble.inventory.ensemble)
+    if in_hand is None:
+        return None
+    run, step = in_hand
+    return run.id if adds_second_voter(step) else None
 
 
-def _show(made: BootstrapPlan, ensemble: Ensemble) -> None:
+def _show(plan: BootstrapPlan, ensemble: Ensemble) -> None:
     from zkprov.model.cluster.server import Role
     from zkprov.operations.bootstrap.plan import Stage
 
-    say(f"Bootstrap of {made.ensemble}")
-    before = {
+    say(f"Bootstrap of {plan.ensemble}")
+    remarks = {
         Stage.BEGUN: " (again, because this was interrupted)",
         Stage.LAID: " (again, because it has stopped)",
         Stage.LEADS: " (it already runs)",
     }
-    if made.stage is Stage.FOUNDED:
-        say(f"  {made.host} already runs as the first server")
-        if unfinished := open_run_of(click.get_current_context(), ensemble):
+    if plan.stage is Stage.FOUNDED:
+        say(f"  {plan.host} already runs as the first server")
+        if unfinished := open_run_of(ensemble):
             say(f"  {unfinished}: resume it")
     else:
-        say(f"  start {made.host} as the first server{before.get(made.stage, '')}")
-    for name in made.others:
-        observer = ensemble.inventory_host(name).role is Role.OBSERVER
-        say(f"  then add {name}" + (" as an observer" if observer else ""))
+        remark = remarks.get(plan.stage, "")
+        say(f"  start {plan.host} as the first server{remark}")
+    for name in plan.others:
+        if ensemble.inventory_host(name).role is Role.OBSERVER:
+            say(f"  then add {name} as an observer")
+        else:
+            say(f"  then add {name}")
     say("  one server at a time; after each step there must be a single quorum")

@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.confirm import ask_to_apply
 from zkprov.cli.common.options import dry_run_option, operator_option, yes_option
-from zkprov.cli.common.target_options import ensemble_of, target_options
-from zkprov.cli.running.run_command import open_journal
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.target_options import TargetOptions, target_options
+from zkprov.cli.running.journal import open_journal
 from zkprov.live.line import working
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
-    from zkprov.operations.grant.grant import GrantRequest
+    from zkprov.operations.grant.grant import GrantRequest, GrantRun
+
+
+class GrantArguments(NamedTuple):
+    target: TargetOptions
+    to: str | None
+    replace: bool
+    dry_run: bool
+    yes: bool
+    made_by: str | None
 
 
 @click.command()
@@ -29,54 +42,65 @@ if TYPE_CHECKING:
 @dry_run_option
 @yes_option
 @operator_option
-@click.pass_context
-def grant(ctx: click.Context, /, to: str | None, replace: bool, dry_run: bool, yes: bool, **given: Any) -> None:
+@pass_arguments(GrantArguments)
+def grant(args: GrantArguments) -> None:
     """Allow a user other than the super user to change members.
 
     Run it once as the super user. It sets the ACLs of /zookeeper/config and of the data that zkprov stores in the ensemble.
     Afterwards no zkprov command needs the super user. Everyone can still read the list of members.
     """
-    from zkprov.ensemble.operator import operator_name
-    from zkprov.ensemble.write.reconfig import DISABLED
     from zkprov.ensemble.write.write_session import acting_session
     from zkprov.model.security.acls import parse_identity
     from zkprov.operations.grant.grant import GrantRun
 
-    who = parse_identity(to) if to else None
-    with ensemble_of(given) as ensemble, acting_session(ensemble) as client:
+    user = parse_identity(args.to) if args.to else None
+    with ensemble_of(args.target) as ensemble, acting_session(ensemble) as client:
         granter = GrantRun(ensemble, client)
-        made = granter.plan_changes(who, replace=replace)
-        if not made.changes:
-            click.echo(f"{made.ensemble}: {made.who} is already allowed to change members; nothing to do")
+        plan = granter.plan_changes(user, replace=args.replace)
+        if plan.changes:
+            _confirm_and_grant(granter, plan, args)
         else:
-            _show(made)
-            if dry_run:
-                ctx.exit(0)
-            ask_to_apply(yes)
-            with open_journal(ctx, create=True) as journal, working("changing the ACLs"):
-                granter.carry_out(made, journal, operator_name(given["made_by"]))
-            click.echo(f"{made.ensemble}: {made.who} may now change members")
-        if not made.ours:
-            return
-        why = granter.why_not_granted(made)
-        if why:
-            remedy = "zkprov adopt" if DISABLED in why else "zkprov status"
-            raise NotHealthyError(f"{made.who} still cannot change members: {why}", place=made.ensemble, remedy=remedy)
-        click.echo("tested: this works without the super user, whom zkprov no longer needs")
+            click.echo(f"{plan.ensemble}: {plan.who} is already allowed to change members; nothing to do")
+        if plan.ours:
+            _test_permission(granter, plan)
 
 
-def _show(made: GrantRequest) -> None:
-    say(f"Grant on {made.ensemble}: allow {made.who} to change members")
-    config = [c for c in made.changes if c.path == "/zookeeper/config"]
-    for change in config:
+def _confirm_and_grant(granter: GrantRun, plan: GrantRequest, args: GrantArguments) -> None:
+    from zkprov.ensemble.operator import operator_name
+
+    _show(plan)
+    if args.dry_run:
+        exit_with(ExitCode.DONE)
+    ask_to_apply(args.yes)
+    with open_journal(create=True) as journal, working("changing the ACLs"):
+        granter.carry_out(plan, journal, operator_name(args.made_by))
+    click.echo(f"{plan.ensemble}: {plan.who} may now change members")
+
+
+def _test_permission(granter: GrantRun, plan: GrantRequest) -> None:
+    """Raises `NotHealthyError` if zkprov's own user still cannot change members."""
+    from zkprov.ensemble.write.reconfig import DISABLED
+
+    if why := granter.why_not_granted(plan):
+        remedy = "zkprov adopt" if DISABLED in why else "zkprov status"
+        raise NotHealthyError(f"{plan.who} still cannot change members: {why}", place=plan.ensemble, remedy=remedy)
+    click.echo("tested: this works without the super user, whom zkprov no longer needs")
+
+
+def _show(plan: GrantRequest) -> None:
+    say(f"Grant on {plan.ensemble}: allow {plan.who} to change members")
+    config_changes = [change for change in plan.changes if change.path == "/zookeeper/config"]
+    ledger_changes = [change for change in plan.changes if change not in config_changes]
+    for change in config_changes:
         say(f"  {change.path}")
-        say(f"    before   {', '.join(map(str, change.before))}")
-        say(f"    after    {', '.join(map(str, change.after))}")
+        say("    before   " + ", ".join(map(str, change.before)))
+        say("    after    " + ", ".join(map(str, change.after)))
         for right in change.lost:
             say(f"    removed  {right}")
-    rest = [c for c in made.changes if c not in config]
-    if rest:
-        opened = sum(bool(c.lost) for c in rest)
-        loss = f"other clients can no longer write {opened} of them" if opened else "no other user loses a permission"
-        say(f"  /zkprov: {made.who} may write the {len(rest)} znodes of the ledger")
-        say(f"    {loss}")
+
+    if ledger_changes:
+        say(f"  /zkprov: {plan.who} may write the {len(ledger_changes)} znodes of the ledger")
+        if restricted := [change for change in ledger_changes if change.lost]:
+            say(f"    other clients can no longer write {len(restricted)} of them")
+        else:
+            say("    no other user loses a permission")

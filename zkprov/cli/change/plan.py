@@ -5,24 +5,28 @@ from __future__ import annotations
 import shlex
 from functools import partial
 from importlib import import_module
-from typing import Any
+from typing import NamedTuple
 
 import click
 
 from zkprov.cli import CHANGES, COMMANDS
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import output_option
-from zkprov.cli.common.output import print_document
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import output_option, split_at_commas
+from zkprov.cli.common.output import exit_with, print_document
+from zkprov.cli.common.run_options import EXIT_HAS_CHANGES
+from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.suggested import typed_target
-from zkprov.cli.common.target_options import ensemble_of, source_options, target_options
+from zkprov.cli.common.target_options import TargetOptions, source_options, target_options
 from zkprov.live.line import working
+from zkprov.model.exit_codes import ExitCode
 
 FORMER_NAMES = {kinds[0]: command for command, kinds in CHANGES.items() if kinds[0] != command}
 """`add` → `add-node`: short names that keep working."""
 WITHOUT_PLAN_FILE = ("bootstrap", "recover", "grant")
 
 
-class _Plans(click.Group):
+class _PlanGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         return super().get_command(ctx, FORMER_NAMES.get(cmd_name, cmd_name))
 
@@ -36,7 +40,7 @@ class _Plans(click.Group):
         return super().resolve_command(ctx, args)
 
 
-@click.group(cls=_Plans)
+@click.group(cls=_PlanGroup)
 def plan() -> None:
     """Show the steps of a change without making it.
 
@@ -46,9 +50,24 @@ def plan() -> None:
     """
 
 
-for command, (kind, *_) in CHANGES.items():
-    module = COMMANDS[command][0].partition(":")[0]
-    plan.add_command(getattr(import_module(module), f"plan_{kind}".replace("-", "_")))
+def _add_plan_commands() -> None:
+    """The module of each change has its command for `plan` in the variable `plan_KIND`, with the first of its kinds."""
+    for name, kinds in CHANGES.items():
+        location, _ = COMMANDS[name]
+        module, _, _ = location.partition(":")
+        variable = "plan_" + kinds[0].replace("-", "_")
+        plan.add_command(getattr(import_module(module), variable))
+
+
+_add_plan_commands()
+
+
+class PlanConfigureArguments(NamedTuple):
+    target: TargetOptions
+    limit: tuple[str, ...]
+    diff: bool
+    output: str
+    detailed_exitcode: bool
 
 
 @plan.command("configure")
@@ -66,10 +85,8 @@ for command, (kind, *_) in CHANGES.items():
 @click.option("--diff", is_flag=True, help="Show the differences line by line, with secrets hidden.")
 @output_option
 @click.option("--detailed-exitcode", is_flag=True, help="Exit 10 if anything differs.")
-@click.pass_context
-def plan_configure_command(
-    ctx: click.Context, /, limit: tuple[str, ...], diff: bool, output: str, detailed_exitcode: bool, **given: Any
-) -> None:
+@pass_arguments(PlanConfigureArguments)
+def plan_configure_command(args: PlanConfigureArguments) -> None:
     """Show how hosts differ from the inventory. Nothing is changed.
 
     zkprov compares the files on each host with its templates and variables. `zkprov restart --config` applies the differences.
@@ -81,8 +98,14 @@ def plan_configure_command(
     from zkprov.operations.configure.request import find_drift
     from zkprov.reports.configure import drift_document, show
 
-    with ensemble_of(given) as ensemble, working("reading the hosts"):
-        drift = find_drift(ensemble, [name for given_at_once in limit for name in given_at_once.split(",") if name])
+    with ensemble_of(args.target) as ensemble, working("reading the hosts"):
+        drift = find_drift(ensemble, split_at_commas(args.limit))
         size, warnings = size_for_drift(ensemble, drift)
-    print_document(drift_document(drift, size, warnings), output, partial(show, diff=diff))
-    ctx.exit(3 if drift.refused else 4 if drift.unread else 10 if detailed_exitcode and drift.differs else 0)
+    print_document(drift_document(drift, size, warnings), args.output, partial(show, diff=args.diff))
+
+    if drift.refused:
+        exit_with(ExitCode.UNSAFE)
+    if drift.unread:
+        exit_with(ExitCode.NOT_HEALTHY)
+    if args.detailed_exitcode and drift.differs:
+        exit_with(EXIT_HAS_CHANGES)

@@ -2,35 +2,55 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import drain_option, no_backup_option
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import with_options
+from zkprov.cli.common.step_options import drain_option, no_backup_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
-
-def _make_plan(change: TypedChange) -> Made:
-    """The plan. Prints which servers were removed before."""
-    from zkprov.operations.remove_node.request import members_leaving, request_remove, still_there
-
-    (ensemble, given), options = change, change.options()
-    names, left = members_leaving(ensemble, given["servers"])
-    names += tuple(retired.host for retired in left if still_there(ensemble, retired))
-    for retired in (r for r in left if r.host not in names):
-        place = f" at {retired.where}" if retired.where else ""
-        said = f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}"
-        click.echo(f"{ensemble.inventory.ensemble}: {said}", err=True)
-    return request_remove(ensemble, names, options, given["made_by"]) if names else None
-
-
-plan_remove, remove_node = plan_and_run_commands(
-    "remove-node",
-    _make_plan,
+_options = with_options(
     click.argument("servers", metavar="SERVER…", nargs=-1, required=True, shell_complete=completion.hosts),
     drain_option("a server"),
     no_backup_option,
-    plan="Plan to remove servers, one at a time.",
-    run=(
+)
+
+
+class RemoveNodeArguments(NamedTuple):
+    servers: tuple[str, ...]
+    drain_s: float
+    no_backup: bool
+
+
+def _make_plan(args: RemoveNodeArguments, change: ChangeInput) -> PlanningOutcome:
+    """The plan. Prints which servers were removed before."""
+    from zkprov.operations.remove_node.request import members_leaving, request_remove, still_there
+
+    ensemble = change.ensemble
+    options = change.options(drain_s=args.drain_s, backup=not args.no_backup)
+    names, removed_before = members_leaving(ensemble, args.servers)
+    names += tuple(retired.host for retired in removed_before if still_there(ensemble, retired))
+
+    for retired in removed_before:
+        if retired.host not in names:
+            place = f" at {retired.where}" if retired.where else ""
+            message = f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}"
+            click.echo(f"{ensemble.inventory.ensemble}: {message}", err=True)
+    if not names:
+        return None
+    return request_remove(ensemble, names, options, change.made_by)
+
+
+_definition = ChangeDefinition(
+    name="remove-node",
+    own_options=_options,
+    own_arguments=RemoveNodeArguments,
+    make_plan=_make_plan,
+    plan_help="Plan to remove servers, one at a time.",
+    run_help=(
         "SERVER is a host name or an id. zkprov shows the plan, asks for confirmation and runs it.\n\n"
         "A leader hands over leadership first. A removed server is stopped and disabled. Its data is moved aside, never "
         "deleted.\n\n"
@@ -38,3 +58,5 @@ plan_remove, remove_node = plan_and_run_commands(
         "again when the host is back. If its disk is wiped or destroyed, say so with `zkprov retired attest`."
     ),
 )
+plan_remove = _definition.plan_command()
+remove_node = _definition.run_command()

@@ -2,39 +2,52 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import drain_option, no_backup_option, season_option
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import with_options
+from zkprov.cli.common.step_options import drain_option, no_backup_option, season_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
-
-def _make_plan(change: TypedChange) -> Made:
-    from zkprov.operations.replace_node.request import request_new_disk, request_replace
-
-    ensemble, given = change
-    options = change.options()
-    who = given["made_by"]
-    old = given["old"]
-    new = given["new"]
-    if given["same_host"] is (new is not None):
-        raise click.UsageError("name NEW, or use --same-host if OLD itself has a new disk")
-    if new is None:
-        return request_new_disk(ensemble, old, options, who)
-    return request_replace(ensemble, old, new, options, who)
-
-
-plan_replace, replace_node = plan_and_run_commands(
-    "replace-node",
-    _make_plan,
+_options = with_options(
     click.argument("old", metavar="OLD", shell_complete=completion.hosts),
     click.argument("new", metavar="[NEW]", required=False, shell_complete=completion.hosts),
     click.option("--same-host", is_flag=True, help="OLD itself returns with a new, empty disk; give no NEW."),
     season_option("NEW"),
     drain_option("OLD"),
     no_backup_option,
-    plan="Plan to replace a server, or its disk.",
-    run=(
+)
+
+
+class ReplaceNodeArguments(NamedTuple):
+    old: str
+    new: str | None
+    same_host: bool
+    drain_s: float
+    no_backup: bool
+
+
+def _make_plan(args: ReplaceNodeArguments, change: ChangeInput) -> PlanningOutcome:
+    from zkprov.operations.replace_node.request import request_new_disk, request_replace
+
+    options = change.options(drain_s=args.drain_s, backup=not args.no_backup)
+    if args.new is not None and not args.same_host:
+        return request_replace(change.ensemble, args.old, args.new, options, change.made_by)
+    if args.new is None and args.same_host:
+        return request_new_disk(change.ensemble, args.old, options, change.made_by)
+    raise click.UsageError("name NEW, or use --same-host if OLD itself has a new disk")
+
+
+_definition = ChangeDefinition(
+    name="replace-node",
+    own_options=_options,
+    own_arguments=ReplaceNodeArguments,
+    make_plan=_make_plan,
+    plan_help="Plan to replace a server, or its disk.",
+    run_help=(
         "OLD is a member (host name or id), NEW a host of the inventory. zkprov shows the plan, asks for confirmation and runs "
         "it.\n\n"
         "NEW is added first. When its newcomer period is over, OLD is removed. If OLD is down, it is removed first.\n\n"
@@ -42,3 +55,5 @@ plan_replace, replace_node = plan_and_run_commands(
         "cannot vote until it is in sync (`db.autocreate=false`, ZooKeeper 3.6 or later)."
     ),
 )
+plan_replace = _definition.plan_command()
+replace_node = _definition.run_command()

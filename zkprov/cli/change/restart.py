@@ -2,31 +2,17 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
-from click.core import ParameterSource
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import duration_option, no_handover_option
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import duration_option, split_at_commas, was_typed, with_options
+from zkprov.cli.common.step_options import no_handover_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
-
-def _make_plan(change: TypedChange) -> Made:
-    from zkprov.operations.restart.request import request_restart
-
-    ensemble, given = change
-    named = (*given["servers"], *given["only"])
-    servers = [server for one in named for server in one.split(",") if server]
-    if named and not servers:
-        raise click.BadParameter("it names no server", param_hint="--only" if given["only"] else "SERVER")
-    limited = click.get_current_context().get_parameter_source("reboot_timeout_s") is ParameterSource.COMMANDLINE
-    if limited and not given["reboot"]:
-        raise click.BadParameter("it has no effect without --reboot", param_hint="--reboot-timeout")
-    return request_restart(ensemble, servers, change.options(), given["made_by"])
-
-
-plan_restart, restart = plan_and_run_commands(
-    "restart",
-    _make_plan,
+_options = with_options(
     click.argument("servers", nargs=-1, metavar="[SERVER]…", shell_complete=completion.hosts),
     click.option(
         "--only",
@@ -46,11 +32,47 @@ plan_restart, restart = plan_and_run_commands(
     ),
     duration_option("--reboot-timeout", "10m", "Time for the hook, and for a host to return from its reboot."),
     no_handover_option,
+)
+
+
+class RestartArguments(NamedTuple):
+    servers: tuple[str, ...]
+    only: tuple[str, ...]
+    configure: bool
+    reboot: bool
+    reboot_timeout_s: float
+    no_handover: bool
+
+
+def _make_plan(args: RestartArguments, change: ChangeInput) -> PlanningOutcome:
+    from zkprov.operations.restart.request import request_restart
+
+    named = (*args.servers, *args.only)
+    servers = split_at_commas(named)
+    if named and not servers:
+        raise click.BadParameter("it names no server", param_hint="--only" if args.only else "SERVER")
+    if was_typed("reboot_timeout_s") and not args.reboot:
+        raise click.BadParameter("it has no effect without --reboot", param_hint="--reboot-timeout")
+
+    options = change.options(
+        configure=args.configure,
+        reboot=args.reboot,
+        reboot_timeout_s=args.reboot_timeout_s,
+        handover=not args.no_handover,
+    )
+    return request_restart(change.ensemble, servers, options, change.made_by)
+
+
+_definition = ChangeDefinition(
+    name="restart",
+    own_options=_options,
+    own_arguments=RestartArguments,
+    make_plan=_make_plan,
     settle="0s",
     risks=("other-release", "older-data"),
-    fleet=True,
-    plan="Plan a rolling restart, the leader last.",
-    run=(
+    supports_fleet=True,
+    plan_help="Plan a rolling restart, the leader last.",
+    run_help=(
         "SERVER is a member's host name or id. Without SERVER, zkprov restarts all members.\n\n"
         "zkprov shows the plan, asks for confirmation and runs it. It stops a server only while the others are a quorum, "
         "and only if the server would start again with the release that it runs.\n\n"
@@ -60,3 +82,5 @@ plan_restart, restart = plan_and_run_commands(
         "--playbooks) and reboots. The next host follows when the server is in sync again."
     ),
 )
+plan_restart = _definition.plan_command()
+restart = _definition.run_command()

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option, real_reason
 from zkprov.cli.common.output import print_json
+from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.suggested import completed, typed_target
-from zkprov.cli.common.target_options import ensemble_of, target_options
+from zkprov.cli.common.target_options import TargetOptions, target_options
+from zkprov.model.suggestion import NARROW_GAP, Suggestion
+
+if TYPE_CHECKING:
+    from zkprov.model.survey.ledger_entries import Retired
 
 
 @click.group()
@@ -20,60 +27,103 @@ def retired() -> None:
     """
 
 
+class RetiredListArguments(NamedTuple):
+    target: TargetOptions
+    output: str
+
+
 @retired.command("list")
 @target_options()
 @output_option
-def list_retired(output: str, **given: Any) -> None:
+@pass_arguments(RetiredListArguments)
+def list_retired(args: RetiredListArguments) -> None:
     """List removed servers, and where their data is."""
     from zkprov.checks.cluster.newcomers import invalid_entries
     from zkprov.checks.cluster.topology import topology_of
-    from zkprov.engine.journal.events import rfc3339
-    from zkprov.model.survey.ledger_entries import GONE, how_to_clear
+    from zkprov.model.survey.ledger_entries import how_to_clear
     from zkprov.model.text.printable import printable
-    from zkprov.reports.text import console, labelled, lines, table
     from zkprov.reports.words import commented
 
-    with ensemble_of(given) as ensemble:
-        invalid = invalid_entries(topology_of(ensemble.survey()))
-        found = ensemble.retired
-    for path in (path for path in invalid if path.startswith("/zkprov/retired/")):
-        click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
-        click.echo(f"next   {commented(completed(how_to_clear(path)))}", err=True)
-    if output == "json":
-        print_json(found)
-        return
-    if not found:
+    with ensemble_of(args.target) as ensemble:
+        invalid_paths = invalid_entries(topology_of(ensemble.survey()))
+        servers = ensemble.retired
+    for path in invalid_paths:
+        if path.startswith("/zkprov/retired/"):
+            click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
+            click.echo(f"next   {commented(completed(how_to_clear(path)))}", err=True)
+
+    if args.output == "json":
+        print_json(servers)
+    elif servers:
+        _print_table(servers)
+        _print_next_steps(servers)
+    else:
         click.echo("no removed servers")
-        return
-    rows = [[r.id, r.host, rfc3339(r.since_ms / 1000), r.fate] for r in found]
+
+
+def _print_table(servers: Sequence[Retired]) -> None:
+    from zkprov.engine.journal.events import rfc3339
+    from zkprov.reports.text import console, lines, table
+
+    rows = [[server.id, server.host, rfc3339(server.since_ms / 1000), server.fate] for server in servers]
     table(console(), ["id", "host", "since", "fate"], rows)
-    more = [f"{r.id}: {'; '.join(filter(None, (r.where, r.reason)))}" for r in found if r.where or r.reason]
-    lines(["", *more] if more else [])
-    following = []
-    if left := next((r for r in found if r.fate not in GONE), None):
-        attest = f"zkprov retired attest {left.id} --wiped --reason …{typed_target()}"
-        following.append(f"{attest}  after you have deleted its data: then the id can be used again")
-    if gone := next((r for r in found if r.fate in GONE), None):
-        following.append(f"zkprov retired clear {gone.id}{typed_target()}  removes this entry; no server is changed")
-    labelled(console(), [("next", text) for text in following])
+
+    remarks = [_remark(server) for server in servers if server.where or server.reason]
+    if remarks:
+        lines(["", *remarks])
+
+
+def _remark(server: Retired) -> str:
+    details = "; ".join(filter(None, (server.where, server.reason)))
+    return f"{server.id}: {details}"
+
+
+def _print_next_steps(servers: Sequence[Retired]) -> None:
+    from zkprov.model.survey.ledger_entries import GONE
+    from zkprov.reports.text import console, labelled
+
+    with_data = [server.id for server in servers if server.fate not in GONE]
+    without_data = [server.id for server in servers if server.fate in GONE]
+    steps = []
+    if with_data:
+        attest = f"zkprov retired attest {with_data[0]} --wiped --reason …{typed_target()}"
+        steps.append(Suggestion(attest, "after you have deleted its data: then the id can be used again"))
+    if without_data:
+        clear = f"zkprov retired clear {without_data[0]}{typed_target()}"
+        steps.append(Suggestion(clear, "removes this entry; no server is changed"))
+    labelled(console(), [("next", step.line(NARROW_GAP)) for step in steps])
+
+
+class RetiredClearArguments(NamedTuple):
+    server_id: int
+    target: TargetOptions
 
 
 @retired.command()
 @click.argument("server_id", metavar="ID", type=click.IntRange(0))
 @target_options()
-def clear(server_id: int, **given: Any) -> None:
+@pass_arguments(RetiredClearArguments)
+def clear(args: RetiredClearArguments) -> None:
     """Forget a removed server, so that its id can be used again.
 
     ID is the id of the server. First confirm what happened to its disk with `zkprov retired attest`.
     """
     from zkprov.operations.remove_node.attest import clear_retired
 
-    with ensemble_of(given) as ensemble:
-        was_valid = clear_retired(ensemble, server_id)
+    with ensemble_of(args.target) as ensemble:
+        was_valid = clear_retired(ensemble, args.server_id)
+    name = ensemble.inventory.ensemble
     if was_valid:
-        click.echo(f"{ensemble.inventory.ensemble}: server {server_id} is no longer listed; its id can be used again")
+        click.echo(f"{name}: server {args.server_id} is no longer listed; its id can be used again")
     else:
-        click.echo(f"{ensemble.inventory.ensemble}: the invalid entry about server {server_id} is deleted")
+        click.echo(f"{name}: the invalid entry about server {args.server_id} is deleted")
+
+
+class RetiredAttestArguments(NamedTuple):
+    server_id: int
+    target: TargetOptions
+    fate: str | None
+    reason: str
 
 
 @retired.command()
@@ -82,7 +132,8 @@ def clear(server_id: int, **given: Any) -> None:
 @click.option("--destroyed", "fate", flag_value="destroyed", help="The disk no longer exists.")
 @click.option("--wiped", "fate", flag_value="wiped", help="The disk is empty, and the host may use the id again.")
 @click.option("--reason", required=True, callback=real_reason, help="How you know it.")
-def attest(server_id: int, fate: str | None, reason: str, **given: Any) -> None:
+@pass_arguments(RetiredAttestArguments)
+def attest(args: RetiredAttestArguments) -> None:
     """Confirm that the disk of a removed server is gone or wiped.
 
     ID is the id of the server. zkprov looks for its data, and refuses if the data is still there. If zkprov cannot read
@@ -90,9 +141,10 @@ def attest(server_id: int, fate: str | None, reason: str, **given: Any) -> None:
     """
     from zkprov.operations.remove_node.attest import attest_retired
 
-    if fate is None:
+    if args.fate is None:
         raise click.UsageError("add --destroyed or --wiped")
-    with ensemble_of(given) as ensemble:
-        seen = attest_retired(ensemble, server_id, fate, reason)
-    click.echo(f"{ensemble.inventory.ensemble}: the disk of server {server_id} is recorded as {fate}\n  {seen}")
-    click.echo(f"next   zkprov retired clear {server_id}{typed_target()}  # forgets the server")
+    with ensemble_of(args.target) as ensemble:
+        evidence = attest_retired(ensemble, args.server_id, args.fate, args.reason)
+    click.echo(f"{ensemble.inventory.ensemble}: the disk of server {args.server_id} is recorded as {args.fate}")
+    click.echo(f"  {evidence}")
+    click.echo(f"next   zkprov retired clear {args.server_id}{typed_target()}  # forgets the server")

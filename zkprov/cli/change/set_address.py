@@ -2,28 +2,42 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import with_options
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+
+_options = with_options(
+    click.argument("server", metavar="SERVER", shell_complete=completion.hosts),
+)
 
 
-def _make_plan(change: TypedChange) -> Made:
+class SetAddressArguments(NamedTuple):
+    server: str
+
+
+def _make_plan(args: SetAddressArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.operations.set_address.request import request_set_address
 
-    ensemble, given = change
-    return request_set_address(ensemble, given["server"], change.options(), given["made_by"])
+    return request_set_address(change.ensemble, args.server, change.options(), change.made_by)
 
 
-plan_set_address, set_address = plan_and_run_commands(
-    "set-address",
-    _make_plan,
-    click.argument("server", metavar="SERVER", shell_complete=completion.hosts),
-    plan="Plan to change a member's ports or host name.",
-    run=(
+_definition = ChangeDefinition(
+    name="set-address",
+    own_options=_options,
+    own_arguments=SetAddressArguments,
+    make_plan=_make_plan,
+    plan_help="Plan to change a member's ports or host name.",
+    run_help=(
         "Write the new values into the inventory first. SERVER is a host name or an id. zkprov shows the plan, asks for "
         "confirmation and runs it.\n\n"
         "The server is not restarted, and keeps its data and its vote. A member that is down is started at its new "
         "address. To move a member to another machine, use `zkprov replace-node`."
     ),
 )
+plan_set_address = _definition.plan_command()
+set_address = _definition.run_command()

@@ -2,31 +2,46 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import season_option
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import with_options
+from zkprov.cli.common.step_options import season_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
-
-def _make_plan(change: TypedChange) -> Made:
-    from zkprov.model.cluster.server import Role
-    from zkprov.operations.set_role.request import request_set_role
-
-    ensemble, given = change
-    return request_set_role(ensemble, given["server"], Role(given["role"]), change.options(), given["made_by"])
-
-
-plan_set_role, set_role = plan_and_run_commands(
-    "set-role",
-    _make_plan,
+_options = with_options(
     click.argument("server", metavar="SERVER", shell_complete=completion.hosts),
     click.argument("role", type=click.Choice(["participant", "observer"])),
     season_option(),
-    plan="Plan to make a member a voter or an observer.",
-    run=(
+)
+
+
+class SetRoleArguments(NamedTuple):
+    server: str
+    role: str
+
+
+def _make_plan(args: SetRoleArguments, change: ChangeInput) -> PlanningOutcome:
+    from zkprov.model.cluster.server import Role
+    from zkprov.operations.set_role.request import request_set_role
+
+    return request_set_role(change.ensemble, args.server, Role(args.role), change.options(), change.made_by)
+
+
+_definition = ChangeDefinition(
+    name="set-role",
+    own_options=_options,
+    own_arguments=SetRoleArguments,
+    make_plan=_make_plan,
+    plan_help="Plan to make a member a voter or an observer.",
+    run_help=(
         "SERVER is a host name or an id; a participant is a voter. zkprov shows the plan, asks for confirmation and runs it.\n\n"
         "The server keeps running and keeps its data. A leader hands over leadership first. A new voter is a newcomer for 15 "
         "minutes."
     ),
 )
+plan_set_role = _definition.plan_command()
+set_role = _definition.run_command()

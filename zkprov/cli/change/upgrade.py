@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING, NamedTuple
+
 import click
 
-from zkprov.cli.common.options import duration_option, no_backup_option, no_handover_option, with_options
-from zkprov.cli.running.change_command import Made, TypedChange, plan_and_run_commands
+from zkprov.cli.common.options import duration_option, with_options
+from zkprov.cli.common.step_options import no_backup_option, no_handover_option
+from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
-options = with_options(
+if TYPE_CHECKING:
+    from zkprov.plan.plan import Options
+
+
+_options = with_options(
     click.option(
         "--to",
         "target",
@@ -21,43 +29,59 @@ options = with_options(
 )
 
 
-def _upgrade(change: TypedChange) -> Made:
+class ReleaseArguments(NamedTuple):
+    target: str
+    soak_s: float
+    no_handover: bool
+    no_backup: bool
+
+
+def _plan_upgrade(args: ReleaseArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.operations.upgrade.request import request_upgrade
 
-    ensemble, given = change
-    return request_upgrade(ensemble, given["target"], change.options(), given["made_by"])
+    return request_upgrade(change.ensemble, args.target, _plan_options(args, change), change.made_by)
 
 
-def _downgrade(change: TypedChange) -> Made:
+def _plan_downgrade(args: ReleaseArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.operations.upgrade.request import request_downgrade
 
-    ensemble, given = change
-    return request_downgrade(ensemble, given["target"], change.options(), given["made_by"])
+    return request_downgrade(change.ensemble, args.target, _plan_options(args, change), change.made_by)
 
 
-plan_upgrade, upgrade = plan_and_run_commands(
-    "upgrade",
-    _upgrade,
-    options,
+def _plan_options(args: ReleaseArguments, change: ChangeInput) -> Options:
+    return change.options(soak_s=args.soak_s, handover=not args.no_handover, backup=not args.no_backup)
+
+
+_upgrade = ChangeDefinition(
+    name="upgrade",
+    own_options=_options,
+    own_arguments=ReleaseArguments,
+    make_plan=_plan_upgrade,
     settle="0s",
-    fleet=True,
-    plan="Plan an upgrade of ZooKeeper, one member at a time.",
-    run=(
+    supports_fleet=True,
+    plan_help="Plan an upgrade of ZooKeeper, one member at a time.",
+    run_help=(
         "zkprov shows the plan, asks for confirmation and runs it.\n\n"
         "First it installs the release on all hosts, with any release needed in between. One server that is not the leader "
         "runs it alone for --soak. Then the others follow, the leader last. A server that does not start returns to its "
         "former release."
     ),
 )
-plan_downgrade, downgrade = plan_and_run_commands(
-    "downgrade",
-    _downgrade,
-    options,
+plan_upgrade = _upgrade.plan_command()
+upgrade = _upgrade.run_command()
+
+_downgrade = ChangeDefinition(
+    name="downgrade",
+    own_options=_options,
+    own_arguments=ReleaseArguments,
+    make_plan=_plan_downgrade,
     settle="0s",
-    fleet=True,
-    plan="Plan the return to an older ZooKeeper release.",
-    run=(
+    supports_fleet=True,
+    plan_help="Plan the return to an older ZooKeeper release.",
+    run_help=(
         "Needs --reason. zkprov shows the plan, asks for confirmation and runs it, one member at a time as in an upgrade.\n\n"
         "Only releases that can read the data of the newer one are accepted."
     ),
 )
+plan_downgrade = _downgrade.plan_command()
+downgrade = _downgrade.run_command()

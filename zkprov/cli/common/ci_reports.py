@@ -16,6 +16,7 @@ import click
 
 from zkprov.cli.common.output import check_writable, replace_file, warn
 from zkprov.cli.common.suggested import F
+from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import original
 
 if TYPE_CHECKING:
@@ -34,23 +35,23 @@ def report_options(command: F) -> F:
     @wraps(command)
     def with_reports(*args: Any, **more: Any) -> Any:
         ctx = click.get_current_context()
-        reports = _wanted(ctx)
+        reports = _requested_reports(ctx)
         if reports is None:
             return command(*args, **more)
         ctx.meta[CURRENT] = reports
-        code = 1
+        code: int = ExitCode.FAILED
         try:
             returned = command(*args, **more)
-            code = 0
+            code = ExitCode.DONE
         except click.exceptions.Exit as end:
             code = end.exit_code
             raise
         except (click.Abort, KeyboardInterrupt) as error:
-            code = 7
+            code = ExitCode.INTERRUPTED
             reports.account.stopped(code, type(error)("stopped; nothing was changed"))
             raise
         except BaseException as error:
-            code = int(getattr(error, "exit_code", 1))
+            code = int(getattr(error, "exit_code", ExitCode.FAILED))
             reports.account.stopped(code, error)
             raise
         finally:
@@ -82,7 +83,7 @@ class Reports:
         self._token = f"zkprov-{secrets.token_hex(16)}"
         if self._github:
             # a text from a server must never act as a command to the runner
-            _command(f"::stop-commands::{self._token}")
+            _print_github_command(f"::stop-commands::{self._token}")
 
     def finish(self, code: int) -> None:
         """Write the reports. Never raises, because a report that fails must not change the result of the run."""
@@ -95,7 +96,7 @@ class Reports:
             from zkprov.reports.github import annotated
 
             for line in (f"::{self._token}::", *annotated(account)):
-                _command(line)
+                _print_github_command(line)
             self._add_summary()
         if self._junit is not None:
             from zkprov.engine.journal.events import rfc3339
@@ -111,7 +112,7 @@ class Reports:
         from zkprov.reports.ci_account import Failure
 
         self.account.failure = Failure("interrupted", "Interrupted by a signal.", (), ("zkprov resume",))
-        thread = threading.Thread(target=self.finish, args=(7,), daemon=True)
+        thread = threading.Thread(target=self.finish, args=(ExitCode.INTERRUPTED,), daemon=True)
         thread.start()
         thread.join(CUT_OFF_S)
 
@@ -125,21 +126,25 @@ class Reports:
             with Path(path).open("ab") as file:
                 file.write(summary(self.account).encode(errors="replace"))
         except OSError as error:
-            _command(f"::warning title=zkprov::cannot write the step summary%3A {error.strerror}")
+            _print_github_command(f"::warning title=zkprov::cannot write the step summary%3A {error.strerror}")
 
 
-def current() -> Reports | None:
+def current_reports() -> Reports | None:
+    """The reports of the running command; None if it writes none."""
     ctx = click.get_current_context(silent=True)
-    found = ctx.meta.get(CURRENT) if ctx is not None else None
-    return found if isinstance(found, Reports) else None
+    if ctx is None:
+        return None
+    reports: Reports | None = ctx.meta.get(CURRENT)
+    return reports
 
 
 def account() -> Account | None:
-    reports = current()
+    """Collects what the running command has done, for its reports; None if it writes none."""
+    reports = current_reports()
     return reports.account if reports is not None else None
 
 
-def _wanted(ctx: click.Context) -> Reports | None:
+def _requested_reports(ctx: click.Context) -> Reports | None:
     """The reports that were requested. Raises `BadInput` for a file that cannot be written, before the command begins."""
     junit = ctx.meta.get(JUNIT)
     if junit is None and os.environ.get("GITHUB_ACTIONS") != "true":
@@ -149,7 +154,7 @@ def _wanted(ctx: click.Context) -> Reports | None:
     return Reports(ctx.command_path, junit)
 
 
-def _command(line: str) -> None:
+def _print_github_command(line: str) -> None:
     """Print a command to GitHub's runner. All other output is kept from being one."""
     with contextlib.suppress(OSError):
         click.echo(line, file=original(sys.stderr))

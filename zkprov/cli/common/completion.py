@@ -6,10 +6,13 @@ import os
 import re
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import arguments_from
 from zkprov.cli.common.config_file import configured_value
+from zkprov.cli.common.target_options import InventoryOptions
 from zkprov.model.inventory.sources import joined_sources, sources_of
 
 _MAX_BYTES = 1_000_000
@@ -32,46 +35,76 @@ def completion(shell: str) -> None:
 
     from zkprov.cli import zkprov
 
-    made = get_completion_class(shell)
-    assert made is not None  # noqa: S101 — click knows these three
+    completer = get_completion_class(shell)
+    assert completer is not None  # noqa: S101 — click knows these three
     # not the class's own method, because the one for bash starts bash to check its version, and prints a warning
-    click.echo(ShellComplete.source(made(zkprov, {}, "zkprov", "_ZKPROV_COMPLETE")))
+    click.echo(ShellComplete.source(completer(zkprov, {}, "zkprov", "_ZKPROV_COMPLETE")))
 
 
 def hosts(ctx: click.Context, _param: click.Parameter, incomplete: str) -> list[str]:
     """The names and ids of the inventory's hosts, read directly from its files, because Ansible takes half a second."""
-    given = ctx.find_root().params
-    typed_paths = [path for path in (given.get("inventory"), ctx.params.get("inventory")) if path]
-    path = joined_sources(typed_paths) or os.environ.get("ZKPROV_INVENTORY")
-    group = ctx.params.get("ensemble") or given.get("ensemble") or os.environ.get("ZKPROV_ENSEMBLE") or ""
     try:
-        if not path and (path := configured_value(ctx, "inventory")):
-            group = group or configured_value(ctx, "ensemble") or ""
-        if not path:
-            from zkprov.lab.fleet import default_lab
-
-            path = default_lab(group)
-        found = _hosts_of(path, group) if path else {}
+        ids_by_host = _selected_hosts(ctx)
     except Exception:
         # the command itself reports what is wrong with an inventory; completion must print nothing
         return []
-    typed = {str(w) for given in ctx.params.values() for w in (given if isinstance(given, tuple | list) else [given])}
-    words = (word for name, server_id in found.items() for word in (name, server_id) if word)
+    typed = _typed_values(ctx)
+    words = (word for name, server_id in ids_by_host.items() for word in (name, server_id) if word)
     return [word for word in words if word.startswith(incomplete) and word not in typed]
+
+
+def _selected_hosts(ctx: click.Context) -> dict[str, str]:
+    """Host → its id, in the inventory that the command would use."""
+    before_command = arguments_from(InventoryOptions, ctx.find_root().params)
+    after_command = arguments_from(InventoryOptions, ctx.params)
+    typed_paths = [path for path in (before_command.inventory, after_command.inventory) if path]
+    path = joined_sources(typed_paths) or os.environ.get("ZKPROV_INVENTORY")
+    group = after_command.ensemble or before_command.ensemble or os.environ.get("ZKPROV_ENSEMBLE") or ""
+    if not path and (path := configured_value(ctx, "inventory")):
+        group = group or configured_value(ctx, "ensemble") or ""
+    if not path:
+        from zkprov.lab.fleet import default_lab
+
+        path = default_lab(group)
+    return _hosts_of(path, group) if path else {}
+
+
+def _typed_values(ctx: click.Context) -> set[str]:
+    """The values of all arguments and options so far."""
+    typed: set[str] = set()
+    for value in ctx.params.values():
+        values = value if isinstance(value, tuple | list) else [value]
+        typed.update(map(str, values))
+    return typed
+
+
+class _HostEntry(NamedTuple):
+    """A host in a file of the inventory. `server_id`: empty if none is written there."""
+
+    group: str
+    host: str
+    server_id: str
 
 
 def _hosts_of(path: str, group: str) -> dict[str, str]:
     """Host → its id, or an empty text if none is written. Only the hosts of `group`, if it has any."""
-    found: dict[str, dict[str, str]] = {}
-    sources = [Path(source) for source in sources_of(path)]
-    files = [file for source in sources for file in (sorted(source.iterdir()) if source.is_dir() else [source])]
-    for file in files:
-        if not file.is_file() or os.access(file, os.X_OK) or file.stat().st_size > _MAX_BYTES:
-            continue
+    groups: dict[str, dict[str, str]] = {}
+    for file in _readable_files(path):
         entries = _of_yaml(file) if file.suffix in (".yml", ".yaml", ".json") else _of_ini(file)
-        for of, host, server_id in entries:
-            found.setdefault(of, {})[host] = server_id
-    return found.get(group) or {host: server_id for of in found.values() for host, server_id in of.items()}
+        for entry in entries:
+            groups.setdefault(entry.group, {})[entry.host] = entry.server_id
+    if group in groups:
+        return groups[group]
+    return {host: server_id for members in groups.values() for host, server_id in members.items()}
+
+
+def _readable_files(path: str) -> Iterator[Path]:
+    """The files of the inventory, without programs and large files."""
+    for source in map(Path, sources_of(path)):
+        files = sorted(source.iterdir()) if source.is_dir() else [source]
+        for file in files:
+            if file.is_file() and not os.access(file, os.X_OK) and file.stat().st_size <= _MAX_BYTES:
+                yield file
 
 
 def _text_of(file: Path) -> str:
@@ -81,23 +114,23 @@ def _text_of(file: Path) -> str:
     return read_text(file, INVENTORY_FILE)
 
 
-def _of_yaml(file: Path) -> Iterator[tuple[str, str, str]]:
+def _of_yaml(file: Path) -> Iterator[_HostEntry]:
     from zkprov.inventory.yaml_limits import load_yaml
 
-    def walk(name: str, group: object) -> Iterator[tuple[str, str, str]]:
+    def walk(name: str, group: object) -> Iterator[_HostEntry]:
         if not isinstance(group, dict):
             return
         for host, variables in (group.get("hosts") or {}).items():
-            said = variables.get("zkprov_id", "") if isinstance(variables, dict) else ""
-            yield name, str(host), str(said)
-        for child, of in (group.get("children") or {}).items():
-            yield from walk(str(child), of)
+            server_id = variables.get("zkprov_id", "") if isinstance(variables, dict) else ""
+            yield _HostEntry(name, str(host), str(server_id))
+        for child, child_group in (group.get("children") or {}).items():
+            yield from walk(str(child), child_group)
 
     for name, group in (load_yaml(_text_of(file), str(file)) or {}).items():
         yield from walk(str(name), group)
 
 
-def _of_ini(file: Path) -> Iterator[tuple[str, str, str]]:
+def _of_ini(file: Path) -> Iterator[_HostEntry]:
     group = "ungrouped"
     lists_hosts = True
     for line in _text_of(file).splitlines():
@@ -105,5 +138,5 @@ def _of_ini(file: Path) -> Iterator[tuple[str, str, str]]:
             group = section[1]
             lists_hosts = section[2] is None
         elif lists_hosts and (host := _INI_HOST.match(line)):
-            said = re.search(r"\bzkprov_id=(\d+)", line)
-            yield group, host[1], said[1] if said else ""
+            written_id = re.search(r"\bzkprov_id=(\d+)", line)
+            yield _HostEntry(group, host[1], written_id[1] if written_id else "")

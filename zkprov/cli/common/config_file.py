@@ -44,8 +44,8 @@ def configured(ctx: click.Context) -> Defaults | None:
     if _READ not in ctx.meta:
         path = _find() if surroundings().reads_config_file else None
         ctx.meta[_READ] = None if path is None else _read(path)
-    found: Defaults | None = ctx.meta[_READ]
-    return found
+    defaults: Defaults | None = ctx.meta[_READ]
+    return defaults
 
 
 def configured_value(ctx: click.Context, key: str) -> str | None:

@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING
 
 import click
 
+from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.suggested import typed_target
 from zkprov.live.area import AREA
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
@@ -21,20 +23,21 @@ def accept_unknown(releases: Sequence[str], *, may_ask: bool = True) -> None:
     """Ask whether to continue with releases that zkprov does not know. `--yes` does not answer that, `--accept` does."""
     if not releases:
         return
-    what = f"this version of zkprov does not know ZooKeeper {', '.join(releases)} and its bugs"
+    problem = f"this version of zkprov does not know ZooKeeper {', '.join(releases)} and its bugs"
     if not may_ask or not sys.stdin.isatty():
-        raise click.UsageError(f"{what}; use a newer zkprov, or add --accept unknown-release when you plan")
-    _ask(f"{what[0].upper()}{what[1:]}. Continue?")
+        raise click.UsageError(f"{problem}; use a newer zkprov, or add --accept unknown-release when you plan")
+    _ask(f"{problem[0].upper()}{problem[1:]}. Continue?")
 
 
 def ask_to_apply(yes: bool) -> None:
+    """Ends the command unless the operator agrees. `yes`: the value of `--yes`. Raises `BadInput` without a terminal."""
     if yes:
         return
     if not sys.stdin.isatty():
-        dry = any(param.name == "dry_run" for param in click.get_current_context().command.params)
-        only = ", or --dry-run to see the plan" if dry else ""
+        has_dry_run = any(param.name == "dry_run" for param in click.get_current_context().command.params)
+        alternative = ", or --dry-run to see the plan" if has_dry_run else ""
         raise BadInput(
-            f"nothing was changed, because zkprov cannot ask without a terminal; add --yes to continue{only}"
+            f"nothing was changed, because zkprov cannot ask without a terminal; add --yes to continue{alternative}"
         )
     _ask("Apply?")
 
@@ -43,7 +46,7 @@ def _ask(question: str) -> None:
     """Ends the command unless the operator agrees."""
     if not _agrees(question):
         click.echo("nothing was changed", err=True)
-        raise click.exceptions.Exit(0)
+        exit_with(ExitCode.DONE)
 
 
 def _agrees(question: str, *, err: bool = False) -> bool:
@@ -51,13 +54,13 @@ def _agrees(question: str, *, err: bool = False) -> bool:
         return click.confirm(f"\n{question}", default=False, err=err)
 
 
-def confirm_run(found: RunDocument, why: str) -> bool:
+def confirm_run(run: RunDocument, why: str) -> bool:
     """Show a run that any client may have written, and ask whether to continue it."""
     from zkprov.reports.text import show_unconfirmed
 
-    show_unconfirmed(found, why)
+    show_unconfirmed(run, why)
     if not _agrees("Is this your run?", err=True):
-        end = shell_command("zkprov abort --ledger-only {}", found.run) + typed_target()
+        end = shell_command("zkprov abort --ledger-only {}", run.run) + typed_target()
         click.echo(f"nothing was changed\nnext   {end}  # ends this run", err=True)
-        raise click.exceptions.Exit(0)
+        exit_with(ExitCode.DONE)
     return True

@@ -10,6 +10,7 @@ import click
 
 from zkprov.cli.common.help_examples import examples_of
 from zkprov.cli.common.help_options import OptionGroup, option_groups
+from zkprov.cli.common.shared_options import command_path
 
 KEEPS_LINES = "\b"
 """Click's mark at the start of a paragraph that must not be wrapped."""
@@ -44,13 +45,6 @@ def help_text(ctx: click.Context) -> str:
 
 def paragraphs(text: str | None) -> tuple[str, ...]:
     return tuple(filter(None, re.split(r"\n\s*\n", inspect.cleandoc(text or ""))))
-
-
-def command_path(ctx: click.Context) -> tuple[str, ...]:
-    """The words after `zkprov`. A command that was called by an alias has its own name here."""
-    if ctx.parent is None:
-        return ()
-    return (*command_path(ctx.parent), ctx.command.name or "")
 
 
 def _paragraph(text: str, width: int, indent: str = INDENT) -> str:

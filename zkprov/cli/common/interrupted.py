@@ -9,13 +9,14 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from zkprov.log_writer import drain_before_exit
+from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from sys import UnraisableHookArgs
 
-INTERRUPTED = 7
-"""The exit code."""
+INTERRUPTED = ExitCode.INTERRUPTED
 AGAIN_S = 0.02
+"""The delay before a signal that arrived in a finalizer is sent again."""
 
 
 def on_signal(handler: Callable[[int, object], None] | signal.Handlers) -> None:

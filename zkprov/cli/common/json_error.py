@@ -7,6 +7,7 @@ import sys
 from collections.abc import Sequence
 from itertools import pairwise
 
+from zkprov.model.suggestion import manual_step
 from zkprov.reports.terminal import Guarded
 
 _OPTION = re.compile(r"--output|-[yvK]*o")
@@ -14,7 +15,7 @@ _OPTION = re.compile(r"--output|-[yvK]*o")
 _JOINED = re.compile(r"(?:--output=|-[yvK]*o)(.+)")
 
 
-def error_document(words: Sequence[str], problem: str, remedy: str, exit_code: int) -> None:
+def print_error_document(words: Sequence[str], problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
     """Print the error as a refusal, if JSON was requested and nothing is on stdout yet."""
     if not wants_json(words) or (isinstance(sys.stdout, Guarded) and sys.stdout.wrote):
         return
@@ -23,8 +24,8 @@ def error_document(words: Sequence[str], problem: str, remedy: str, exit_code: i
     from zkprov.reports.documents import ChangeDocument
 
     headline = "; ".join(line.strip() for line in problem.splitlines() if line.strip())
-    following = tuple(("", line) for line in remedy.splitlines())
-    print_json(ChangeDocument(refusal=Refusal("", headline, next=following, exit_code=exit_code)))
+    next_steps = tuple(manual_step(line) for line in remedy_lines)
+    print_json(ChangeDocument(refusal=Refusal("", headline, next=next_steps, exit_code=exit_code)))
 
 
 def wants_json(words: Sequence[str]) -> bool:
@@ -34,10 +35,10 @@ def wants_json(words: Sequence[str]) -> bool:
 def requested_output(words: Sequence[str]) -> str | None:
     """The value of `--output`. The arguments are not parsed, because a parsing error may be what is printed."""
     options = list(words[: words.index("--")]) if "--" in words else list(words)
-    given = []
+    values = []
     for before, word in pairwise(["", *options]):
         if _OPTION.fullmatch(before):
-            given.append(word)
+            values.append(word)
         elif joined := _JOINED.fullmatch(word):
-            given.append(joined[1])
-    return given[-1] if given else None
+            values.append(joined[1])
+    return values[-1] if values else None

@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
 import click
 
@@ -44,7 +44,7 @@ def warn(text: str) -> None:
 def check_writable(path: Path, option: str) -> None:
     """Raises `BadInput` for a file that cannot be written. For a check before the command begins."""
     try:
-        part = _part(path)
+        part = _temporary_beside(path)
         part.touch()
         part.unlink()
     except OSError as error:
@@ -54,7 +54,7 @@ def check_writable(path: Path, option: str) -> None:
 
 def replace_file(path: Path, data: bytes) -> None:
     """Write the whole file, or keep the old one."""
-    part = _part(path)
+    part = _temporary_beside(path)
     try:
         part.write_bytes(data)
         part.replace(path)
@@ -63,5 +63,10 @@ def replace_file(path: Path, data: bytes) -> None:
         raise
 
 
-def _part(path: Path) -> Path:
+def _temporary_beside(path: Path) -> Path:
     return path.with_name(f".{path.name}.{os.getpid()}")
+
+
+def exit_with(code: int) -> NoReturn:
+    """End the command with this exit code."""
+    raise click.exceptions.Exit(code)

@@ -22,10 +22,10 @@ class HelpContext(click.Context):
 
 def prepare(command: click.Command, path: tuple[str, ...]) -> click.Command:
     """Prepare the command and all commands below it, each only once. `path`: its words after `zkprov`."""
-    for one_path, one in with_subcommands(command, path):
-        if one not in _prepared:
-            _prepared.add(one)
-            _prepare_one(one, one_path)
+    for _, below in with_subcommands(command, path):
+        if below not in _prepared:
+            _prepared.add(below)
+            _prepare_one(below)
     return command
 
 
@@ -40,7 +40,14 @@ def with_subcommands(command: click.Command, path: tuple[str, ...]) -> Iterator[
             yield from with_subcommands(below, (*path, name))
 
 
-def _prepare_one(command: click.Command, path: tuple[str, ...]) -> None:
+def _prepare_one(command: click.Command) -> None:
     """The place for everything that each command gets."""
     command.context_class = HelpContext
     add_verbose_option(command)
+
+
+def command_path(ctx: click.Context) -> tuple[str, ...]:
+    """The words after `zkprov`. A command that was called by an alias has its own name here."""
+    if ctx.parent is None:
+        return ()
+    return (*command_path(ctx.parent), ctx.command.name or "")

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from zkprov.cli.common.interrupted import on_signal
 from zkprov.live.area import AREA
 from zkprov.log_writer import drain_before_exit
+from zkprov.model.exit_codes import ExitCode
 
 GIVE_UP_S = 4.2
 """Time from the first signal until the process ends. It may end anywhere, because each action is recorded before it begins."""
@@ -50,4 +51,4 @@ class SignalHandler:
             last_act()
         drain_before_exit()
         AREA.interject(f"interrupted\nnext   {self._again}", last=True)
-        os._exit(7)
+        os._exit(ExitCode.INTERRUPTED)

@@ -12,10 +12,10 @@ from zkprov.cli.common.suggested import remember
 _ASKED = "zkprov.asked_become_pass"
 
 
-def _ask(ctx: click.Context, param: click.Parameter, given: bool) -> None:
+def _ask(ctx: click.Context, param: click.Parameter, is_set: bool) -> None:
     """Put the password into the environment, where other zkprov processes find it too. No other program gets it."""
-    remember(ctx, param, given)
-    if not given or ctx.resilient_parsing or ctx.meta.get(_ASKED):
+    remember(ctx, param, is_set)
+    if not is_set or ctx.resilient_parsing or ctx.meta.get(_ASKED):
         return
     from zkprov.model.inventory.hosts import BECOME_PASSWORD
     from zkprov.model.limits import PASSWORD_FILE, TooLarge

@@ -9,11 +9,14 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import click
 
+from zkprov.cli.common.arguments import arguments_from
+from zkprov.cli.common.shared_options import command_path
 from zkprov.model.inventory.sources import inventory_options, joined_sources
+from zkprov.model.suggestion import Suggestion
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.result import Result
@@ -62,8 +65,8 @@ def remember_joined(ctx: click.Context, param: click.Parameter, values: tuple[st
 def _typed() -> dict[str, str]:
     """Name of an option that selects the ensemble → the words for a command, with a blank before them."""
     ctx = click.get_current_context(silent=True)
-    found: dict[str, str] = ctx.meta.get(_TYPED, {}) if ctx is not None else {}
-    return found
+    typed: dict[str, str] = ctx.meta.get(_TYPED, {}) if ctx is not None else {}
+    return typed
 
 
 def typed_target() -> str:
@@ -78,28 +81,47 @@ def completed(text: str) -> str:
 
 
 def _completed_part(text: str) -> str:
-    found = _COMMAND.search(text)
+    match = _COMMAND.search(text)
     typed = _typed()
-    if not typed or found is None:
+    if not typed or match is None:
         return text
-    ctx = click.get_current_context()
-    command: click.Command | None = ctx.find_root().command
     try:
-        words = shlex.split(found[1])
-        while isinstance(command, click.Group) and words:
-            below = command.get_command(ctx, words[0])
-            default = None if below else getattr(command, "default", None)
-            command = command.get_command(ctx, default) if default else below
-            words = words if default else words[1:]
-        if command is None or isinstance(command, click.Group):
+        command, words = _find_command(shlex.split(match[1]))
+        if command is None:
             return text
-        given, extra, _ = command.make_parser(click.Context(command)).parse_args(words)
+        present, extra_words, _ = command.make_parser(click.Context(command)).parse_args(words)
     except (ValueError, click.UsageError):
         return text
-    if extra or given.keys() & _TARGETS:
+    if extra_words or present.keys() & _TARGETS:
         return text
-    known = {param.name for param in command.params}
-    return text + "".join(words for name, words in typed.items() if name in known and name not in given)
+
+    absent = {param.name for param in command.params} - present.keys()
+    return text + "".join(option for name, option in typed.items() if name in absent)
+
+
+def _find_command(words: list[str]) -> tuple[click.Command | None, list[str]]:
+    """The command that the words after `zkprov` name, and its arguments. None if they name only a group, or nothing."""
+    ctx = click.get_current_context()
+    command: click.Command | None = ctx.find_root().command
+    while isinstance(command, click.Group):
+        if not words:
+            return None, []
+        group = command
+        command = group.get_command(ctx, words[0])
+        # `zkprov salvage DIR` means `zkprov salvage from DIR`
+        if command is None and (default := getattr(group, "default", None)):
+            command = group.get_command(ctx, default)
+        else:
+            words = words[1:]
+    return command, words
+
+
+class _PreviewOptions(NamedTuple):
+    """The options of a command that only shows or saves its plan. `plan_flag`: `heal --plan`."""
+
+    dry_run: bool = False
+    plan_flag: bool = False
+    out: object = None
 
 
 def as_preview(text: str) -> str:
@@ -108,27 +130,27 @@ def as_preview(text: str) -> str:
     Otherwise an operator who asked only for a plan would paste a command that makes the change.
     """
     ctx = click.get_current_context(silent=True)
-    found = _COMMAND.search(text)
-    if ctx is None or found is None:
+    match = _COMMAND.search(text)
+    if ctx is None or match is None:
         return text
-    path = _command_path(ctx)
+    options = arguments_from(_PreviewOptions, ctx.params)
+    path = list(command_path(ctx))
     is_plan = path[:1] == ["plan"]
-    change = path[1:] if is_plan else path
-    words = found[1].split()
-    if not (is_plan or ctx.params.get("dry_run")) or words[: len(change)] != change:
+    if not (is_plan or options.dry_run or options.plan_flag):
         return text
-    if {"--dry-run", "--plan"} & set(words):
+
+    typed_change = path[1:] if is_plan else path
+    words = match[1].split()
+    repeats_change = words[: len(typed_change)] == typed_change
+    if not repeats_change or "--dry-run" in words or "--plan" in words:
         return text
-    if not is_plan or not _accepts(ctx.command, " ".join(words[len(change) :])):
+
+    arguments = " ".join(words[len(typed_change) :])
+    if not is_plan or not _accepts(ctx.command, arguments):
         return f"{text} --dry-run"
-    out = ctx.params.get("out")
-    saving = f" --out {shlex.quote(str(out))}" if out else ""
-    return f"{text[: found.start(1)]} plan{found[1]}{saving}"
-
-
-def _command_path(ctx: click.Context) -> list[str]:
-    """The names of the running command and its groups, without `zkprov`."""
-    return [*_command_path(ctx.parent), ctx.command.name or ""] if ctx.parent else []
+    prefix = text[: match.start(1)]
+    saving = f" --out {shlex.quote(str(options.out))}" if options.out else ""
+    return f"{prefix} plan{match[1]}{saving}"
 
 
 def _accepts(command: click.Command, arguments: str) -> bool:
@@ -140,14 +162,17 @@ def _accepts(command: click.Command, arguments: str) -> bool:
     return True
 
 
-def completed_refusal(refused: Refusal) -> Refusal:
+def completed_refusal(refusal: Refusal) -> Refusal:
+    """The refusal, with suggestions that work when pasted. A purpose may name a command too."""
     import msgspec
 
-    ways = tuple((as_preview(completed(c)), as_preview(completed(what))) for c, what in refused.next)
-    return msgspec.structs.replace(refused, next=ways)
+    suggestions = tuple(
+        Suggestion(as_preview(completed(command)), as_preview(completed(purpose))) for command, purpose in refusal.next
+    )
+    return msgspec.structs.replace(refusal, next=suggestions)
 
 
-def completed_result(ended: Result) -> Result:
+def completed_result(result: Result) -> Result:
     import msgspec
 
-    return msgspec.structs.replace(ended, next=tuple(completed(text) for text in ended.next))
+    return msgspec.structs.replace(result, next=tuple(completed(line) for line in result.next))

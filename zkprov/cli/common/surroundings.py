@@ -84,6 +84,7 @@ _REAL = Surroundings()
 def surroundings() -> Surroundings:
     """The surroundings of the running command; the real ones unless its caller has passed others."""
     ctx = click.get_current_context(silent=True)
-    passed = ctx.find_root().obj if ctx is not None else None
-    found: Surroundings = (passed or {}).get(KEY, _REAL)
-    return found
+    if ctx is None:
+        return _REAL
+    passed: Surroundings = (ctx.find_root().obj or {}).get(KEY, _REAL)
+    return passed

@@ -50,7 +50,7 @@ def _turn_on(ctx: click.Context, _option: click.Parameter, count: int) -> None:
 
 
 def _verbosity_in_environment() -> int:
-    given = os.environ.get(VERBOSE, "").strip().lower()
-    if given in _OFF:
+    value = os.environ.get(VERBOSE, "").strip().lower()
+    if value in _OFF:
         return 0
-    return 2 if given in ("2", "3") else 1
+    return 2 if value in ("2", "3") else 1

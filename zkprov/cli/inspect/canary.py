@@ -2,19 +2,31 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.duration_types import Duration
 from zkprov.cli.common.options import output_option
-from zkprov.cli.common.output import print_json
+from zkprov.cli.common.output import exit_with, print_json
+from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.suggested import completed
-from zkprov.cli.common.target_options import ensemble_of, target_options
-from zkprov.cli.running.run_command import journal_path
+from zkprov.cli.common.target_options import TargetOptions, target_options
+from zkprov.cli.running.journal import journal_path
+from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from zkprov.operations.canary.run import Watched
+    from zkprov.reports.canary import CanaryDocument
+
+_EXIT_CODES = {"pass": ExitCode.DONE, "fail": ExitCode.UNSAFE, "unknown": ExitCode.NOT_HEALTHY}
+
+
+class CanaryArguments(NamedTuple):
+    target: TargetOptions
+    for_s: float | None
+    output: str
 
 
 @click.command()
@@ -23,8 +35,8 @@ if TYPE_CHECKING:
     "--for", "for_s", type=Duration(), metavar="DURATION", help="Stop after this time, e.g. 10m. [default: at Ctrl-C]"
 )
 @output_option
-@click.pass_context
-def canary(ctx: click.Context, /, output: str, for_s: float | None, **given: Any) -> None:
+@pass_arguments(CanaryArguments)
+def canary(args: CanaryArguments) -> None:
     """Check during maintenance that no write is lost.
 
     Start it before the maintenance, and end it with Ctrl-C afterwards. It writes small znodes below /zkprov/canary through each
@@ -33,24 +45,30 @@ def canary(ctx: click.Context, /, output: str, for_s: float | None, **given: Any
     Exit codes: 0 nothing lost or duplicated, 3 lost or duplicated, 4 unknown.
     """
     from zkprov.operations.canary.run import watch_writes
-    from zkprov.reports.canary import CanaryDocument, CanaryProgress, canary_lines
+    from zkprov.reports.canary import CanaryProgress, canary_lines
     from zkprov.reports.text import lines
 
-    with ensemble_of(given) as ensemble:
+    with ensemble_of(args.target) as ensemble:
+        name = ensemble.inventory.ensemble
+        folder = journal_path().parent / "canary"
+        with CanaryProgress(args.for_s) as progress:
 
-        def document(found: Watched) -> CanaryDocument:
-            pause_s = round(found.longest_pause_s, 3)
-            took_s = round(found.took_s, 1)
-            return CanaryDocument(ensemble.inventory.ensemble, found.account, pause_s, took_s)
+            def show_progress(so_far: Watched) -> None:
+                progress(_document(name, so_far))
 
-        folder = journal_path(ctx).parent / "canary"
-        with CanaryProgress(for_s) as progress:
-            found = watch_writes(
-                ensemble, folder, for_s, lambda now: progress(document(now)), timeout_s=given["timeout_s"]
-            )
-        ended = document(found)
-    if output == "json":
-        print_json(ended)
+            watched = watch_writes(ensemble, folder, args.for_s, show_progress, timeout_s=args.target.timeout_s)
+
+    document = _document(name, watched)
+    if args.output == "json":
+        print_json(document)
     else:
-        lines([completed(line) if line.startswith("next") else line for line in canary_lines(ended)])
-    ctx.exit({"pass": 0, "fail": 3, "unknown": 4}[str(ended.writes.verdict)])
+        lines([completed(line) if line.startswith("next") else line for line in canary_lines(document)])
+    exit_with(_EXIT_CODES[str(document.writes.verdict)])
+
+
+def _document(ensemble_name: str, watched: Watched) -> CanaryDocument:
+    from zkprov.reports.canary import CanaryDocument
+
+    pause_s = round(watched.longest_pause_s, 3)
+    took_s = round(watched.took_s, 1)
+    return CanaryDocument(ensemble_name, watched.account, pause_s, took_s)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
-from typing import Any
+from typing import NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import print_document
-from zkprov.cli.common.target_options import ensemble_of, target_options
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.target_options import TargetOptions, target_options
 
 CLIENTS = ("kafka", "java", "curator", "kazoo")
 
@@ -30,6 +32,15 @@ def checked_chroot(_ctx: click.Context, _param: click.Parameter, path: str | Non
     return path
 
 
+class ConnectStringArguments(NamedTuple):
+    client: str
+    chroot: str
+    tls: bool
+    voters_only: bool
+    target: TargetOptions
+    output: str
+
+
 @click.command()
 @click.option(
     "--for",
@@ -46,7 +57,8 @@ def checked_chroot(_ctx: click.Context, _param: click.Parameter, path: str | Non
 @click.option("--voters-only", is_flag=True, help="Leave out observers, such as those at another site.")
 @target_options(connect=True)
 @output_option
-def connect_string(client: str, chroot: str, tls: bool, voters_only: bool, output: str, **given: Any) -> None:
+@pass_arguments(ConnectStringArguments)
+def connect_string(args: ConnectStringArguments) -> None:
     """Print the connect string for clients. Nothing is changed.
 
     Only the string is on stdout, so `$(zkprov connect-string)` works. Notes and warnings are on stderr.
@@ -62,8 +74,8 @@ def connect_string(client: str, chroot: str, tls: bool, voters_only: bool, outpu
     from zkprov.operations.connect_string.request import find_servers
     from zkprov.reports.connect_string import connect_string_document, notes
 
-    found = find_servers(ensemble_of(given), chroot=chroot, tls=tls, voters_only=voters_only)
-    document = connect_string_document(found.ensemble, client, found.servers, chroot, found.chroot_exists)
+    answer = find_servers(ensemble_of(args.target), chroot=args.chroot, tls=args.tls, voters_only=args.voters_only)
+    document = connect_string_document(answer.ensemble, args.client, answer.servers, args.chroot, answer.chroot_exists)
     for line in notes(document):
         click.echo(line, err=True)
-    print_document(document, output, lambda found: click.echo(found.connect_string))
+    print_document(document, args.output, lambda _: click.echo(document.connect_string))

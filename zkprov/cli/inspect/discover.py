@@ -7,26 +7,42 @@ import re
 import shlex
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option, yes_option_with
-from zkprov.cli.common.output import check_writable, print_document, print_json
-from zkprov.cli.common.target_options import Connect, ensemble_of, inventory_of, target_options
+from zkprov.cli.common.output import check_writable, exit_with, print_document, print_json
+from zkprov.cli.common.selected_ensemble import ensemble_of, inventory_of
+from zkprov.cli.common.target_options import Connect, TargetOptions, target_options
 from zkprov.live.line import working
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
+    from zkprov.model.inventory.hosts import Inventory
     from zkprov.operations.discover.plan import Wish
     from zkprov.operations.discover.request import Found
+    from zkprov.operations.discover.values import Given
 
 GROUP = "zookeeper"
 STOPPED = "stopped"
 RUNNING = "running"
 NONE = "none"
 COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2:2181"
+
+
+class DiscoverArguments(NamedTuple):
+    target: TargetOptions
+    ssh_user: str | None
+    ssh_key: str | None
+    out: Path | None
+    overwrite: bool
+    manager: str | None
+    yes: bool
+    output: str
 
 
 @click.command(context_settings={"allow_extra_args": True})
@@ -53,8 +69,8 @@ COMMAS = "separate the servers by commas, without blanks: --connect zk1:2181,zk2
     "Do not ask. Without --foreign-config-manager, it remains unknown whether another tool writes zoo.cfg."
 )
 @output_option
-@click.pass_context
-def discover(ctx: click.Context, /, **given: Any) -> None:
+@pass_arguments(DiscoverArguments)
+def discover(args: DiscoverArguments) -> None:
     """Write an inventory of running servers, or check an existing one. No server is changed.
 
     With --connect, zkprov finds all members, reads their hosts, and writes their folders, ports, units and settings as
@@ -64,61 +80,73 @@ def discover(ctx: click.Context, /, **given: Any) -> None:
 
     Exit codes: 0 complete or correct, 4 a server could not be read, or a value is wrong.
     """
-    if ctx.args:
-        raise click.UsageError(f"Unexpected word {ctx.args[0]!r}; {COMMAS}")
-    connect: Connect | None = given["connect"]
+    if extra_words := click.get_current_context().args:
+        raise click.UsageError(f"Unexpected word {extra_words[0]!r}; {COMMAS}")
+    connect = args.target.connect
     if connect is None:
-        if any(given[name] for name in ("ssh_user", "ssh_key", "out", "overwrite", "manager")):
+        if any((args.ssh_user, args.ssh_key, args.out, args.overwrite, args.manager)):
             raise click.UsageError("--ssh-user, --ssh-key, --out and --foreign-config-manager need --connect")
-        ctx.exit(_compare(given))
-    if given["inventory"]:
+        exit_with(_check_inventory(args))
+
+    if args.target.selection.inventory:
         raise click.UsageError("use either --connect, for a new inventory, or -i, to check one")
-    if given["ssh_key"] and not given["ssh_user"]:
+    if args.ssh_key and not args.ssh_user:
         raise click.UsageError("--ssh-key needs --ssh-user")
-    ctx.exit(_write(connect, given))
+    exit_with(_write_inventory(connect, args))
 
 
-def _access(user: str | None, key: str | None) -> dict[str, Any]:
+def _ssh_variables(user: str | None, key: str | None) -> dict[str, Any]:
     """Ansible's variables for hosts that are reached over SSH; none if only this machine is read."""
     if not user:
         return {}
-    files = {"ansible_ssh_private_key_file": str(Path(key).absolute())} if key else {}
-    return {"ansible_user": user, **files, **({} if user == "root" else {"ansible_become": True})}
+    variables: dict[str, Any] = {"ansible_user": user}
+    if key:
+        variables["ansible_ssh_private_key_file"] = str(Path(key).absolute())
+    if user != "root":
+        variables["ansible_become"] = True
+    return variables
 
 
-def _write(connect: Connect, given: dict[str, Any]) -> int:
+def _write_inventory(connect: Connect, args: DiscoverArguments) -> int:
+    """Print or save an inventory of the servers. Returns the exit code."""
     from zkprov.operations.discover.inventory_text import inventory_text
     from zkprov.operations.discover.plan import draft_of
     from zkprov.operations.discover.request import find_members, unfit
     from zkprov.operations.discover.save import save_inventory
     from zkprov.reports.discover import new_document, show
 
-    access = _access(given["ssh_user"], given["ssh_key"])
-    out = given["out"]
-    overwrite = given["overwrite"]
-    group = _group(given["ensemble"])
+    out = args.out
+    access = _ssh_variables(args.ssh_user, args.ssh_key)
+    group = _group_name(args.target.selection.ensemble)
     if out:
-        _check_out(out, overwrite)
-    with connect.ensemble(given["timeout_s"]) as ensemble, working("reading the hosts"):
-        found = find_members(ensemble, access)
-    wish = _wish(connect, group, access, _stopped(given["manager"], found, may_ask=not given["yes"]))
-    draft = draft_of(found.members, found.live, wish, unfit, found.gaps)
+        _check_out(out, overwrite=args.overwrite)
+
+    with connect.ensemble(args.target.timeout_s) as ensemble, working("reading the hosts"):
+        discovered = find_members(ensemble, access)
+    stopped = _is_manager_stopped(args.manager, discovered, may_ask=not args.yes)
+    wish = _wish(connect, group, access, stopped)
+    draft = draft_of(discovered.members, discovered.live, wish, unfit, discovered.gaps)
     if not draft.hosts:
-        what = "the servers share a machine, and none of their folders could be read"
-        raise NotHealthyError(what, remedy="run this as root, or with --ssh-user USER")
-    text = inventory_text(draft, str(out or "FILE"))
-    replaced = save_inventory(text, draft, found, wish, out, overwrite=overwrite)
-    document = new_document(draft, found.members, text, str(out) if out else None, replaced)
-    if given["output"] == "json":
+        problem = "the servers share a machine, and none of their folders could be read"
+        raise NotHealthyError(problem, remedy="run this as root, or with --ssh-user USER")
+
+    file_name = str(out) if out else None
+    text = inventory_text(draft, file_name or "FILE")
+    replaced = save_inventory(text, draft, discovered, wish, out, overwrite=args.overwrite)
+    document = new_document(draft, discovered.members, text, file_name, replaced)
+    if args.output == "json":
         print_json(document)
+    elif out is None:
+        click.echo(text, nl=False)
+        show(document, err=True)
     else:
-        if out is None:
-            click.echo(text, nl=False)
-        show(document, err=out is None)
-    return 4 if replaced or any(gap.blind for gap in draft.gaps) else 0
+        show(document, err=False)
+
+    has_unread_server = any(gap.blind for gap in draft.gaps)
+    return ExitCode.NOT_HEALTHY if replaced or has_unread_server else ExitCode.DONE
 
 
-def _group(typed: str | None) -> str:
+def _group_name(typed: str | None) -> str:
     """The name of the ensemble's group. Raises `UsageError` for one that Ansible does not accept."""
     name = typed or os.environ.get("ZKPROV_ENSEMBLE") or GROUP
     if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name) or name in ("all", "ungrouped"):
@@ -126,7 +154,7 @@ def _group(typed: str | None) -> str:
     return name
 
 
-def _check_out(out: Path, overwrite: bool) -> None:
+def _check_out(out: Path, *, overwrite: bool) -> None:
     if out.suffix not in (".yml", ".yaml", ""):
         raise BadInput("the inventory is YAML", place=str(out), remedy=f"name it {out.with_suffix('.yml')}")
     if not out.parent.is_dir():
@@ -143,16 +171,17 @@ def _check_out(out: Path, overwrite: bool) -> None:
     check_writable(out, "--out")
 
 
-def _stopped(manager: str | None, found: Found, *, may_ask: bool) -> bool | None:
+def _is_manager_stopped(manager: str | None, discovered: Found, *, may_ask: bool) -> bool | None:
     """Whether no other program writes zoo.cfg. Asks only on a terminal; None if it is not known."""
-    if manager or not may_ask or not sys.stdin.isatty():
-        return manager in (STOPPED, NONE) if manager else None
-    for member in found.members:
+    if manager:
+        return manager in (STOPPED, NONE)
+    if not may_ask or not sys.stdin.isatty():
+        return None
+    for member in discovered.members:
         if member.setup and member.setup.managed:
             click.echo(f"{member.name}: zoo.cfg says: {member.setup.managed}", err=True)
-    return not click.confirm(
-        "Does Puppet, Chef, Ansible, Salt or another program write zoo.cfg?", default=None, err=True
-    )
+    question = "Does Puppet, Chef, Ansible, Salt or another program write zoo.cfg?"
+    return not click.confirm(question, default=None, err=True)
 
 
 def _wish(connect: Connect, group: str, access: dict[str, Any], stopped: bool | None) -> Wish:
@@ -160,36 +189,57 @@ def _wish(connect: Connect, group: str, access: dict[str, Any], stopped: bool | 
     from zkprov.operations.discover.request import USUAL
     from zkprov.operations.discover.values import Given
 
-    named = connect.files
-    files = {"ca": named.ca, "cert": named.cert, "key": named.key} if named else {}
+    tls = connect.files
+    files = {"ca": tls.ca, "cert": tls.cert, "key": tls.key} if tls else {}
     variables = {f"zkprov_{name}_file": str(Path(path).absolute()) for name, path in files.items() if path}
     if connect.sasl_user and connect.password_file:
         variables["zkprov_sasl_password_file"] = str(Path(connect.password_file).absolute())
-    return Wish(group, Given(files.get("ca", ""), connect.sasl_user), access, variables, stopped, dict(USUAL))
+    credentials = Given(files.get("ca", ""), connect.sasl_user)
+    return Wish(group=group, given=credentials, access=access, files=variables, stopped=stopped, usual=dict(USUAL))
 
 
-def _compare(given: dict[str, Any]) -> int:
+def _check_inventory(args: DiscoverArguments) -> int:
+    """Print the values of the inventory that contradict the servers. Returns the exit code."""
     from zkprov.operations.discover.plan import merged, unread, wrong_values
     from zkprov.operations.discover.request import USUAL, find_hosts
-    from zkprov.operations.discover.values import Given
     from zkprov.reports.discover import DiscoverDocument, found_servers, show
 
-    inventory = inventory_of(given)
-    with ensemble_of(given) as ensemble, working("reading the hosts"):
-        found, hosts = find_hosts(ensemble)
-    first = inventory.hosts[0]
-    access = Given(
-        inventory.client_files.ca if inventory.client_files else "", first.sasl_user if first.client_sasl else ""
-    )
-    wrong = wrong_values([(hosts[m.name], m) for m in found.members], found.live, access, USUAL)
-    listed = {m.line.id for m in found.members if m.line}
-    unlisted = tuple(
-        f"server {s.id}: {s.place}" for s in (found.live.servers if found.live else ()) if s.id not in listed
-    )
-    missing = merged(gap for m in found.members for gap in unread(m) if gap.blind)
-    again = (f"correct {inventory.path}, then repeat this command",) if wrong or unlisted else ()
+    inventory = inventory_of(args.target.selection)
+    with ensemble_of(args.target) as ensemble, working("reading the hosts"):
+        discovered, hosts = find_hosts(ensemble)
+    members = discovered.members
+
+    hosts_and_members = [(hosts[member.name], member) for member in members]
+    contradictions = wrong_values(hosts_and_members, discovered.live, _credentials_of(inventory), USUAL)
+    unlisted = _servers_without_host(discovered)
+    missing = merged(gap for member in members for gap in unread(member) if gap.blind)
+    needs_correction = bool(contradictions or unlisted)
+
     document = DiscoverDocument(
-        inventory.ensemble, inventory.path, found_servers(found.members), None, missing, (), wrong, unlisted, again
+        ensemble=inventory.ensemble,
+        file=inventory.path,
+        servers=found_servers(members),
+        missing=missing,
+        wrong=contradictions,
+        unlisted=unlisted,
+        next=(f"correct {inventory.path}, then repeat this command",) if needs_correction else (),
     )
-    print_document(document, given["output"], show)
-    return 4 if wrong or unlisted or missing else 0
+    print_document(document, args.output, show)
+    return ExitCode.NOT_HEALTHY if needs_correction or missing else ExitCode.DONE
+
+
+def _credentials_of(inventory: Inventory) -> Given:
+    from zkprov.operations.discover.values import Given
+
+    first_host = inventory.hosts[0]
+    ca_file = inventory.client_files.ca if inventory.client_files else ""
+    sasl_user = first_host.sasl_user if first_host.client_sasl else ""
+    return Given(ca_file, sasl_user)
+
+
+def _servers_without_host(discovered: Found) -> tuple[str, ...]:
+    """A line for each server of the running configuration that the inventory lacks."""
+    if not discovered.live:
+        return ()
+    listed = {member.line.id for member in discovered.members if member.line}
+    return tuple(f"server {server.id}: {server.place}" for server in discovered.live.servers if server.id not in listed)

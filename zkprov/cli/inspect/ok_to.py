@@ -2,69 +2,96 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import accept_option, output_option, with_options
-from zkprov.cli.common.output import print_json
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import output_option, with_options
+from zkprov.cli.common.output import exit_with, print_json
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.step_options import accept_option
 from zkprov.cli.common.suggested import completed
-from zkprov.cli.common.target_options import ensemble_of, target_options
+from zkprov.cli.common.target_options import TargetOptions, target_options
 from zkprov.live.line import working
+from zkprov.model.exit_codes import ExitCode
 
-options = with_options(
+if TYPE_CHECKING:
+    from zkprov.checks.changes.stop_or_remove import Leave
+    from zkprov.checks.health import Health
+
+_options = with_options(
     click.argument("servers", metavar="SERVER…", nargs=-1, required=True, shell_complete=completion.hosts),
     target_options(connect=True),
     output_option,
-    click.pass_context,
 )
 
 
+class OkToStopArguments(NamedTuple):
+    servers: tuple[str, ...]
+    target: TargetOptions
+    output: str
+    accepted: tuple[str, ...]
+
+
 @click.command()
-@options
+@_options
 @accept_option("next-start")
-def ok_to_stop(ctx: click.Context, /, **given: Any) -> None:
+@pass_arguments(OkToStopArguments)
+def ok_to_stop(args: OkToStopArguments) -> None:
     """Check whether servers can be stopped together. Nothing is changed.
 
     SERVER is a host name or an id. The other servers must be a quorum and in sync, and each server that is stopped
     must be able to start again. Exit codes: 0 yes, 3 no, with the reason.
     """
-    _answer(ctx, "stop", given)
+    from zkprov.checks.changes import stop_or_remove
+    from zkprov.ensemble.surveys.watch import Watcher
+
+    watcher = Watcher(ensemble_of(args.target), clients=False, starts=not args.accepted)
+    with watcher, working("checking the ensemble"):
+        health = watcher.watch_until_clear()
+        names = stop_or_remove.names_in_survey(health, args.servers)
+        answer = stop_or_remove.ok_to_stop(health, names)
+        answer = stop_or_remove.with_next_starts(answer, health.topology)
+    _print_and_exit(health, "stop", answer, args.output)
+
+
+class OkToRemoveArguments(NamedTuple):
+    servers: tuple[str, ...]
+    target: TargetOptions
+    output: str
 
 
 @click.command()
-@options
-def ok_to_remove(ctx: click.Context, /, **given: Any) -> None:
+@_options
+@pass_arguments(OkToRemoveArguments)
+def ok_to_remove(args: OkToRemoveArguments) -> None:
     """Check whether servers can be removed, one after the other. Nothing is changed.
 
     SERVER is a host name or an id. Each removal must leave a single quorum. Afterwards the ensemble must tolerate as many
     failures as before, or at least one. Exit codes: 0 yes, 3 no, with the reason.
     """
-    _answer(ctx, "remove", given)
-
-
-def _answer(ctx: click.Context, act: str, given: dict[str, Any]) -> None:
-    from zkprov.checks.changes.stop_or_remove import names_in_survey, with_next_starts
-    from zkprov.checks.changes.stop_or_remove import ok_to_remove as removable
-    from zkprov.checks.changes.stop_or_remove import ok_to_stop as stoppable
+    from zkprov.checks.changes import stop_or_remove
     from zkprov.ensemble.surveys.brokers import check_removal
     from zkprov.ensemble.surveys.watch import Watcher
+
+    ensemble = ensemble_of(args.target)
+    with Watcher(ensemble, clients=False, starts=False) as watcher, working("checking the ensemble"):
+        health = watcher.watch_until_clear()
+        names = stop_or_remove.names_in_survey(health, args.servers)
+        answer = stop_or_remove.ok_to_remove(health, names)
+        answer = check_removal(ensemble, health, answer)
+    _print_and_exit(health, "remove", answer, args.output)
+
+
+def _print_and_exit(health: Health, verb: str, answer: Leave, output: str) -> NoReturn:
     from zkprov.reports.ok_to import leave_document, leave_lines
     from zkprov.reports.text import lines
 
-    ensemble = ensemble_of(given)
-    starts = act == "stop" and not given["accepted"]
-    with Watcher(ensemble, clients=False, starts=starts) as look, working("checking the ensemble"):
-        health = look.watch_until_clear()
-        names = names_in_survey(health, given["servers"])
-        if act == "remove":
-            found = check_removal(ensemble, health, removable(health, names))
-        else:
-            found = with_next_starts(stoppable(health, names), health.topology)
-    about = health.topology.survey.ensemble
-    if given["output"] == "json":
-        print_json(leave_document(about, act, found))
+    name = health.topology.survey.ensemble
+    if output == "json":
+        print_json(leave_document(name, verb, answer))
     else:
-        lines([completed(line) if line.startswith("next") else line for line in leave_lines(about, act, found)])
-    ctx.exit(0 if found.ok else 3)
+        lines([completed(line) if line.startswith("next") else line for line in leave_lines(name, verb, answer)])
+    exit_with(ExitCode.DONE if answer.ok else ExitCode.UNSAFE)

@@ -6,16 +6,27 @@ import re
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.duration_types import Duration
 from zkprov.cli.common.options import output_option
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.sudo_option import sudo_option
-from zkprov.cli.common.target_options import connect_options, ensemble_of, ensemble_option, inventory_option
+from zkprov.cli.common.target_options import (
+    Connect,
+    InventoryOptions,
+    TargetOptions,
+    connect_options,
+    ensemble_option,
+    inventory_option,
+)
 from zkprov.live.line import working
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from zkprov.model.host.disk_facts import Disk
@@ -23,9 +34,19 @@ if TYPE_CHECKING:
     from zkprov.proof.possible_configs import ServerUnderProof
     from zkprov.reports.proof import ProofDocument
 
-LOOK_S = 3.0
+SURVEY_S = 3.0
+SHORTEST_SURVEY_S = 0.05
 SEARCH_S = 10.0
 UNBOUNDED = 2**62
+_EXIT_CODES = {"safe": ExitCode.DONE, "unsafe": ExitCode.UNSAFE, "unknown": ExitCode.NOT_HEALTHY}
+
+
+class ProveArguments(NamedTuple):
+    folder: Path | None
+    selection: InventoryOptions
+    connect: Connect | None
+    timeout_s: float | None
+    output: str
 
 
 @click.command()
@@ -39,11 +60,11 @@ UNBOUNDED = 2**62
     "timeout_s",
     type=Duration(0, 3600),
     default=None,
-    help=f"Time to wait for all servers [default: {LOOK_S:g}s], and for the search [default: {SEARCH_S:g}s].",
+    help=f"Time to wait for all servers [default: {SURVEY_S:g}s], and for the search [default: {SEARCH_S:g}s].",
 )
 @output_option
-@click.pass_context
-def prove(ctx: click.Context, /, folder: Path | None, timeout_s: float | None, output: str, **given: Any) -> None:
+@pass_arguments(ProveArguments)
+def prove(args: ProveArguments) -> None:
     """Check whether two leaders could be elected at the same time. Nothing is changed.
 
     If so, zkprov prints which servers could elect them, and the files that allow it. Exit codes: 0 safe, 3 unsafe, 4 unknown.
@@ -53,23 +74,24 @@ def prove(ctx: click.Context, /, folder: Path | None, timeout_s: float | None, o
     With DIR, it reads copies of their files instead. DIR has one folder for each server, with zoo.cfg, myid,
     zoo.cfg.dynamic.<hex> and zoo.cfg.dynamic.next. Add version-2 to show whether a server is empty.
     """
-    search_s = SEARCH_S if timeout_s is None else timeout_s
-    if folder is not None:
-        if any(given.values()):
-            raise click.UsageError("use only one of DIR, --connect, and -i with -E")
-        with working("proving"):
-            document = prove_folders(folder, search_s)
-    else:
-        given["timeout_s"] = LOOK_S if timeout_s is None else max(timeout_s, 0.05)
-        with ensemble_of(given) as ensemble:
-            survey = ensemble.survey()
-        with working("proving"):
-            document = prove_survey(survey, search_s)
     from zkprov.reports.documents import as_json
     from zkprov.reports.proof import text
 
-    click.echo(as_json(document) if output == "json" else text(document))
-    ctx.exit({"safe": 0, "unsafe": 3, "unknown": 4}[str(document.verdict)])
+    search_s = SEARCH_S if args.timeout_s is None else args.timeout_s
+    if args.folder is not None:
+        if args.connect or args.selection.inventory or args.selection.ensemble:
+            raise click.UsageError("use only one of DIR, --connect, and -i with -E")
+        with working("proving"):
+            document = prove_folders(args.folder, search_s)
+    else:
+        survey_s = SURVEY_S if args.timeout_s is None else max(args.timeout_s, SHORTEST_SURVEY_S)
+        with ensemble_of(TargetOptions(args.selection, survey_s, args.connect)) as ensemble:
+            survey = ensemble.survey()
+        with working("proving"):
+            document = prove_survey(survey, search_s)
+
+    click.echo(as_json(document) if args.output == "json" else text(document))
+    exit_with(_EXIT_CODES[str(document.verdict)])
 
 
 def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
@@ -105,7 +127,7 @@ def _prove(target: str, servers: Sequence[ServerUnderProof], notes: tuple[str, .
     # the files to fetch are listed with the same text
     fetch = "\n".join(result.fetch)
     notes = tuple(note for note in notes if note not in fetch)
-    unseen = ", ".join(s.name for s in servers if not s.seen and not s.gone)
+    unseen = ", ".join(server.name for server in servers if not server.seen and not server.gone)
     if unseen and result.safe:
         notes += (f"the files of {unseen} were not read: they may have any configuration that was found",)
     if result.witness and not result.smallest:
@@ -120,11 +142,11 @@ def _disks(folder: Path) -> list[tuple[str, Fact[Disk]]]:
 
     remedy = "DIR must have a folder for each server, with zoo.cfg, myid and the dynamic files"
     try:
-        entries = sorted((p for p in folder.iterdir() if not p.name.startswith(".") and p.is_dir()), key=_in_order)
+        subfolders = [path for path in folder.iterdir() if not path.name.startswith(".") and path.is_dir()]
     except OSError as error:
         raise BadInput(error.strerror or str(error), place=str(folder), remedy=remedy) from None
-    found = [(p.name, read_folder(p, p.name)) for p in entries]
-    servers = [(name, fact) for name, fact in found if fact.outcome is not Outcome.ABSENT]
+    disks = [(path.name, read_folder(path, path.name)) for path in sorted(subfolders, key=_in_order)]
+    servers = [(name, fact) for name, fact in disks if fact.outcome is not Outcome.ABSENT]
     if not servers:
         if (folder / "zoo.cfg").exists():
             remedy = "this is one server's folder; name the folder that contains those of all servers"

@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
 from zkprov.cli.common import completion
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.selected_ensemble import ensemble_of, inventory_of
 from zkprov.cli.common.surroundings import surroundings
-from zkprov.cli.common.target_options import ensemble_of, inventory_of, target_options, templates_option
+from zkprov.cli.common.target_options import TargetOptions, target_options, templates_option
+from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from zkprov.operations.configure.preview import Preview
+
+
+class RenderArguments(NamedTuple):
+    host: str
+    target: TargetOptions
+    diff: bool
+    offline: bool
 
 
 @click.command()
@@ -23,8 +34,8 @@ if TYPE_CHECKING:
     "--diff", is_flag=True, help="Show the differences to the files on the host. They do not change the exit code."
 )
 @click.option("--offline", is_flag=True, help="Ask no server and no host; use the inventory alone.")
-@click.pass_context
-def render(ctx: click.Context, /, host: str, diff: bool, offline: bool, **given: Any) -> None:
+@pass_arguments(RenderArguments)
+def render(args: RenderArguments) -> None:
     """Preview a host's configuration files. Nothing is changed.
 
     Secrets are hidden. A member keeps the list of members that the running ensemble has (R10). If the ensemble cannot be
@@ -32,37 +43,41 @@ def render(ctx: click.Context, /, host: str, diff: bool, offline: bool, **given:
 
     Exit code 3: a rule forbids these files.
     """
-    from zkprov.operations.configure.preview import compare_host, preview_host, preview_offline
-
-    if diff and offline:
+    if args.diff and args.offline:
         raise click.UsageError("--diff needs the files on the host, but --offline asks no host: leave one out")
-    if diff:
-        with ensemble_of(given) as ensemble:
-            made = compare_host(ensemble, host)
-    elif offline:
-        inventory = inventory_of(given, check_passwords=False)
-        made = preview_offline(inventory, host, given["templates"], "--offline asks no server")
-    else:
-        inventory = inventory_of(given, check_passwords=False)
-        make_ensemble = partial(surroundings().ensemble, inventory, given["timeout_s"], given["templates"])
-        made = preview_host(inventory, host, given["templates"], make_ensemble)
+    preview = _make_preview(args)
 
-    for name, text in made.files.items():
-        if diff:
-            click.echo(made.difference(name), nl=False)
+    for name, text in preview.files.items():
+        if args.diff:
+            click.echo(preview.difference(name), nl=False)
         else:
             click.echo(f"# ---- {name}\n{text}", nl=not text.endswith("\n"))
-    _show_assumptions(made)
-    for violation in made.violations:
+    _show_assumptions(preview)
+    for violation in preview.violations:
         click.echo(f"refused by {violation}", err=True)
-    ctx.exit(3 if made.violations else 0)
+    exit_with(ExitCode.UNSAFE if preview.violations else ExitCode.DONE)
 
 
-def _show_assumptions(made: Preview) -> None:
+def _make_preview(args: RenderArguments) -> Preview:
+    from zkprov.operations.configure.preview import compare_host, preview_host, preview_offline
+
+    target = args.target
+    if args.diff:
+        with ensemble_of(target) as ensemble:
+            return compare_host(ensemble, args.host)
+
+    inventory = inventory_of(target.selection, check_passwords=False)
+    if args.offline:
+        return preview_offline(inventory, args.host, target.templates, "--offline asks no server")
+    make_ensemble = partial(surroundings().ensemble, inventory, target.timeout_s, target.templates)
+    return preview_host(inventory, args.host, target.templates, make_ensemble)
+
+
+def _show_assumptions(preview: Preview) -> None:
     from zkprov.reports.text import console, labelled
 
-    lines = [("assumed", assumption) for assumption in made.assumptions]
-    if made.why_offline:
-        lines.insert(0, ("note", f"rendered from the inventory alone: {made.why_offline}"))
+    lines = [("assumed", assumption) for assumption in preview.assumptions]
+    if preview.why_offline:
+        lines.insert(0, ("note", f"rendered from the inventory alone: {preview.why_offline}"))
         lines.append(("warning", "do not install these files: new servers could elect a second leader"))
     labelled(console(err=True), lines)

@@ -3,17 +3,26 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import print_document, replace_file
-from zkprov.cli.running.run_command import open_journal
+from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BadInput
 
 if TYPE_CHECKING:
     from zkprov.reports.run.document import RunReport
+
+
+class ReportArguments(NamedTuple):
+    run: str
+    ensemble: str | None
+    html: Path | None
+    md: bool
+    output: str
 
 
 @click.command()
@@ -26,8 +35,8 @@ if TYPE_CHECKING:
 )
 @click.option("--md", is_flag=True, help="Print Markdown, for a ticket.")
 @output_option
-@click.pass_context
-def report(ctx: click.Context, run: str, ensemble: str | None, html: Path | None, md: bool, output: str) -> None:
+@pass_arguments(ReportArguments)
+def report(args: ReportArguments) -> None:
     """Show what a run did.
 
     The report has the steps, leaders, write pauses, gates with their evidence, the operator, and data that was moved aside.
@@ -37,26 +46,28 @@ def report(ctx: click.Context, run: str, ensemble: str | None, html: Path | None
     from zkprov.reports.run.build import run_report
     from zkprov.reports.run.text import markdown, show
 
-    if md and output == "json":
+    prints_json = args.output == "json"
+    if args.md and prints_json:
         raise BadInput("both print to stdout", place="--md, --output json", remedy="use only one of them")
-    with open_journal(ctx) as journal:
-        record = journal.with_killed_stopped(journal.find_run(run, ensemble))
-        made = run_report(record, journal.events(record.id), str(journal.path))
-    if html is not None:
-        _write(html, made)
-    if md:
-        click.echo(markdown(made), nl=False)
-    elif output == "json" or html is None:
-        print_document(made, output, show)
-    if html is not None:
-        click.echo(f"{html}: run {made.run}, {made.state}", err=md or output == "json")
+    with open_journal() as journal:
+        record = journal.with_killed_stopped(journal.find_run(args.run, args.ensemble))
+        document = run_report(record, journal.events(record.id), str(journal.path))
+
+    if args.html is not None:
+        _write_page(args.html, document)
+    if args.md:
+        click.echo(markdown(document), nl=False)
+    elif prints_json or args.html is None:
+        print_document(document, args.output, show)
+    if args.html is not None:
+        click.echo(f"{args.html}: run {document.run}, {document.state}", err=args.md or prints_json)
 
 
-def _write(path: Path, made: RunReport) -> None:
+def _write_page(path: Path, document: RunReport) -> None:
     """Write the whole page, or keep the old file. Raises `BadInput`."""
     from zkprov.reports.run.html import page
 
-    text = page(made)
+    text = page(document)
     try:
         replace_file(path, text.encode(errors="replace"))
     except OSError as error:

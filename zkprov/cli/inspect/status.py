@@ -6,23 +6,25 @@ import contextlib
 import sys
 import threading
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.ci_reports import account, report_options
 from zkprov.cli.common.duration_types import Duration
-from zkprov.cli.common.fleet_options import fleet_look
-from zkprov.cli.common.options import output_option
-from zkprov.cli.common.output import show
+from zkprov.cli.common.fleet_options import FleetSelection, fleet_options
+from zkprov.cli.common.options import output_option, was_typed
+from zkprov.cli.common.output import exit_with, show
+from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.suggested import completed
 from zkprov.cli.common.surroundings import surroundings
-from zkprov.cli.common.target_options import ensemble_of, target_options
-from zkprov.cli.running.monitoring_options import metrics_options, notify_option, outlets, plugin
+from zkprov.cli.common.target_options import TargetOptions, target_options
+from zkprov.cli.inspect.fleet_status import show_fleet_status
+from zkprov.cli.running.monitoring_options import errors_as_plugin_result, metrics_options, notify_option, outlets
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from zkprov.checks.health import Health
     from zkprov.ensemble.surveys.watch import Watcher
     from zkprov.model.survey.znode_stats import Compared
@@ -31,6 +33,18 @@ if TYPE_CHECKING:
 
 MOST_FOR_NAGIOS = 50_000
 """Znodes to compare by default for a monitoring system, which ends a plugin that takes minutes."""
+
+_NOT_FOR_FLEETS = "--output nagios, --metrics-file, --notify and --trees work with one ensemble only: select it with -E"
+
+
+class StatusArguments(NamedTuple):
+    target: TargetOptions
+    fleet: FleetSelection
+    output: str
+    watch: bool
+    interval: float
+    notify: str | None
+    metrics_file: Path | None
 
 
 @click.command()
@@ -42,47 +56,64 @@ MOST_FOR_NAGIOS = 50_000
 )
 @notify_option
 @metrics_options
-@fleet_look
-@click.pass_context
-def status(
-    ctx: click.Context,
-    /,
-    output: str,
-    watch: bool,
-    interval: float,
-    notify: str | None,
-    metrics_file: Path | None,
-    **given: Any,
-) -> None:
+@fleet_options
+@pass_arguments(StatusArguments)
+def status(args: StatusArguments) -> None:
     """Show all servers, the leader and an overall verdict. Nothing is changed.
 
     The verdict is SAFE, DEGRADED, UNSAFE or UNKNOWN. Exit codes: 0 safe or degraded, 3 unsafe, 4 unknown.
 
     With --watch and --output json, each update is one line of JSON.
     """
+    # without --watch, ZKPROV_NOTIFY has no effect, and is no mistake
+    has_notify_option = bool(args.notify) and was_typed("notify")
+    if args.fleet.is_used:
+        if args.metrics_file or has_notify_option:
+            raise click.UsageError(_NOT_FOR_FLEETS)
+        if args.watch:
+            raise click.UsageError(
+                "--watch works with one ensemble only; for several, run: watch -n 5 zkprov status --all"
+            )
+        show_fleet_status(args.target, args.fleet, args.output, strict=False)
+    if has_notify_option and not args.watch:
+        raise click.UsageError("--notify needs --watch")
+
+    health = _watch(args) if args.watch else _show_once(args)
+    exit_with(health.overall.exit_code(strict=False))
+
+
+def _show_once(args: StatusArguments) -> Health:
+    from zkprov.live.line import working
+
+    with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target) as watcher:
+        with working("asking the servers"):
+            health = watcher.watch_until_clear()
+        monitoring.publish(health, _print(health, args.output, gates=False))
+    return health
+
+
+def _watch(args: StatusArguments) -> Health:
+    """Show one survey after the other until Ctrl-C. Returns the health of the last one."""
     from zkprov.live.line import working
     from zkprov.reports.watch_screen import WatchScreen
 
-    if notify and not watch and ctx.get_parameter_source("notify") is click.core.ParameterSource.COMMANDLINE:
-        raise click.UsageError("--notify needs --watch")
     clock = surroundings().clock
     with (
-        outlets(metrics_file, notify if watch else None) as out,
-        _watcher(given) as look,
+        outlets(args.metrics_file, args.notify) as monitoring,
+        _watcher(args.target) as watcher,
         WatchScreen() as screen,
     ):
         began = clock.monotonic()
         with working("asking the servers"):
-            health = look.once() if watch else look.watch_until_clear()
-        with contextlib.suppress(KeyboardInterrupt) if watch else contextlib.nullcontext():
-            out.publish(health, _print(health, output, gates=False, screen=screen if watch else None))
-            while watch:
-                clock.wait(threading.Event(), began + interval - clock.monotonic())
+            health = watcher.once()
+        with contextlib.suppress(KeyboardInterrupt):
+            while True:
+                monitoring.publish(health, _print(health, args.output, gates=False, screen=screen))
+                clock.wait(threading.Event(), began + args.interval - clock.monotonic())
                 began = clock.monotonic()
                 # a passing state is shown too, because the next survey follows soon
-                health = look.once()
-                out.publish(health, _print(health, output, gates=False, screen=screen))
-    ctx.exit(health.overall.exit_code(strict=False))
+                health = watcher.once()
+    return health
 
 
 def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None) -> str | None:
@@ -93,6 +124,16 @@ def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None)
     if not path.startswith("/") or {"", ".", ".."} & set(path.split("/")[1:]) or not path.isprintable():
         raise click.BadParameter("write the whole path of a znode, such as /kafka/brokers")
     return path
+
+
+class CheckArguments(NamedTuple):
+    target: TargetOptions
+    fleet: FleetSelection
+    output: str
+    trees: bool
+    subtree: str | None
+    max_znodes: int | None
+    metrics_file: Path | None
 
 
 @click.command()
@@ -119,81 +160,107 @@ def _znode_path(_ctx: click.Context, _param: click.Parameter, value: str | None)
     help=f"With --trees: stop after N znodes. [default: all; for nagios, {MOST_FOR_NAGIOS}]",
 )
 @metrics_options
-@plugin
+@errors_as_plugin_result
 @report_options
-@fleet_look
-@click.pass_context
-def check(ctx: click.Context, /, output: str, trees: bool, metrics_file: Path | None, **given: Any) -> None:
+@fleet_options
+@pass_arguments(CheckArguments)
+def check(args: CheckArguments) -> None:
     """Run all health checks once. Nothing is changed.
 
     Each check (gate) prints pass, fail or unknown, with its evidence. Exit codes: 0 safe, 3 unsafe, 4 degraded or unknown.
     """
     from zkprov.live.line import working
 
-    subtree = given.pop("subtree")
-    most = given.pop("max_znodes")
-    if (subtree or most) and not trees:
+    is_plugin = args.output == "nagios"
+    if args.fleet.is_used:
+        if is_plugin or args.metrics_file or args.trees:
+            raise click.UsageError(_NOT_FOR_FLEETS)
+        show_fleet_status(args.target, args.fleet, args.output, strict=True)
+    if (args.subtree or args.max_znodes) and not args.trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")
-    if most is None and output == "nagios":
-        most = MOST_FOR_NAGIOS
-    with outlets(metrics_file, None) as out, _watcher(given) as look, working("checking the ensemble"):
-        health = look.watch_until_clear()
+    max_znodes = args.max_znodes
+    if max_znodes is None and is_plugin:
+        max_znodes = MOST_FOR_NAGIOS
+
+    with (
+        outlets(args.metrics_file, notify=None) as monitoring,
+        _watcher(args.target) as watcher,
+        working("checking the ensemble"),
+    ):
+        health = watcher.watch_until_clear()
         compared = None
-        if trees:
-            health, compared = _with_trees(look, health, subtree or "/", most)
-        health = look.with_brokers(health)
-    document = _print(health, output, gates=True, trees=compared)
-    out.publish(health, document)
+        if args.trees:
+            health, compared = _compare_trees(watcher, health, args.subtree or "/", max_znodes)
+        health = watcher.with_brokers(health)
+
+    monitoring.publish(health, _print(health, args.output, gates=True, trees=compared))
     overall = health.overall
-    ctx.exit(overall.severity.plugin_code if output == "nagios" else overall.exit_code(strict=True))
+    exit_with(overall.severity.plugin_code if is_plugin else overall.exit_code(strict=True))
 
 
-def _with_trees(look: Watcher, health: Health, root: str, most: int | None) -> tuple[Health, Compared]:
+def _compare_trees(watcher: Watcher, health: Health, root: str, max_znodes: int | None) -> tuple[Health, Compared]:
     from zkprov.live.line import counting
     from zkprov.model.survey.znode_stats import Scope
 
     counts = [facts.srvr.value.znodes for facts in health.topology.members if facts.srvr.value]
     # the size of a subtree is unknown
     total = max(counts, default=None) if root == "/" else None
-    with counting("comparing the trees", min(total, most) if total and most else total, "znodes") as report:
-        return look.with_trees(health, Scope(root, most), report)
+    if total and max_znodes:
+        total = min(total, max_znodes)
+    with counting("comparing the trees", total, "znodes") as report:
+        return watcher.with_trees(health, Scope(root, max_znodes), report)
 
 
-def _watcher(given: dict[str, Any]) -> Watcher:
+def _watcher(target: TargetOptions) -> Watcher:
     from zkprov.ensemble.surveys.watch import Watcher
 
-    return Watcher(ensemble_of(given), starts=True)
+    return Watcher(ensemble_of(target), starts=True)
 
 
 def _print(
     health: Health, output: str, *, gates: bool, screen: WatchScreen | None = None, trees: Compared | None = None
 ) -> StatusDocument:
-    """Print the result. `screen`: that of `--watch`."""
+    """Print the result, and return its document. `gates`: list each gate. `screen`: that of `--watch`."""
     from zkprov.cli.running.runs_here import runs_here
     from zkprov.reports.documents import status_document
 
-    document = status_document(health, trees, runs_here(click.get_current_context(), health))
-    if (known := account()) is not None:
-        known.judged(document)
-    import msgspec
+    document = status_document(health, trees, runs_here(health))
+    if (ci_account := account()) is not None:
+        ci_account.judged(document)
 
     if output == "json":
-        encoded = msgspec.json.encode(document)
-        text = (encoded if screen else msgspec.json.format(encoded, indent=2)).decode()
-        show(document, lambda _: click.echo(text))
-        sys.stdout.flush()
-        return document
-    if output == "nagios":
-        from zkprov.reports.monitoring import nagios
+        _print_json(document, one_line=screen is not None)
+    elif output == "nagios":
+        _print_plugin_line(document)
+    else:
+        _print_text(document, screen, gates=gates)
+    return document
 
-        click.echo(nagios(document)[0])
-        return document
+
+def _print_json(document: StatusDocument, *, one_line: bool) -> None:
+    import msgspec
+
+    encoded = msgspec.json.encode(document)
+    if not one_line:
+        encoded = msgspec.json.format(encoded, indent=2)
+    show(document, lambda _: click.echo(encoded.decode()))
+    sys.stdout.flush()
+
+
+def _print_plugin_line(document: StatusDocument) -> None:
+    from zkprov.reports.monitoring import nagios
+
+    line, _ = nagios(document)
+    click.echo(line)
+
+
+def _print_text(document: StatusDocument, screen: WatchScreen | None, *, gates: bool) -> None:
+    import msgspec
+
     from zkprov.reports.status import show_status
 
-    following = [completed(step) for step in document.next]
-    shown = msgspec.structs.replace(document, next=following)
+    shown = msgspec.structs.replace(document, next=[completed(step) for step in document.next])
     if screen is None:
         show(shown, partial(show_status, gates=gates))
     else:
         screen.show(lambda out: show_status(shown, out=out))
-    return document

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.duration_types import Duration
 from zkprov.cli.common.options import output_option
-from zkprov.cli.common.output import print_json
-from zkprov.cli.lab.simulate import name_option, name_words
+from zkprov.cli.common.output import exit_with, print_json
+from zkprov.cli.lab.name_option import existing_lab_option, name_words
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.durations import duration_text
 
 if TYPE_CHECKING:
@@ -20,10 +22,8 @@ if TYPE_CHECKING:
     from zkprov.lab.record import LoadStatus
 
 _SHOWN_LOSSES = 5
-_EXIT_LOST = 3
-_EXIT_NOT_COMPARED = 4
 
-_which = name_option("Name of the lab.", existing=True)
+
 znode_size_option = click.option(
     "--znode-size", "znode_bytes", type=int, metavar="BYTES", help="Average size of a znode's data.  [default: 100]"
 )
@@ -44,21 +44,28 @@ def data_of(znodes: int | None, znode_bytes: int | None) -> Data | None:
     return None
 
 
-def load_of(rate_option: str, rate: int | None, sessions: int | None, duration_s: float | None) -> Load | None:
-    """The load that the options ask for; None if they ask for none. Raises `BadInput` if it is too large."""
-    from zkprov.lab.busy.sizes import DEFAULT_DURATION_S, DEFAULT_SESSIONS, Load, check_load
+class LoadOptions(NamedTuple):
+    """The client load of a lab. `rate`: writes a second; None asks for no load."""
 
-    if rate is None:
-        if sessions is not None or duration_s is not None:
-            raise click.UsageError(f"--sessions and --duration need {rate_option}")
-        return None
-    asked = Load(
-        writes_per_s=rate,
-        sessions=DEFAULT_SESSIONS if sessions is None else sessions,
-        duration_s=DEFAULT_DURATION_S if duration_s is None else duration_s,
-    )
-    check_load(asked, rate_option)
-    return asked
+    rate: int | None
+    sessions: int | None
+    duration_s: float | None
+
+    def checked(self, rate_option: str) -> Load | None:
+        """The load; None without a rate. `rate_option` names it in errors. Raises `BadInput` if it is too large."""
+        from zkprov.lab.busy.sizes import DEFAULT_DURATION_S, DEFAULT_SESSIONS, Load, check_load
+
+        if self.rate is None:
+            if self.sessions is not None or self.duration_s is not None:
+                raise click.UsageError(f"--sessions and --duration need {rate_option}")
+            return None
+        load = Load(
+            writes_per_s=self.rate,
+            sessions=DEFAULT_SESSIONS if self.sessions is None else self.sessions,
+            duration_s=DEFAULT_DURATION_S if self.duration_s is None else self.duration_s,
+        )
+        check_load(load, rate_option)
+        return load
 
 
 def fill_with_progress(lab: Lab, data: Data) -> str:
@@ -85,7 +92,7 @@ def load_text(status: LoadStatus) -> str:
 
 
 @click.command()
-@_which
+@existing_lab_option
 @click.option("--znodes", type=int, required=True, help="Fill the lab up to this number of znodes.")
 @znode_size_option
 def fill(name: str, znodes: int, znode_bytes: int | None) -> None:
@@ -102,23 +109,22 @@ def fill(name: str, znodes: int, znode_bytes: int | None) -> None:
     click.echo(f"lab {name}: filled with {fill_with_progress(Lab.open(name), data)}")
 
 
+class LabLoadArguments(NamedTuple):
+    name: str
+    load: LoadOptions
+    stop: bool
+    output: str
+
+
 @click.command()
-@_which
+@existing_lab_option
 @click.option("--rate", type=int, metavar="WRITES_PER_S", help="Start a load with this many writes a second.")
 @sessions_option
 @duration_option
 @click.option("--stop", is_flag=True, help="End the load, and report what its clients saw.")
 @output_option
-@click.pass_context
-def load(
-    ctx: click.Context,
-    name: str,
-    rate: int | None,
-    sessions: int | None,
-    duration_s: float | None,
-    stop: bool,
-    output: str,
-) -> None:
+@pass_arguments(LabLoadArguments)
+def load(args: LabLoadArguments) -> None:
     """Start, show or stop the client load of a lab.
 
     The load runs in the background, and follows the members through every change. Its clients use multis, ephemeral and
@@ -130,33 +136,35 @@ def load(
     from zkprov.lab import traffic
     from zkprov.lab.lab import Lab
 
-    asked = load_of("--rate", rate, sessions, duration_s)
-    if asked and stop:
+    new_load = args.load.checked("--rate")
+    if new_load and args.stop:
         raise click.UsageError("--rate starts a load and --stop ends it; use one of them")
-    lab = Lab.open(name)
+    lab = Lab.open(args.name)
     background = traffic.load_of(lab)
-    if asked:
-        traffic.start_load(lab, asked)
+    if new_load:
+        traffic.start_load(lab, new_load)
+
+    named = name_words(click.get_current_context())
     status = background.status()
     if status is None:
-        raise BadInput(f"the lab {name!r} has had no load", remedy=f"zkprov lab load --rate 200{name_words(ctx)}")
-    stop_command = f"next   zkprov lab load --stop{name_words(ctx)}"
-    if asked and output != "json":
-        click.echo(f"lab {name}: {load_text(status)}\n{stop_command}")
+        raise BadInput(f"the lab {args.name!r} has had no load", remedy=f"zkprov lab load --rate 200{named}")
+    how_to_stop = f"next   zkprov lab load --stop{named}"
+    if new_load and args.output == "text":
+        click.echo(f"lab {args.name}: {load_text(status)}\n{how_to_stop}")
         return
 
-    report = traffic.stop_load(lab) if stop else background.report(traffic.access_to(lab))
-    if output == "json":
+    report = traffic.stop_load(lab) if args.stop else background.report(traffic.access_to(lab))
+    if args.output == "json":
         print_json(report)
     else:
-        click.echo(f"lab {name}: {load_text(report.load)}")
+        click.echo(f"lab {args.name}: {load_text(report.load)}")
         _print_report(report)
         if report.load.state == "running":
-            click.echo(stop_command)
+            click.echo(how_to_stop)
     if report.lost_writes:
-        ctx.exit(_EXIT_LOST)
-    if report.unreachable and not asked:
-        ctx.exit(_EXIT_NOT_COMPARED)
+        exit_with(ExitCode.UNSAFE)
+    if report.unreachable and not new_load:
+        exit_with(ExitCode.NOT_HEALTHY)
 
 
 def _print_report(report: LoadReport) -> None:

@@ -5,27 +5,28 @@ from __future__ import annotations
 import contextlib
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.duration_types import Milliseconds
 from zkprov.cli.common.options import duration_option, output_option
 from zkprov.cli.common.output import print_json
 from zkprov.cli.lab import busy as lab_busy
 from zkprov.cli.lab.listing import list_
-from zkprov.cli.lab.simulate import break_, name_option, name_words, status_words
+from zkprov.cli.lab.name_option import existing_lab_option, name_option, name_words
+from zkprov.cli.lab.simulate import break_, status_words
+from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.sources import sources_of
 
 if TYPE_CHECKING:
+    from zkprov.lab.busy.sizes import Load
     from zkprov.lab.lab import Lab
 
-_name = name_option("Name of the lab; you can run several.")
-_which = name_option("Name of the lab.", existing=True)
 
-
-class _Labs(click.Group):
+class _LabGroup(click.Group):
     def invoke(self, ctx: click.Context) -> Any:
         """Like any group. After Ctrl-C, a lab may be incomplete, so the message must not say that nothing was changed."""
         try:
@@ -35,7 +36,7 @@ class _Labs(click.Group):
             raise KeyboardInterrupt(str(stopped) or f"stopped; the lab may be incomplete\nnext   {remove}") from None
 
 
-@click.group(cls=_Labs)
+@click.group(cls=_LabGroup)
 def lab() -> None:
     """Run a test ensemble on this machine.
 
@@ -46,8 +47,22 @@ def lab() -> None:
     """
 
 
+class LabUpArguments(NamedTuple):
+    name: str
+    servers: int | None
+    release: str | None
+    also: tuple[str, ...]
+    tick_ms: int | None
+    posture: str | None
+    sasl: str | None
+    static: bool
+    znodes: int | None
+    znode_bytes: int | None
+    load: lab_busy.LoadOptions
+
+
 @lab.command()
-@_name
+@name_option("Name of the lab; you can run several.")
 @click.option("--servers", type=int, help="Number of servers.  [default: 3]")
 @click.option("--release", help="ZooKeeper release.  [default: 3.9.5]")
 @click.option(
@@ -72,44 +87,59 @@ def lab() -> None:
 @click.option("--load", "rate", type=int, metavar="WRITES_PER_S", help="Keep the lab under this client load.")
 @lab_busy.sessions_option
 @lab_busy.duration_option
-def up(
-    name: str,
-    znodes: int | None,
-    znode_bytes: int | None,
-    rate: int | None,
-    sessions: int | None,
-    duration_s: float | None,
-    **asked: Any,
-) -> None:
+@pass_arguments(LabUpArguments)
+def up(args: LabUpArguments) -> None:
     """Create a lab and start its servers, or start those that are down.
 
     To rehearse a change on a busy ensemble, add --znodes and --load. The heap and the time limits of all servers then
     suit the data. `zkprov lab load` reports lost writes and the longest write pause.
     """
     from zkprov.lab.asked import make_or_open
-    from zkprov.lab.traffic import load_of, start_load
     from zkprov.live.line import working
 
-    data = lab_busy.data_of(znodes, znode_bytes)
-    load = lab_busy.load_of("--load", rate, sessions, duration_s)
-    found = make_or_open(name, data=data, **asked)
+    data = lab_busy.data_of(args.znodes, args.znode_bytes)
+    load = args.load.checked("--load")
+    the_lab = make_or_open(
+        args.name,
+        servers=args.servers,
+        release=args.release,
+        also=args.also,
+        tick_ms=args.tick_ms,
+        posture=args.posture,
+        sasl=args.sasl,
+        static=args.static,
+        data=data,
+    )
     with working("starting the servers"):
-        started = found.up()
-    filled = lab_busy.fill_with_progress(found, data) if data else ""
-    record = load_of(found).record()
-    has_this_load = record is not None and record.load == load and load_of(found).running
-    if load and not has_this_load:
-        start_load(found, load)
-    status = found.status()
+        started = the_lab.up()
+    filled = lab_busy.fill_with_progress(the_lab, data) if data else ""
+    if load:
+        _start_load_unless_running(the_lab, load)
+    _print_started(the_lab, filled, started=bool(started))
+
+
+def _start_load_unless_running(the_lab: Lab, load: Load) -> None:
+    from zkprov.lab.traffic import load_of, start_load
+
+    background = load_of(the_lab)
+    record = background.record()
+    is_running = record is not None and record.load == load and background.running
+    if not is_running:
+        start_load(the_lab, load)
+
+
+def _print_started(the_lab: Lab, filled: str, *, started: bool) -> None:
+    """`filled`: its data in words, if this command has filled it. `started`: whether a server had to be started."""
+    status = the_lab.status()
     names = [server.name for server in status.servers if server.up]
-    click.echo(f"lab {found.name}: ZooKeeper {status.release}, {_up_text(names, started=bool(started))}")
+    click.echo(f"lab {the_lab.name}: ZooKeeper {status.release}, {_up_text(names, started=started)}")
     click.echo(f"  inventory  {status.inventory}")
     click.echo(f"  connect    {status.connect}")
     if filled:
         click.echo(f"  data       {filled}")
     if status.load:
         click.echo(f"  load       {lab_busy.load_text(status.load)}")
-    click.echo(f"next   {status_words(found)}")
+    click.echo(f"next   {status_words(the_lab)}")
 
 
 def _up_text(names: list[str], *, started: bool) -> str:
@@ -119,7 +149,7 @@ def _up_text(names: list[str], *, started: bool) -> str:
 
 
 @lab.command()
-@_which
+@existing_lab_option
 @output_option
 def status(name: str, output: str) -> None:
     """Show the servers, folders and ports of a lab.
@@ -128,55 +158,63 @@ def status(name: str, output: str) -> None:
     """
     from zkprov.lab.lab import Lab
 
-    found = Lab.open(name).status()
+    document = Lab.open(name).status()
     if output == "json":
-        print_json(found)
+        print_json(document)
         return
-    click.echo(f"lab {found.name}: ZooKeeper {found.release}")
-    click.echo(f"  inventory  {found.inventory}")
-    click.echo(f"  connect    {found.connect}")
-    if found.load:
-        click.echo(f"  load       {lab_busy.load_text(found.load)}")
+    click.echo(f"lab {document.name}: ZooKeeper {document.release}")
+    click.echo(f"  inventory  {document.inventory}")
+    click.echo(f"  connect    {document.connect}")
+    if document.load:
+        click.echo(f"  load       {lab_busy.load_text(document.load)}")
     click.echo()
     click.echo(f"{'id':>3}  {'server':6}  {'up':5}  {'pid':>8}  {'client':>6}  {'quorum':>6}  {'admin':>6}  log")
-    for s in found.servers:
-        state = "yes" if s.up else "spare" if not Path(s.config_dir).exists() else "no"
-        log = s.log_dir if state != "spare" else ""
-        row = f"{s.pid or '':>8}  {s.client_port:>6}  {s.quorum_port:>6}  {s.admin_port or '':>6}  {log}"
-        click.echo(f"{s.id:>3}  {s.name:6}  {state:5}  {row}".rstrip())
-    for record in found.records:
+    for server in document.servers:
+        if server.up:
+            state = "yes"
+        elif Path(server.config_dir).exists():
+            state = "no"
+        else:
+            state = "spare"
+        pid = server.pid or ""
+        admin_port = server.admin_port or ""
+        log = "" if state == "spare" else server.log_dir
+        ports = f"{server.client_port:>6}  {server.quorum_port:>6}  {admin_port:>6}"
+        click.echo(f"{server.id:>3}  {server.name:6}  {state:5}  {pid:>8}  {ports}  {log}".rstrip())
+    for record in document.records:
         click.echo(f"\nwrites of a test client  {record}")
 
 
-def _end_runs(ctx: click.Context, removed: Lab) -> None:
+def _end_runs(removed: Lab) -> None:
     """Record that the unfinished runs on a removed lab have ended. A new lab may get its name, and must not seem to have them."""
-    from zkprov.cli.running.run_command import open_journal
     from zkprov.plan.run_state import State
 
-    with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
+    with contextlib.suppress(ZkprovError), open_journal() as journal:
         for run in journal.unfinished(removed.name):
             if str(removed.inventory_path) in sources_of(run.inventory):
                 journal.finish(run.id, State.ABORTED, time.time())
 
 
 @lab.command()
-@_which
+@existing_lab_option
 @click.option("--all", "everything", is_flag=True, help="Remove all your labs.")
-@click.pass_context
-def down(ctx: click.Context, /, name: str, everything: bool) -> None:
+def down(name: str, everything: bool) -> None:
     """Stop the servers and the load of a lab, and delete its data."""
     from zkprov.lab.lab import Lab
 
-    known = Lab.list()
-    labs = known if everything else [found for found in known if found.name == name]
-    for found in labs:
-        found.down()
-        _end_runs(ctx, found)
-        click.echo(f"lab {found.name}: stopped and removed")
-    if not labs:
-        click.echo(f"there is no lab {name!r}" if known else "there is no lab")
-    if not labs and known:
-        click.echo(f"next   zkprov lab down --name {known[0].name}  # labs: {', '.join(one.name for one in known)}")
+    all_labs = Lab.list()
+    if not all_labs:
+        click.echo("there is no lab")
+        return
+    selected = [one for one in all_labs if everything or one.name == name]
+    if not selected:
+        names = ", ".join(one.name for one in all_labs)
+        click.echo(f"there is no lab {name!r}")
+        click.echo(f"next   zkprov lab down --name {all_labs[0].name}  # labs: {names}")
+    for one in selected:
+        one.down()
+        _end_runs(one)
+        click.echo(f"lab {one.name}: stopped and removed")
 
 
 @lab.command()

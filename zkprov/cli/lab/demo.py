@@ -14,6 +14,7 @@ import click
 
 from zkprov import debug_log
 from zkprov.cli.common.verbose_option import VERBOSE
+from zkprov.model.exit_codes import ExitCode
 from zkprov.system.environment import for_others
 
 _BUSY = ("--znodes", "50000", "--load", "200", "--sessions", "100")
@@ -32,25 +33,31 @@ def tour(settle: str) -> None:
         _tour(one, other, settle)
     except UnexpectedExit as error:
         click.echo(f"\nthe tour failed: {error}", err=True)
-        raise click.exceptions.Exit(1) from None
+        raise click.exceptions.Exit(ExitCode.FAILED) from None
     except KeyboardInterrupt:
-        left = _remove(one, other)
-        down = "".join(f"\nnext   zkprov lab down --name {name}" for name in left)
-        what = f"some servers of the tour are left{down}" if left else "all servers of the tour were removed"
-        raise KeyboardInterrupt(f"stopped; {what}") from None
+        remaining = _remove(one, other)
+        if not remaining:
+            raise KeyboardInterrupt("stopped; all servers of the tour were removed") from None
+        next_steps = "".join(f"\nnext   zkprov lab down --name {name}" for name in remaining)
+        raise KeyboardInterrupt(f"stopped; some servers of the tour are left{next_steps}") from None
     finally:
         _remove(one, other)
-    # after `make demo`, the shell may not find zkprov
-    found = "zkprov" if shutil.which("zkprov") or not sys.argv[0].endswith("/zkprov") else sys.argv[0]
     click.echo(f"\nThat was the tour, in {time.monotonic() - began:.0f} s. Its servers are stopped and removed.")
-    click.echo(f"Try it yourself: {found} lab up")
+    click.echo(f"Try it yourself: {_program_name()} lab up")
+
+
+def _program_name() -> str:
+    """How the operator can start zkprov. After `make demo`, the shell may not find it by its name."""
+    if not shutil.which("zkprov") and sys.argv[0].endswith("/zkprov"):
+        return sys.argv[0]
+    return "zkprov"
 
 
 def _remove(*names: str) -> list[str]:
     """Remove the labs of the tour. Returns the names of those that remain."""
     from zkprov.lab.lab import Lab
 
-    for name in {found.name for found in Lab.list()} & set(names):
+    for name in {lab.name for lab in Lab.list()} & set(names):
         with contextlib.suppress(OSError), debug_log.child_log("lab down") as log:
             subprocess.run(
                 _argv(["lab", "down", "--name", name]),
@@ -59,7 +66,7 @@ def _remove(*names: str) -> list[str]:
                 check=False,
                 capture_output=True,
             )
-    return [found.name for found in Lab.list() if found.name in names]
+    return [lab.name for lab in Lab.list() if lab.name in names]
 
 
 def _tour(one: str, other: str, settle: str) -> None:

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import duration_option, operator_option, output_option
-from zkprov.cli.common.output import print_document
+from zkprov.cli.common.output import exit_with, print_document
+from zkprov.cli.common.run_options import RunOptions
+from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.suggested import typed_target
 from zkprov.cli.common.surroundings import surroundings
-from zkprov.cli.common.target_options import ensemble_of, playbooks_option, target_options
+from zkprov.cli.common.target_options import TargetOptions, playbooks_option, target_options
 from zkprov.cli.repair.backup_restore import restore
-from zkprov.cli.running.change_command import exit_refused
-from zkprov.cli.running.fleet_change import RememberingCommand, fleet_change
+from zkprov.cli.running.child_command_lines import RememberingCommand
+from zkprov.cli.running.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
+from zkprov.cli.running.plan_output import exit_refused
+from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -36,6 +41,13 @@ def backup() -> None:
     """
 
 
+class BackupCreateArguments(NamedTuple):
+    target: TargetOptions
+    data_of: str | None
+    run: RunOptions
+    fleet: FleetChangeOptions
+
+
 @backup.command(cls=RememberingCommand)
 @target_options()
 @click.option(
@@ -44,9 +56,9 @@ def backup() -> None:
 @playbooks_option()
 @operator_option
 @output_option
-@fleet_change()
-@click.pass_context
-def create(ctx: click.Context, /, data_of: str | None, made_by: str | None, output: str, **given: Any) -> None:
+@fleet_change_options
+@pass_arguments(BackupCreateArguments)
+def create(args: BackupCreateArguments) -> None:
     """Back up now.
 
     No server is stopped or changed. Exit codes: 3 if the ensemble is unsafe and --data-of is missing, 4 if a host has too
@@ -54,44 +66,57 @@ def create(ctx: click.Context, /, data_of: str | None, made_by: str | None, outp
     """
     from zkprov.ensemble.operator import operator_name
     from zkprov.ensemble.surveys.watch import Watcher
-    from zkprov.operations.backup.manage import create as make
+    from zkprov.operations.backup import manage
     from zkprov.plan.plan import Refusal
     from zkprov.reports.backups import created
     from zkprov.reports.progress import showing_progress
 
-    with ensemble_of(given) as ensemble, showing_progress("checking the ensemble") as meters:
+    args.fleet.check()
+    if args.fleet.selection.is_used:
+        FleetChange(args.target, args.fleet, args.run).carry_out()
+
+    with ensemble_of(args.target) as ensemble, showing_progress("checking the ensemble") as meters:
         health = Watcher(ensemble, clients=False).watch_until_clear()
-        ensemble.stop = (
-            surroundings()
-            .stop_signal(
-                again=f"zkprov backup create{typed_target()}    also removes what this one left behind",
-                first="removing the copied files",
-            )
-            .stop
+        stop_signal = surroundings().stop_signal(
+            again=f"zkprov backup create{typed_target()}    also removes what this one left behind",
+            first="removing the copied files",
         )
-        made = make(ensemble, health, operator_name(made_by), data_of, meters)
-    if isinstance(made, Refusal):
-        exit_refused(made, output)
-    else:
-        _print(ctx, created(ensemble.inventory.ensemble, made), output)
+        ensemble.stop = stop_signal.stop
+        outcome = manage.create(ensemble, health, operator_name(args.run.made_by), args.data_of, meters)
+    if isinstance(outcome, Refusal):
+        exit_refused(outcome, args.run.output)
+    _print_and_exit(created(ensemble.inventory.ensemble, outcome), args.run.output)
+
+
+class BackupListArguments(NamedTuple):
+    target: TargetOptions
+    output: str
 
 
 @backup.command("list")
 @target_options()
 @output_option
-@click.pass_context
-def list_backups(ctx: click.Context, /, output: str, **given: Any) -> None:
+@pass_arguments(BackupListArguments)
+def list_backups(args: BackupListArguments) -> None:
     """List the backups on each host, newest first.
 
     Exit code 4: a host could not be read.
     """
     from zkprov.live.line import working
-    from zkprov.operations.backup.manage import find
+    from zkprov.operations.backup import manage
     from zkprov.reports.backups import listing
 
-    with ensemble_of(given) as ensemble, working("listing the backups"):
-        found = find(ensemble)
-    _print(ctx, listing(ensemble.inventory.ensemble, found), output)
+    with ensemble_of(args.target) as ensemble, working("listing the backups"):
+        backups = manage.find(ensemble)
+    _print_and_exit(listing(ensemble.inventory.ensemble, backups), args.output)
+
+
+class BackupVerifyArguments(NamedTuple):
+    name: str | None
+    target: TargetOptions
+    hosts: tuple[str, ...]
+    load_timeout_s: float
+    output: str
 
 
 @backup.command()
@@ -100,10 +125,8 @@ def list_backups(ctx: click.Context, /, output: str, **given: Any) -> None:
 @host_option
 @duration_option("--load-timeout", "2m", "Time for ZooKeeper to load the data, plus 1 s for each 5 MB.")
 @output_option
-@click.pass_context
-def verify(
-    ctx: click.Context, /, name: str | None, hosts: tuple[str, ...], load_timeout_s: float, output: str, **given: Any
-) -> None:
+@pass_arguments(BackupVerifyArguments)
+def verify(args: BackupVerifyArguments) -> None:
     """Test whether a backup can be loaded.
 
     Without NAME, zkprov tests the newest backup that has data. Exit code 4: the backup is damaged.
@@ -111,16 +134,23 @@ def verify(
     The host starts a temporary ZooKeeper with a copy of the backup, on loopback only. zkprov compares its last transaction,
     number of znodes and digest with the recorded ones. The test needs disk space and memory for a second server.
     """
-    from zkprov.operations.backup.manage import choose_parts, find
-    from zkprov.operations.backup.manage import verify as verified_ones
+    from zkprov.operations.backup import manage
     from zkprov.reports.backups import verified
     from zkprov.reports.progress import showing_progress
 
-    with ensemble_of(given) as ensemble, showing_progress("listing the backups") as meters:
-        found = find(ensemble)
-        parts = choose_parts(found, ensemble, name, hosts)
-        done = verified_ones(ensemble, parts, load_timeout_s, _say, meters)
-    _print(ctx, verified(ensemble.inventory.ensemble, done, found.unread), output)
+    with ensemble_of(args.target) as ensemble, showing_progress("listing the backups") as meters:
+        backups = manage.find(ensemble)
+        parts = manage.choose_parts(backups, ensemble, args.name, args.hosts)
+        results = manage.verify(ensemble, parts, args.load_timeout_s, _say, meters)
+    _print_and_exit(verified(ensemble.inventory.ensemble, results, backups.unread), args.output)
+
+
+class BackupFetchArguments(NamedTuple):
+    folder: Path
+    name: str | None
+    target: TargetOptions
+    hosts: tuple[str, ...]
+    output: str
 
 
 @backup.command()
@@ -129,30 +159,29 @@ def verify(
 @target_options()
 @host_option
 @output_option
-@click.pass_context
-def fetch(
-    ctx: click.Context, /, folder: Path, name: str | None, hosts: tuple[str, ...], output: str, **given: Any
-) -> None:
+@pass_arguments(BackupFetchArguments)
+def fetch(args: BackupFetchArguments) -> None:
     """Copy a backup to this machine.
 
     It is written to DIR/NAME/HOST, readable only by you, and its checksums are verified. Without NAME, zkprov copies the
     newest backup that has data.
     """
-    from zkprov.operations.backup.manage import choose_parts, find
-    from zkprov.operations.backup.manage import fetch as fetched_ones
+    from zkprov.operations.backup import manage
     from zkprov.reports.backups import fetched
     from zkprov.reports.progress import showing_progress
 
-    with ensemble_of(given) as ensemble, showing_progress("listing the backups") as meters:
-        done = fetched_ones(ensemble, choose_parts(find(ensemble), ensemble, name, hosts), folder, _say, meters)
-    _print(ctx, fetched(ensemble.inventory.ensemble, done), output)
+    with ensemble_of(args.target) as ensemble, showing_progress("listing the backups") as meters:
+        backups = manage.find(ensemble)
+        parts = manage.choose_parts(backups, ensemble, args.name, args.hosts)
+        copies = manage.fetch(ensemble, parts, args.folder, _say, meters)
+    _print_and_exit(fetched(ensemble.inventory.ensemble, copies), args.output)
 
 
 backup.add_command(restore)
 
 
-def _print(ctx: click.Context, document: BackupDocument, output: str) -> None:
+def _print_and_exit(document: BackupDocument, output: str) -> NoReturn:
     from zkprov.reports.backups import show
 
     print_document(document, output, partial(show, target=typed_target()))
-    ctx.exit(0 if document.ok else 4)
+    exit_with(ExitCode.DONE if document.ok else ExitCode.NOT_HEALTHY)

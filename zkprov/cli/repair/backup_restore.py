@@ -4,14 +4,18 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
-from zkprov.cli.common.options import founding_options, lost_server_options, real_reason, season_option
-from zkprov.cli.common.target_options import ensemble_of, target_options
-from zkprov.cli.repair.recover import attested_by, begun_here, show_steps
-from zkprov.cli.running.founding_command import show_and_found
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import real_reason
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.step_options import season_option
+from zkprov.cli.common.target_options import target_options
+from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_steps
+from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
 from zkprov.reports.terminal import say
 
@@ -21,6 +25,20 @@ if TYPE_CHECKING:
     from zkprov.operations.recover.confirmations import Attested
     from zkprov.operations.recover.unfinished import UnfinishedRecovery
     from zkprov.plan.plan import Refusal
+
+
+class BackupChoice(NamedTuple):
+    """Which backup to restore. `name`: None for the newest. `fetched`: its folder on this machine, if it has one."""
+
+    name: str | None
+    fetched: Path | None
+    data_of: str
+
+
+class RestoreArguments(NamedTuple):
+    source: BackupChoice
+    founding: FoundingArguments
+    lost: LostServerOptions
 
 
 @click.command()
@@ -46,8 +64,8 @@ if TYPE_CHECKING:
     "--reason", default="", callback=real_reason, help="Reason for a shorter --season, recorded with the run."
 )
 @founding_options("30s", "other-history")
-@click.pass_context
-def restore(ctx: click.Context, /, name: str | None, fetched: Path | None, **given: Any) -> None:
+@pass_arguments(RestoreArguments)
+def restore(args: RestoreArguments) -> None:
     """Replace all data with that of a backup.
 
     zkprov stops every member and moves its data aside; it deletes nothing. It starts one server with the data of the
@@ -59,48 +77,44 @@ def restore(ctx: click.Context, /, name: str | None, fetched: Path | None, **giv
     serves, a restore of another backup replaces the unfinished one.
     """
     from zkprov.operations.restore.steps import restore as carry_out
+    from zkprov.plan.plan import Refusal
 
-    attested = attested_by(given)
-    with ensemble_of(given) as ensemble:
-        begun = begun_here(ctx, ensemble)
-        made: Any
+    attested = args.lost.attested()
+    with ensemble_of(args.founding.target) as ensemble:
+        begun = begun_here(ensemble)
+        plan: Recovery | UnfinishedRecovery | Refusal
         if begun is None or begun.recovery.restore is None:
-            check_journal(ctx, ensemble)
-            made = _plan(ensemble, name, fetched, attested, given)
+            check_journal(ensemble)
+            plan = _plan(ensemble, args, attested)
         else:
-            made = _continue_or_replace(ensemble, begun, name, fetched, attested, given)
-        show = partial(_show, wait=given["wait"])
-        show_and_found(ctx, ensemble, given, made, nothing="", show=show, carry_out=carry_out)
-
-
-def _is_unnamed_yes(name: str | None, given: dict[str, Any]) -> bool:
-    """Whether the command would replace the data without a question, and without the operator's choice of a backup."""
-    return name is None and given["yes"] and not given["dry_run"]
+            plan = _continue_or_replace(ensemble, args, attested, begun)
+        if isinstance(plan, Refusal):
+            exit_refused(plan, "text")
+        show = partial(_show, wait=args.founding.steps.wait)
+        confirm_and_found(ensemble, args.founding, plan, show=show, carry_out=carry_out)
 
 
 def _continue_or_replace(
-    ensemble: Ensemble,
-    begun: UnfinishedRecovery,
-    name: str | None,
-    fetched: Path | None,
-    attested: Attested,
-    given: dict[str, Any],
+    ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
-    """Another backup, or another first server, needs a new plan."""
+    """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
     from zkprov.live.line import working
     from zkprov.operations.restore.plan import why_name_needed
     from zkprov.operations.restore.progress import is_first_dead, without_dead
     from zkprov.operations.restore.source import is_other_source
 
     recovery = begun.recovery
-    restore = begun.recovery.restored_from
-    if is_other_source(recovery, name, fetched, given["data_of"]):
-        return _plan(ensemble, name or restore.backup.name, fetched, attested, given, begun)
+    restore = recovery.restored_from
+    typed = args.source
+    if is_other_source(recovery, typed.name, typed.fetched, typed.data_of):
+        other_source = typed._replace(name=typed.name or restore.backup.name)
+        return _plan(ensemble, args._replace(source=other_source), attested, replaces=begun)
     if is_first_dead(recovery, attested):
         folder = Path(restore.folder) if restore.folder else None
-        same_part = given | {"data_of": restore.backup.host}
-        return _plan(ensemble, restore.backup.name, folder, attested, same_part, begun)
-    if restore.served and not begun.moving and _is_unnamed_yes(name, given):
+        same_source = BackupChoice(name=restore.backup.name, fetched=folder, data_of=restore.backup.host)
+        return _plan(ensemble, args._replace(source=same_source), attested, replaces=begun)
+
+    if restore.served and not begun.moving and _is_unnamed_yes(args):
         return why_name_needed(recovery.command, recovery)
     if not attested.dead and not attested.wiped:
         return begun
@@ -109,12 +123,7 @@ def _continue_or_replace(
 
 
 def _plan(
-    ensemble: Ensemble,
-    name: str | None,
-    fetched: Path | None,
-    attested: Attested,
-    given: dict[str, Any],
-    replaces: UnfinishedRecovery | None = None,
+    ensemble: Ensemble, args: RestoreArguments, attested: Attested, replaces: UnfinishedRecovery | None = None
 ) -> Recovery | Refusal:
     from zkprov.live.line import working
     from zkprov.model.repair.recovery import Recovery
@@ -123,28 +132,43 @@ def _plan(
     from zkprov.operations.restore.source import read_backup
     from zkprov.operations.restore.wish import OTHER_HISTORY, RestoreRequest
 
+    source = args.source
     with working("checking the backup"):
-        content = read_backup(ensemble, name, fetched, given["data_of"])
-    request = RestoreRequest(content, attested, OTHER_HISTORY in given["accepted"], given["data_of"], replaces)
+        content = read_backup(ensemble, source.name, source.fetched, source.data_of)
+    request = RestoreRequest(
+        content=content,
+        attested=attested,
+        other_history=OTHER_HISTORY in args.founding.steps.accepted,
+        data_of=source.data_of,
+        replaces=replaces,
+    )
     with working("checking the hosts"):
-        made = look(ensemble, request)
-    if isinstance(made, Recovery) and made.restored_from.served and _is_unnamed_yes(name, given):
-        return why_name_needed(request.command, made)
-    return made
+        plan = look(ensemble, request)
+    if isinstance(plan, Recovery) and plan.restored_from.served and _is_unnamed_yes(args):
+        return why_name_needed(request.command, plan)
+    return plan
 
 
-def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
+def _is_unnamed_yes(args: RestoreArguments) -> bool:
+    """Whether the command would replace the data without a question, and without the operator's choice of a backup."""
+    run = args.founding.run
+    return args.source.name is None and run.yes and not run.dry_run
+
+
+def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.restore.first_host import lacking_notes
     from zkprov.operations.restore.plan import needs_sending
 
-    begun = None if isinstance(made, Recovery) else made
-    recovery = made if isinstance(made, Recovery) else made.recovery
+    begun = None if isinstance(plan, Recovery) else plan
+    recovery = plan if isinstance(plan, Recovery) else plan.recovery
     restore = recovery.restored_from
     first = recovery.host
     source = restore.folder or restore.backup.host
     is_moving = begun is not None and begun.moving
-    say(f"Restore of {recovery.ensemble}" + (f" (continues the restore by {begun.by})" if begun else ""))
+    remark = f" (continues the restore by {begun.by})" if begun else ""
+
+    say(f"Restore of {recovery.ensemble}{remark}")
     say(f"  backup    {restore.backup.name}, from {source}")
     say(f"  members   {recovery.base}, config {recovery.base.version_hex}")
     if restore.served and not is_moving:
@@ -157,6 +181,7 @@ def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
         notes += lacking_notes(ensemble.inventory_host(first), restore.taken)
     for note in notes:
         say(f"  note      {note}")
+
     steps = []
     if needs_sending(restore, first) and not is_moving:
         steps.append(f"copy the backup to {first}")

@@ -3,25 +3,32 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, Any, NoReturn
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
 from zkprov.cli.common import completion
-from zkprov.cli.common.options import plan_options, run_options, season_option, step_options, with_options
-from zkprov.cli.common.output import print_json, show
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import split_at_commas, with_options
+from zkprov.cli.common.output import exit_with, print_json, show
+from zkprov.cli.common.run_options import plan_options, run_options
+from zkprov.cli.common.step_options import season_option, step_options
 from zkprov.cli.common.suggested import completed_result
 from zkprov.cli.common.target_options import target_options
-from zkprov.cli.running.change_command import Made, TypedChange, exit_refused, nothing_to_do, plan_and_run, plan_only
-from zkprov.cli.running.run_command import open_journal
+from zkprov.cli.running.change_command import ChangeArguments, PlanArguments, plan_and_run, plan_only
+from zkprov.cli.running.journal import open_journal
+from zkprov.cli.running.plan_output import exit_nothing_to_do, exit_refused
+from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 from zkprov.live.area import AREA
+from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.operations.heal.proposal import HealSurvey
 
-options = with_options(
+_options = with_options(
     target_options(),
     click.option(
         "--keep",
@@ -41,81 +48,91 @@ options = with_options(
 )
 
 
-def _make_plan(change: TypedChange) -> Made:
+class HealArguments(NamedTuple):
+    """`plan_flag`: `--plan`, which only `zkprov heal` has."""
+
+    keep: str
+    fenced: tuple[str, ...]
+    plan_flag: bool = False
+
+
+def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
     """The plan. Ends the command if there is only one side."""
     from zkprov.operations.heal.request import histories_known, look_at_sides, request_heal
 
-    ensemble, given = change
-    named = [s for one in given["fenced"] for s in one.split(",") if s]
-    reason = given["reason"].strip()
-    if given["overrides"]:
+    fenced = split_at_commas(args.fenced)
+    reason = change.steps.reason.strip()
+    if change.steps.overrides:
         raise click.UsageError("--override: a repair cannot ignore any rule")
-    if named and not reason:
+    if fenced and not reason:
         raise click.UsageError("--fenced needs --reason: how you know that the server stays off")
     options = change.options()
-    with open_journal(click.get_current_context()) as journal:
+
+    ensemble = change.ensemble
+    with open_journal() as journal:
         survey = look_at_sides(ensemble, histories_known(journal, ensemble.inventory.ensemble))
         if survey is None:
-            _print_nothing_to_heal(ensemble, given["output"], journal)
-    keep = given["keep"].strip() or _ask_for_side(survey, given)
-    return request_heal(ensemble, survey, keep, dict.fromkeys(named, reason), options, given["made_by"])
+            _exit_nothing_to_heal(ensemble, change.output, journal)
+    keep = args.keep.strip() or _choose_side(survey, change)
+    return request_heal(ensemble, survey, keep, dict.fromkeys(fenced, reason), options, change.made_by)
 
 
-def _print_nothing_to_heal(ensemble: Ensemble, output: str, journal: Journal) -> NoReturn:
+def _exit_nothing_to_heal(ensemble: Ensemble, output: str, journal: Journal) -> NoReturn:
     from zkprov.operations.heal.set_aside_disks import nothing_to_heal
     from zkprov.reports.text import show_result
 
-    ended = nothing_to_heal(f"{ensemble.inventory.ensemble}: there is no split; nothing to heal", ensemble, journal)
+    result = nothing_to_heal(f"{ensemble.inventory.ensemble}: there is no split; nothing to heal", ensemble, journal)
     if output == "text":
-        show(completed_result(ended), show_result)
-    elif ended.evidence:
+        show(completed_result(result), show_result)
+    elif result.evidence:
         from zkprov.reports.documents import ChangeDocument
 
-        print_json(ChangeDocument(result=ended))
+        print_json(ChangeDocument(result=result))
     else:
-        nothing_to_do(ensemble, output)
-    raise click.exceptions.Exit(0)
+        exit_nothing_to_do(ensemble, output)
+    exit_with(ExitCode.DONE)
 
 
-def _ask_for_side(survey: HealSurvey, given: dict[str, Any]) -> str:
+def _choose_side(survey: HealSurvey, change: ChangeInput) -> str:
     """The side that the operator chooses; empty for the proposed one, if the plan is only shown.
 
     Without a terminal, the command is refused, because zkprov never chooses a side by itself.
     """
-    shown = bool(given.get("dry_run")) or ("out" in given and given["out"] is None)
-    if shown and survey.proposal.side:
-        return ""
-    if sys.stdin.isatty() and given["output"] == "text" and not shown:
-        from click.termui import prompt
-
-        from zkprov.reports.heal import show_sides
-
-        show_sides(survey)
-        names = [s.name for s in survey.sides]
-        default = survey.proposal.side or None
-        with AREA.suspended():
-            return str(prompt("\nKeep which side?", type=click.Choice(names, case_sensitive=False), default=default))
     from zkprov.operations.heal.plan import refuse_without_side
 
-    refused = refuse_without_side(survey.sides, survey.proposal, survey.health.topology.survey)
-    return exit_refused(refused, given["output"])
+    if change.is_preview and survey.proposal.side:
+        return ""
+    can_ask = sys.stdin.isatty() and change.output == "text"
+    if change.is_preview or not can_ask:
+        refusal = refuse_without_side(survey.sides, survey.proposal, survey.health.topology.survey)
+        exit_refused(refusal, change.output)
+    return _ask_for_side(survey)
+
+
+def _ask_for_side(survey: HealSurvey) -> str:
+    from zkprov.reports.heal import show_sides
+
+    show_sides(survey)
+    choices = click.Choice([side.name for side in survey.sides], case_sensitive=False)
+    with AREA.suspended():
+        return str(click.termui.prompt("\nKeep which side?", type=choices, default=survey.proposal.side or None))
 
 
 @click.command("heal")
-@options
+@_options
 @plan_options
-@click.pass_context
-def plan_heal(ctx: click.Context, /, **given: Any) -> None:
+@pass_arguments(PlanArguments, HealArguments)
+def plan_heal(args: PlanArguments, own: HealArguments) -> None:
     """Compare the sides of a split and plan the repair. Nothing is changed."""
-    plan_only(ctx, given, _make_plan)
+    plan_only(args, partial(_make_plan, own))
 
 
 @click.command("heal")
-@options
-@click.option("--plan", "only", is_flag=True, help="Same as --dry-run.")
+@_options
+@click.option("--plan", "plan_flag", is_flag=True, help="Same as --dry-run.")
 @run_options
-@click.pass_context
-def heal(ctx: click.Context, /, only: bool, **given: Any) -> None:
+@pass_arguments(ChangeArguments, HealArguments)
+def heal(args: ChangeArguments, own: HealArguments) -> None:
     """Repair a split: keep one side, fence the others.
 
     Use it when there are two leaders, or when members have different data. zkprov compares the sides, shows the plan, asks
@@ -126,6 +143,6 @@ def heal(ctx: click.Context, /, only: bool, **given: Any) -> None:
 
     No data is merged or deleted. `zkprov salvage` shows the writes that only the other sides accepted.
     """
-    # suggested commands look for it in the context
-    ctx.params["dry_run"] = given["dry_run"] = given["dry_run"] or only
-    plan_and_run(ctx, given, _make_plan)
+    if own.plan_flag:
+        args = args._replace(run=args.run._replace(dry_run=True))
+    plan_and_run(args, partial(_make_plan, own))

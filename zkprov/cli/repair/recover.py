@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
-import sys
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
-from zkprov.cli.common.options import founding_options, is_placeholder, lost_server_options, real_reason, season_option
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import real_reason
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.step_options import season_option
 from zkprov.cli.common.suggested import typed_target
-from zkprov.cli.common.target_options import ensemble_of, target_options
-from zkprov.cli.running.founding_command import show_and_found
-from zkprov.cli.running.run_command import open_journal
+from zkprov.cli.common.target_options import target_options
+from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_steps
+from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
-from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from zkprov.ensemble.ensemble import Ensemble
-    from zkprov.model.inventory.hosts import Inventory
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.recover.confirmations import Attested
     from zkprov.operations.recover.unfinished import UnfinishedRecovery
+    from zkprov.plan.plan import Refusal
+
+
+class RecoverArguments(NamedTuple):
+    founding: FoundingArguments
+    lost: LostServerOptions
 
 
 @click.command()
@@ -39,8 +46,8 @@ if TYPE_CHECKING:
     "--reason", default="", callback=real_reason, help="Reason for a shorter --season, recorded with the run."
 )
 @founding_options("30s")
-@click.pass_context
-def recover(ctx: click.Context, /, **given: Any) -> None:
+@pass_arguments(RecoverArguments)
+def recover(args: RecoverArguments) -> None:
     """Rebuild an ensemble that lost its quorum for good.
 
     Use it only if so many voters lost their data that the others are not a quorum. If their disks still exist, start those
@@ -51,69 +58,52 @@ def recover(ctx: click.Context, /, **given: Any) -> None:
 
     If it is interrupted, run the same command again.
     """
+    from zkprov.operations.recover.steps import recover as carry_out
+    from zkprov.plan.plan import Refusal
+
+    attested = args.lost.attested()
+    with ensemble_of(args.founding.target) as ensemble:
+        recovery = _plan_or_continue(ensemble, attested)
+        if recovery is None:
+            _exit_nothing_to_recover(ensemble)
+        if isinstance(recovery, Refusal):
+            exit_refused(recovery, "text")
+        show = partial(_show, wait=args.founding.steps.wait)
+        confirm_and_found(ensemble, args.founding, recovery, show=show, carry_out=carry_out)
+
+
+def _plan_or_continue(ensemble: Ensemble, attested: Attested) -> Recovery | UnfinishedRecovery | Refusal | None:
+    """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
     from zkprov.live.line import working
     from zkprov.operations.recover.request import look, look_again
-    from zkprov.operations.recover.steps import recover as carry_out
 
-    attested = attested_by(given)
-    with ensemble_of(given) as ensemble:
-        made: Any = begun_here(ctx, ensemble)
-        if made is None or made.recovery.restore:
-            check_journal(ctx, ensemble)
-            with working("checking the hosts"):
-                made = look(ensemble, attested)
-        else:
-            made = look_again(ensemble, made, attested)
-        nothing = "a quorum serves; nothing to recover" + (_how_to_add_emptied(ensemble) if made is None else "")
-        show = partial(_show, wait=given["wait"])
-        show_and_found(ctx, ensemble, given, made, nothing=nothing, show=show, carry_out=carry_out)
+    begun = begun_here(ensemble)
+    if begun is not None and not begun.recovery.restore:
+        return look_again(ensemble, begun, attested)
+    check_journal(ensemble)
+    with working("checking the hosts"):
+        return look(ensemble, attested)
 
 
-def _how_to_add_emptied(ensemble: Ensemble) -> str:
-    """A `next` line for the voters that an interrupted recovery has not added again; empty if there are none."""
+def _exit_nothing_to_recover(ensemble: Ensemble) -> NoReturn:
+    """Also names the voters that an interrupted recovery has not added again."""
     from zkprov.operations.recover.progress import emptied_voters
 
-    names = emptied_voters(ensemble.recent_survey(), ensemble.inventory)
-    command = shell_command("zkprov add-node {} --wait", names)
-    return f"\nnext   {command}{typed_target()}  # adds the hosts whose disks were emptied" if names else ""
+    emptied = emptied_voters(ensemble.recent_survey(), ensemble.inventory)
+    click.echo(f"{ensemble.inventory.ensemble}: a quorum serves; nothing to recover")
+    if emptied:
+        command = shell_command("zkprov add-node {} --wait", emptied)
+        click.echo(f"next   {command}{typed_target()}  # adds the hosts whose disks were emptied")
+    exit_with(ExitCode.DONE)
 
 
-def attested_by(given: dict[str, Any]) -> Attested:
-    """The operator's statements about lost servers. Raises `BadInput` unless each is HOST=WHY, with different hosts."""
-    from zkprov.operations.recover.confirmations import Attested
-
-    found: dict[str, dict[str, str]] = {}
-    for kind in ("dead", "wiped"):
-        words = found[kind] = {}
-        for text in given.get(kind, ()):
-            host, equals, why = text.partition("=")
-            host = host.strip()
-            if not equals or not host or not why.strip() or not text.isprintable() or len(text) > 500:
-                remedy = f"write --{kind} zk3='how you know it'"
-                raise BadInput(f"not HOST=WHY: {text!r:.80}", place=f"--{kind}", remedy=remedy)
-            if is_placeholder(why):
-                remedy = f"write how you know that the data of {host} will not come back"
-                raise BadInput(f"{why.strip()} is a placeholder, not a reason", place=f"--{kind} {host}", remedy=remedy)
-            if host in words:
-                raise BadInput(f"{host} is named twice", place=f"--{kind}", remedy="name each host once")
-            words[host] = why.strip()
-    return Attested(found["dead"], found["wiped"])
-
-
-def begun_here(ctx: click.Context, ensemble: Ensemble) -> UnfinishedRecovery | None:
-    """The recovery or restore that this machine has begun and not ended."""
-    from zkprov.operations.recover.steps import unfinished_recovery
-
-    with open_journal(ctx) as journal:
-        return unfinished_recovery(journal, ensemble.inventory.ensemble)
-
-
-def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
+def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
     from zkprov.model.repair.recovery import Recovery
 
-    recovery = made if isinstance(made, Recovery) else made.recovery
-    going_on = "" if isinstance(made, Recovery) else f" (continues the recovery by {made.by})"
-    say(f"Recovery of {recovery.ensemble}, which lost its quorum{going_on}")
+    begun = None if isinstance(plan, Recovery) else plan
+    recovery = plan if isinstance(plan, Recovery) else plan.recovery
+    remark = f" (continues the recovery by {begun.by})" if begun else ""
+    say(f"Recovery of {recovery.ensemble}, which lost its quorum{remark}")
     say(f"  newest configuration found: {recovery.base}, config {recovery.base.version_hex}")
     for survivor in recovery.survivors:
         say(f"  has data  {survivor}")
@@ -121,47 +111,13 @@ def _show(made: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
         say(f"  lost      {gone}")
     for note in recovery.notes:
         say(f"  note      {note}")
-    others = [name for name in recovery.hosts if name != recovery.host]
-    steps = [
-        f"back up the data of {', '.join(s.host for s in recovery.survivors)} on their hosts",
-        f"stop {', '.join((*others, recovery.host))}, and move the data aside",
-    ]
-    if not isinstance(made, Recovery) and made.restored:
-        steps = []
+
+    steps = []
+    if begun is None or not begun.restored:
+        survivors = ", ".join(survivor.host for survivor in recovery.survivors)
+        others = [name for name in recovery.hosts if name != recovery.host]
+        stopped = ", ".join([*others, recovery.host])
+        steps.append(f"back up the data of {survivors} on their hosts")
+        steps.append(f"stop {stopped}, and move the data aside")
     steps.append(f"start {recovery.host} as the only member, with a copy of its data")
     show_steps(steps, recovery, ensemble, wait=wait)
-
-
-def unit_notes(names: Sequence[str], inventory: Inventory) -> tuple[str, ...]:
-    """What happens to the files of the operator on hosts whose servers systemd starts."""
-    hosts = filter(None, map(inventory.host, names))
-    with_unit = [host.name for host in hosts if host.connection != "local" and not host.start_command]
-    if not with_unit:
-        return ()
-    return (
-        f"on {', '.join(with_unit)}:",
-        "  the folder of the configuration is moved aside too, with any java.env",
-        "  zkprov's logback.xml replaces yours: warnings go to systemd's journal",
-        "  zkprov's unit replaces a unit of your own; adopt --revert cannot undo that",
-    )
-
-
-def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
-    """Print the steps up to the start of the first server, those that add the others, and the proof."""
-    from zkprov.operations.recover.plan import joins_of
-
-    steps = list(first_steps)
-    joins = joins_of(recovery, ensemble.inventory, wait=wait)
-    steps += [f"add {name}, with an empty disk" for name in joins.voters]
-    steps += [f"add {name} as an observer, with an empty disk" for name in joins.observers]
-    for number, step in enumerate(steps, 1):
-        say(f"  {number:>2}  {step}")
-    if joins.later:
-        say(f"  not added: {', '.join(joins.later)}; add --wait, or use zkprov add-node afterwards")
-    if joins.voters[1:]:
-        say("  before it adds a voter, it waits if newcomers would be a quorum (R2)")
-    for line in unit_notes(recovery.hosts, ensemble.inventory):
-        say(f"  {line}")
-    say("  nothing is deleted; each added server is a newcomer (R2)")
-    say(f"  {recovery.proof}")
-    sys.stdout.flush()

@@ -4,27 +4,29 @@ from __future__ import annotations
 
 import getpass
 import os
-import sys
 import time
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
-from zkprov.cli.common.config_file import VARIABLE, path_in_use
+from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import operator_option, output_option, real_reason, with_options, yes_option_with
-from zkprov.cli.common.output import print_json
+from zkprov.cli.common.output import exit_with, print_json
+from zkprov.cli.common.selected_ensemble import NoEnsemble, inventory_of
 from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.suggested import target_option
-from zkprov.cli.common.target_options import NoEnsemble, inventory_of, inventory_option
+from zkprov.cli.common.target_options import InventoryOptions, inventory_option
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.sources import joined_sources, sources_of
-from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.runbooks.document import Runbook
+    from zkprov.runbooks.record import RunbookRecord
+    from zkprov.runbooks.select_run import Call
 
 file_argument = click.argument("file", metavar="FILE", type=click.Path(dir_okay=False, path_type=Path))
 set_option = click.option(
@@ -44,12 +46,34 @@ runbook_target_options = with_options(
 )
 
 
+class RunbookOptions(NamedTuple):
+    """A runbook, the values of its parameters (NAME=VALUE), and the ensemble to run it on."""
+
+    file: Path
+    values: tuple[str, ...]
+    selection: InventoryOptions
+
+
 @click.group()
 def runbook() -> None:
     """Run maintenance steps in scheduled windows.
 
     A runbook is a YAML file with steps and maintenance windows. It runs unattended, and continues in the next window.
     """
+
+
+class RunbookRunArguments(NamedTuple):
+    runbook: RunbookOptions
+    dry_run: bool
+    wait: bool
+    scheduled: bool
+    retry: bool
+    anew: bool
+    outside_window: bool
+    yes: bool
+    reason: str
+    made_by: str | None
+    output: str
 
 
 @runbook.command()
@@ -69,54 +93,89 @@ def runbook() -> None:
 @reason_option
 @operator_option
 @output_option
-@click.pass_context
-def run(
-    ctx: click.Context, /, file: Path, values: tuple[str, ...], dry_run: bool, wait: bool, scheduled: bool, retry: bool,
-    anew: bool, outside_window: bool, reason: str, made_by: str | None, output: str, **given: Any,
-) -> None:  # fmt: skip
+@pass_arguments(RunbookRunArguments)
+def run(args: RunbookRunArguments) -> None:
     """Run a runbook, or continue it where it stopped.
 
     Exit codes: 0 done; 5 outside its window, or already running; 6 the file changed since it started; 7 waiting for the next
     window, or interrupted. If a step fails, the exit code is that of the step.
     """
-    from zkprov.cli.runbook.run import records_of, run_runbook, timer_call
-    from zkprov.cli.runbook.show import reboots_in
-    from zkprov.cli.runbook.show import record as shown
+    from zkprov.cli.runbook.run import RunbookCall, run_runbook, timer_call
     from zkprov.runbooks.notify import receivers_of
+
+    call = _checked_call(args)
+    file = args.runbook.file
+    with timer_call(file, scheduled=args.scheduled and not args.dry_run) as timer:
+        book = book_of(file, args.runbook.values)
+        timer.book = book
+        if args.dry_run:
+            _show_timeline(book, args.runbook.selection, args.output)
+
+        inventory = inventory_for(book, args.runbook.selection)
+        timer.read = inventory
+        receivers_of(book)  # a variable that names no receiver is reported before the first step
+        may_ask = not (args.yes or args.scheduled or args.output == "json")
+        record = run_runbook(book, file, inventory, RunbookCall(call, made_by=args.made_by, may_ask=may_ask))
+        if record is None:
+            exit_with(ExitCode.DONE)
+
+        _print_record(record, book, args.output)
+        # waiting for the next window is normal for a timer; other exit codes need an operator
+        if args.scheduled and record.state == "resting":
+            exit_with(ExitCode.DONE)
+        exit_with(record.exit_code or ExitCode.DONE)
+
+
+def _checked_call(args: RunbookRunArguments) -> Call:
+    """Raises `UsageError` for options that do not fit together."""
     from zkprov.runbooks.select_run import Call
 
-    if outside_window and not reason.strip():
+    if args.outside_window and not args.reason.strip():
         raise click.UsageError("--outside-window needs --reason")
-    if retry and anew:
+    if args.retry and args.anew:
         raise click.UsageError("use --retry or --anew, not both")
-    if scheduled and (retry or wait or outside_window):
+    if args.scheduled and (args.retry or args.wait or args.outside_window):
         raise click.UsageError("--scheduled is for timers: leave --wait, --retry and --outside-window out")
-    with timer_call(ctx, file, scheduled=scheduled and not dry_run) as call:
-        call.book = book = book_of(file, values)
-        if dry_run:
-            _timeline(ctx, book, given, output)
-            return
-        call.read = read = inventory_for(book, given)
-        receivers_of(book)  # a variable that names no receiver is reported before the first step
-        how = Call(scheduled, retry, anew, wait, reason if outside_window else "")
-        record = run_runbook(ctx, book, file, read, how, who=made_by, quiet=given["yes"] or output == "json")
-        if record is None:
-            ctx.exit(0)
-        if output == "json":
-            print_json(record)
-        else:
-            with records_of(ctx) as records:
-                reboots = reboots_in(record, records.journal)
-            shown(record, book, reboots)
-        # waiting for the next window is normal for a timer; other exit codes need an operator
-        ctx.exit(0 if scheduled and record.state == "resting" else record.exit_code or 0)
+    reason = args.reason if args.outside_window else ""
+    return Call(scheduled=args.scheduled, retry=args.retry, anew=args.anew, wait=args.wait, reason=reason)
+
+
+def _print_record(record: RunbookRecord, book: Runbook, output: str) -> None:
+    from zkprov.cli.runbook.run import open_records
+    from zkprov.cli.runbook.show import print_record, reboots_in
+
+    if output == "json":
+        print_json(record)
+        return
+    with open_records() as records:
+        reboots = reboots_in(record, records.journal)
+    print_record(record, book, reboots)
+
+
+def _show_timeline(book: Runbook, selection: InventoryOptions, output: str) -> NoReturn:
+    from zkprov.cli.runbook import show
+    from zkprov.cli.runbook.run import timeline_of
+
+    try:
+        inventory: Inventory | None = inventory_for(book, selection)
+    except NoEnsemble:
+        if selection.ensemble:
+            raise
+        inventory = None  # without an ensemble, there are no measured durations
+    timeline = timeline_of(book, inventory)
+    if output == "json":
+        print_json(timeline)
+    else:
+        show.timeline(timeline, book)
+        show.planned_changes(timeline.changes, book)
+    # a refusal is about the present state, not about the window, so it does not count here
+    exit_with(ExitCode.NOT_HEALTHY if timeline.unplaced else ExitCode.DONE)
 
 
 @runbook.command()
 @click.argument("files", metavar="FILE…", nargs=-1, required=True, type=click.Path(dir_okay=False, path_type=Path))
 @set_option
-@click.pass_context
-def validate(ctx: click.Context, files: tuple[Path, ...], values: tuple[str, ...]) -> None:
+def validate(files: tuple[Path, ...], values: tuple[str, ...]) -> None:
     """Check runbook files for errors.
 
     Each error has its file, line, key and remedy. zkprov contacts no server.
@@ -124,17 +183,26 @@ def validate(ctx: click.Context, files: tuple[Path, ...], values: tuple[str, ...
     from zkprov.reports.text import show_error
     from zkprov.reports.words import counted
 
-    worst = 0
+    exit_code = ExitCode.DONE
     for file in files:
         try:
             book = book_of(file, values)
         except BadInput as error:
             show_error(error)
-            worst = error.exit_code
+            exit_code = error.exit_code
         else:
             window = f", window {book.window.recurrence or 'once'} ({book.zone})" if book.window else ""
             click.echo(f"{file}: {book.name}: {counted(len(book.steps), 'step')}{window}: valid")
-    ctx.exit(worst)
+    exit_with(exit_code)
+
+
+class RunbookApproveArguments(NamedTuple):
+    runbook: RunbookOptions
+    step: str
+    run_id: str | None
+    refuse: bool
+    reason: str
+    made_by: str | None
 
 
 @runbook.command()
@@ -145,41 +213,51 @@ def validate(ctx: click.Context, files: tuple[Path, ...], values: tuple[str, ...
 @click.option("--refuse", is_flag=True, help="Reject the step, which then fails.")
 @reason_option
 @operator_option
-@click.pass_context
-def approve(
-    ctx: click.Context, /, file: Path, step: str, values: tuple[str, ...], refuse: bool, reason: str, made_by: str | None,
-    run_id: str | None, **given: Any,
-) -> None:  # fmt: skip
+@pass_arguments(RunbookApproveArguments)
+def approve(args: RunbookApproveArguments) -> None:
     """Approve the step for which a runbook waits.
 
     FILE is the runbook, and STEP is the name of its `approve` step.
     """
-    from zkprov.cli.runbook.run import records_of
+    from zkprov.cli.runbook.run import open_records
     from zkprov.ensemble.operator import operator_name
     from zkprov.runbooks.commands import typed
     from zkprov.runbooks.record import Approval
 
-    book = None if run_id else book_of(file, values)
-    if book is not None:
-        read = inventory_for(book, given)
-        asking = [s.name for s in book.steps if s.verb == "approve"]
-        if step not in asking:
-            known = f"name one of: {', '.join(asking)}" if asking else "this runbook needs no approval"
-            raise BadInput(f"{step!r} is not a step that waits for approval", place=str(file), remedy=known)
-    with records_of(ctx) as records:
-        if book is None:
-            runs = tuple(r for r in records.all() if r.id == run_id)
-            which = run_id
+    step = args.step
+    if not args.run_id:
+        book = book_of(args.runbook.file, args.runbook.values)
+        inventory = inventory_for(book, args.runbook.selection)
+        _check_is_approval(step, book, args.runbook.file)
+
+    with open_records() as records:
+        if args.run_id:
+            runs = tuple(record for record in records.all() if record.id == args.run_id)
+            which = args.run_id
         else:
-            runs = records.of(book.name, read.ensemble, read.path)
-            which = f"of {book.name} on {read.ensemble}"
+            runs = records.of(book.name, inventory.ensemble, inventory.path)
+            which = f"of {book.name} on {inventory.ensemble}"
         if not runs or not runs[0].awaits_approval(step):
             remedy = typed(["runbook", "status"], records.journal.path)
             raise BadInput(f"no run {which} waits for {step!r}", place=str(records.journal.path), remedy=remedy)
-        last = runs[0]
-        records.approve(Approval(last.id, step, operator_name(made_by), time.time(), not refuse, reason))
-    planned = "".join(f", {s.name}: {s.said}" for s in last.steps if s.plan and s.verb == "plan")
-    click.echo(f"{last.runbook}: {step} {'refused' if refuse else 'approved'} (run {last.id}{planned})")
+
+        newest = runs[0]
+        operator = operator_name(args.made_by)
+        records.approve(
+            Approval(run=newest.id, step=step, who=operator, at=time.time(), yes=not args.refuse, reason=args.reason)
+        )
+
+    answer = "refused" if args.refuse else "approved"
+    plans = "".join(f", {one.name}: {one.said}" for one in newest.steps if one.plan and one.verb == "plan")
+    click.echo(f"{newest.runbook}: {step} {answer} (run {newest.id}{plans})")
+
+
+def _check_is_approval(step: str, book: Runbook, file: Path) -> None:
+    """Raises `BadInput` unless the runbook has an `approve` step with this name."""
+    approvals = [one.name for one in book.steps if one.verb == "approve"]
+    if step not in approvals:
+        remedy = "name one of: " + ", ".join(approvals) if approvals else "this runbook needs no approval"
+        raise BadInput(f"{step!r} is not a step that waits for approval", place=str(file), remedy=remedy)
 
 
 @runbook.command()
@@ -195,86 +273,57 @@ def approve(
     help="Show only the newest N runs.",
 )
 @output_option
-@click.pass_context
-def status(ctx: click.Context, ensemble: str | None, limit: int, output: str) -> None:
+def status(ensemble: str | None, limit: int, output: str) -> None:
     """List the runbooks that ran on this machine, and their state."""
-    from zkprov.cli.runbook.run import records_of, with_killed_runs_stopped
-    from zkprov.cli.runbook.show import listing, reboots_in
+    from zkprov.cli.runbook.run import open_records, with_killed_runs_stopped
+    from zkprov.cli.runbook.show import print_runs, reboots_in
     from zkprov.runbooks.outbox import unsent
 
-    with records_of(ctx) as records:
-        found = with_killed_runs_stopped(records, [r for r in records.all() if ensemble in (None, r.ensemble)][:limit])
-        waiting = len(unsent(records.journal))
-        reboots = {r.id: reboots_in(r, records.journal) for r in found} if output == "text" else {}
+    with open_records() as records:
+        matching = [record for record in records.all() if ensemble in (None, record.ensemble)]
+        runs = with_killed_runs_stopped(records, matching[:limit])
+        undelivered = len(unsent(records.journal))
+        reboots = {record.id: reboots_in(record, records.journal) for record in runs} if output == "text" else {}
+
     if output == "json":
-        print_json(found)
+        print_json(runs)
     else:
-        listing(found, reboots)
-    if waiting:
-        click.echo(f"notifications not delivered yet: {waiting}; the next `zkprov runbook run` sends them", err=True)
+        print_runs(runs, reboots)
+    if undelivered:
+        click.echo(
+            f"notifications not delivered yet: {undelivered}; the next `zkprov runbook run` sends them", err=True
+        )
+
+
+class RunbookScheduleArguments(NamedTuple):
+    runbook: RunbookOptions
+    print_files: bool
+    cron: bool
+    user: str | None
 
 
 @runbook.command()
 @file_argument
 @runbook_target_options
-@click.option("--print", "shown", is_flag=True, required=True, help="Print the files; zkprov does not install them.")
+@click.option(
+    "--print", "print_files", is_flag=True, required=True, help="Print the files; zkprov does not install them."
+)
 @click.option("--cron", is_flag=True, help="Print a line for /etc/cron.d instead of systemd units.")
 @click.option("--user", help="User that runs the runbook. [default: you]")
-@click.pass_context
-def schedule(
-    ctx: click.Context, /, file: Path, values: tuple[str, ...], shown: bool, cron: bool, user: str | None, **given: Any
-) -> None:
+@pass_arguments(RunbookScheduleArguments)
+def schedule(args: RunbookScheduleArguments) -> None:
     """Print a systemd timer that runs a runbook unattended.
 
     The timer starts zkprov often, and zkprov runs the steps only while a window is open. With --cron, print a line for cron.
     """
-    from zkprov.runbooks import schedule as made
-    from zkprov.runbooks.schedule import timer_environment
+    from zkprov.cli.runbook.timer import print_timer, timer_command
     from zkprov.runbooks.select_run import has_window
-    from zkprov.system.environment import chosen, for_zkprov
 
-    book = book_of(file, values)
+    book = book_of(args.runbook.file, args.runbook.values)
     has_window(book)
-    read = inventory_for(book, given)
-    called = (
-        [str(Path(sys.argv[0]).absolute())] if Path(sys.argv[0]).name == "zkprov" else [sys.executable, "-m", "zkprov"]
-    )
-    recorded = (ctx.find_root().obj or {}).get("journal") or chosen(os.environ, "ZKPROV_JOURNAL")
-    words = [
-        *called,
-        # the commands that approve and show the run must find the same journal
-        *(["--journal", os.path.abspath(recorded)] if recorded else []),  # noqa: PTH100
-        "runbook",
-        "run",
-        str(file.absolute()),
-        "-i",
-        read.path,
-        "-E",
-        read.ensemble,
-    ]
-    words += [*(f"--set={one}" for one in values), "--scheduled"]
-    user = user or getpass.getuser()
-    # the timer's user may have another configuration file
-    environment = timer_environment(for_zkprov(os.environ) | {VARIABLE: path_in_use(ctx) or os.devnull})
-    unit = f"{book.name}-{read.ensemble}"
-    if environment.withheld:
-        names = ", ".join(environment.withheld)
-        click.echo(f"warning: not printed, because they may be secret: {names}", err=True)
-        click.echo(f"next   write them into {made.secrets_file(unit)} (mode 0600), as NAME='value' lines", err=True)
-    if "SSH_AUTH_SOCK" in environment.plain:
-        click.echo("warning: the ssh agent must still run when the timer does, or give ssh a key file", err=True)
-    if shown_secrets := sorted(book.secret & book.given.keys()):
-        click.echo(f"warning: ps will show the address in --set {', '.join(shown_secrets)}", err=True)
-        click.echo("next   write `notify: {env: ZKPROV_NOTIFY}`, and set that variable", err=True)
-    if book.notify is None:
-        click.echo("warning: the runbook has no `notify`, so failed runs are not reported", err=True)
-    if cron:
-        folder = os.getcwd()  # noqa: PTH109 — it will run in the present folder
-        click.echo(made.cron(words, folder, user, unit, environment), nl=False)
-        return
-    for name, text in made.systemd(unit, words, os.getcwd(), user, environment).items():  # noqa: PTH109
-        click.echo(f"# /etc/systemd/system/{name}\n{text}")
-    click.echo("# then: " + shell_command("systemctl enable --now zkprov-{}.timer", unit))
+    inventory = inventory_for(book, args.runbook.selection)
+    command = timer_command(args.runbook.file, args.runbook.values, inventory)
+    print_timer(book, inventory, command, args.user or getpass.getuser(), cron=args.cron)
 
 
 @runbook.command()
@@ -304,40 +353,19 @@ def book_of(file: Path, values: tuple[str, ...]) -> Runbook:
     return book(read(file), verbs(), datetime.now(UTC), parameters)
 
 
-def inventory_for(book: Runbook, given: dict[str, Any]) -> Inventory:
+def inventory_for(book: Runbook, selection: InventoryOptions) -> Inventory:
     """The ensemble that the runbook runs on, with the absolute path of its inventory, which identifies a run.
 
     Raises `BadInput` if the runbook is for another ensemble.
     """
     import msgspec
 
-    read = inventory_of({**given, "ensemble": given["ensemble"] or book.ensemble})
-    if book.ensemble and read.ensemble != book.ensemble:
+    inventory = inventory_of(selection._replace(ensemble=selection.ensemble or book.ensemble))
+    if book.ensemble and inventory.ensemble != book.ensemble:
         raise BadInput(
-            f"the runbook is for {book.ensemble}, not for {read.ensemble}",
+            f"the runbook is for {book.ensemble}, not for {inventory.ensemble}",
             place=book.place,
             remedy=f"use -E {book.ensemble}, or remove `ensemble` from the runbook",
         )
-    sources = [os.path.abspath(source) for source in sources_of(read.path)]  # noqa: PTH100 — Path does not take `..` out
-    return msgspec.structs.replace(read, path=joined_sources(sources))
-
-
-def _timeline(ctx: click.Context, book: Runbook, given: dict[str, Any], output: str) -> None:
-    from zkprov.cli.runbook.run import timeline_of
-    from zkprov.cli.runbook.show import planned_changes
-    from zkprov.cli.runbook.show import timeline as shown
-
-    try:
-        read: Inventory | None = inventory_for(book, given)
-    except NoEnsemble:
-        if given["ensemble"]:
-            raise
-        read = None  # without an ensemble, there are no measured durations
-    found = timeline_of(ctx, book, read)
-    if output == "json":
-        print_json(found)
-    else:
-        shown(found, book)
-        planned_changes(found.changes, book)
-    # a refusal is about the present state, not about the window, so it does not count here
-    ctx.exit(4 if found.unplaced else 0)
+    sources = [os.path.abspath(source) for source in sources_of(inventory.path)]  # noqa: PTH100 — Path does not take `..` out
+    return msgspec.structs.replace(inventory, path=joined_sources(sources))

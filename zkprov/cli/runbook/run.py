@@ -12,14 +12,15 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 import msgspec
 
 from zkprov.cli.common.signal_handler import SignalHandler
 from zkprov.cli.runbook.verbs import verbs
+from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.notified_commands import from_any_folder
-from zkprov.cli.running.run_command import open_journal
 from zkprov.ensemble.operator import operator_name
 from zkprov.live.area import can_redraw
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
@@ -27,7 +28,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.reports import terminal
 from zkprov.reports.runbook_progress import following_change
 from zkprov.reports.text import show_error
-from zkprov.runbooks import select_run
+from zkprov.runbooks import timeline as timelines
 from zkprov.runbooks.commands import zkprov
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.lock import StillRunning, is_run, locked
@@ -35,72 +36,94 @@ from zkprov.runbooks.notify import AlreadyNotified, Scheduled
 from zkprov.runbooks.preview import planned_changes
 from zkprov.runbooks.record import Records, RunbookRecord, State
 from zkprov.runbooks.runner import RunbookRunner
-from zkprov.runbooks.select_run import Call, Timeline, UnfinishedChange, choose_run
+from zkprov.runbooks.select_run import Call, UnfinishedChange, choose_run
 from zkprov.system.clock import SystemClock
 from zkprov.system.environment import for_zkprov
 from zkprov.system.subprocesses import ProgramResult
 from zkprov.system.subprocesses import run as run_child
 
 say = partial(terminal.say, err=True)
+_ANSWERS = {"y": True, "yes": True, "n": False, "no": False}
 
 
-def run_runbook(
-    ctx: click.Context, book: Runbook, file: Path, read: Inventory, call: Call, *, who: str | None, quiet: bool
-) -> RunbookRecord | None:
-    """The record at the end; None if there is nothing to do. `quiet`: ask nothing. Raises `ZkprovError`."""
-    name = operator_name(who)
-    stopping = SignalHandler(give_up=False)
-    with records_of(ctx) as records:
-        folder = records.journal.path.parent / "runbooks"
+class RunbookCall(NamedTuple):
+    """How a runbook is called. `made_by`: the name of `--as`. `may_ask`: whether a terminal is asked for approvals."""
+
+    options: Call
+    made_by: str | None
+    may_ask: bool
+
+
+def run_runbook(book: Runbook, file: Path, inventory: Inventory, call: RunbookCall) -> RunbookRecord | None:
+    """The record at the end; None if there is nothing to do. Raises `ZkprovError`."""
+    options = call.options
+    operator = operator_name(call.made_by)
+    stop_signal = SignalHandler(give_up=False)
+    with open_records() as records:
+        folder = _runbooks_folder(records)
         try:
-            with locked(folder, book.name, read.ensemble, read.path, name) as lock:
+            with locked(folder, book.name, inventory.ensemble, inventory.path, operator) as lock:
                 runner = RunbookRunner(
-                    book, verbs(), records, target=("-i", read.path, "-E", read.ensemble), who=name, clock=SystemClock(),
-                    stop=stopping.stop, say=say, folder=folder, locks=(lock,), waits=call.wait, heedless=bool(call.reason),
-                    ask=_typed_answer if sys.stdin.isatty() and not (call.scheduled or quiet) else None,
+                    book,
+                    verbs(),
+                    records,
+                    target=("-i", inventory.path, "-E", inventory.ensemble),
+                    who=operator,
+                    clock=SystemClock(),
+                    stop=stop_signal.stop,
+                    say=say,
+                    folder=folder,
+                    locks=(lock,),
+                    waits=options.wait,
+                    heedless=bool(options.reason),
+                    ask=_typed_answer if sys.stdin.isatty() and call.may_ask else None,
                     follow=following_change if can_redraw(sys.stderr) else None,
-                )  # fmt: skip
-                record = choose_run(runner, file, read, call)
+                )
+                record = choose_run(runner, file, inventory, options)
                 return None if record is None else runner.run(record)
         except BusyError as busy:
-            if not call.scheduled or isinstance(busy, UnfinishedChange):
+            if not options.scheduled or isinstance(busy, UnfinishedChange):
                 raise
             if isinstance(busy, StillRunning):
                 raise AlreadyNotified(busy) from None
             say(f"{busy.problem}; nothing was started")
             return None
         except StaleError as changed:
-            if call.scheduled and runner.window() is None:
+            if options.scheduled and runner.window() is None:
                 raise AlreadyNotified(changed) from None
             raise
 
 
+def _runbooks_folder(records: Records) -> Path:
+    return records.journal.path.parent / "runbooks"
+
+
 @contextlib.contextmanager
-def timer_call(ctx: click.Context, file: Path, *, scheduled: bool) -> Iterator[Scheduled]:
+def timer_call(file: Path, *, scheduled: bool) -> Iterator[Scheduled]:
     """For a call by a timer: sends stored notifications, and notifies of errors that keep the runbook from running."""
     call = Scheduled(file, SystemClock(), say, from_any_folder)
     if not scheduled:
         yield call
         return
-    with contextlib.suppress(ZkprovError), records_of(ctx) as records:
+    with contextlib.suppress(ZkprovError), open_records() as records:
         call.send_unsent(records)
     try:
         yield call
     except click.exceptions.Exit:
-        with contextlib.suppress(ZkprovError), records_of(ctx) as records:
+        with contextlib.suppress(ZkprovError), open_records() as records:
             call.note_start(records)
         raise
     except Exception as error:
         problem = error.problem if isinstance(error, AlreadyNotified) else error
-        fresh = True
+        is_new = True
         try:
-            with records_of(ctx) as records:
-                fresh = call.notify_blocked(records, problem)
+            with open_records() as records:
+                is_new = call.notify_blocked(records, problem)
         except ZkprovError:
             call.blocked_without_journal(problem)
         if not isinstance(error, AlreadyNotified):
             raise
-        if fresh:
+        if is_new:
             show_error(error.problem)
 
 
@@ -115,33 +138,36 @@ def _typed_answer(first: bool) -> bool | None:
         termios.tcflush(stdin, termios.TCIFLUSH)
     if os.tcgetpgrp(stdin) != os.getpgrp() or not select.select([stdin], [], [], 0)[0]:
         return None
-    said = os.read(stdin, 1024).decode(errors="replace").strip().lower()
-    return True if said in ("y", "yes") else False if said in ("n", "no") else None
+    answer = os.read(stdin, 1024).decode(errors="replace").strip().lower()
+    return _ANSWERS.get(answer)
 
 
 @contextlib.contextmanager
-def records_of(ctx: click.Context) -> Iterator[Records]:
-    with open_journal(ctx, create=True) as journal:
+def open_records() -> Iterator[Records]:
+    with open_journal(create=True) as journal:
         yield Records(journal)
 
 
-def with_killed_runs_stopped(records: Records, found: list[RunbookRecord]) -> list[RunbookRecord]:
-    """The records, with runs shown as stopped if their process was killed, which could not record that itself."""
-    folder = records.journal.path.parent / "runbooks"
-    killed = {
-        r.id for r in found if r.state is State.RUNNING and not is_run(folder, r.runbook, r.ensemble, r.inventory)
-    }
-    why = "killed; its timer continues it, or zkprov runbook run"
-    return [msgspec.structs.replace(r, state=State.STOPPED, why=why) if r.id in killed else r for r in found]
+def with_killed_runs_stopped(records: Records, runs: list[RunbookRecord]) -> list[RunbookRecord]:
+    """The runs, shown as stopped if their process was killed, which could not record that itself."""
+    folder = _runbooks_folder(records)
+
+    def corrected(run: RunbookRecord) -> RunbookRecord:
+        if run.state is not State.RUNNING or is_run(folder, run.runbook, run.ensemble, run.inventory):
+            return run
+        why = "killed; its timer continues it, or zkprov runbook run"
+        return msgspec.structs.replace(run, state=State.STOPPED, why=why)
+
+    return [corrected(run) for run in runs]
 
 
-def timeline_of(ctx: click.Context, book: Runbook, read: Inventory | None) -> Timeline:
+def timeline_of(book: Runbook, inventory: Inventory | None) -> timelines.Timeline:
     """When each step would run, with the durations from this machine's journal, and the plans of its changes."""
-    with open_journal(ctx) as journal:
+    with open_journal() as journal:
         journal_path = journal.path
-        found = select_run.timeline_of(book, verbs(), journal, read, datetime.now(UTC))
-    if read is None:
-        return found
+        timeline = timelines.timeline_of(book, verbs(), journal, inventory, datetime.now(UTC))
+    if inventory is None:
+        return timeline
     stopping = SignalHandler(give_up=False, first="nothing was changed")
 
     def run(words: list[str]) -> ProgramResult:
@@ -153,5 +179,5 @@ def timeline_of(ctx: click.Context, book: Runbook, read: Inventory | None) -> Ti
             raise InterruptedRun("stopped by a signal", remedy=again)
         return ended
 
-    changes = planned_changes(book, verbs(), ("-i", read.path, "-E", read.ensemble), run)
-    return msgspec.structs.replace(found, changes=changes)
+    changes = planned_changes(book, verbs(), ("-i", inventory.path, "-E", inventory.ensemble), run)
+    return msgspec.structs.replace(timeline, changes=changes)

@@ -23,133 +23,149 @@ if TYPE_CHECKING:
     from zkprov.runbooks.document import Runbook
     from zkprov.runbooks.preview import PlannedChange
     from zkprov.runbooks.record import RunbookRecord
-    from zkprov.runbooks.select_run import Timeline
+    from zkprov.runbooks.timeline import Timeline
 
 
-def record(found: RunbookRecord, book: Runbook, reboots: str = "") -> None:
-    used = f", in {found.windows} windows" if found.windows > 1 else ""
-    click.echo(f"Runbook {found.runbook} on {found.ensemble} (run {found.id} by {found.who}{used})")
-    rows = [
-        [str(n), s.name, s.verb, str(s.outcome), duration_text(s.worked_s) if s.began else "", s.said]
-        for n, s in enumerate(found.steps, 1)
-    ]
+def print_record(record: RunbookRecord, book: Runbook, reboots: str) -> None:
+    """Print the steps of a run, how it ended, and what to do next. `reboots`: the hosts that it rebooted, in words."""
+    windows = f", in {record.windows} windows" if record.windows > 1 else ""
+    click.echo(f"Runbook {record.runbook} on {record.ensemble} (run {record.id} by {record.who}{windows})")
+    rows = []
+    for number, step in enumerate(record.steps, 1):
+        took = duration_text(step.worked_s) if step.began else ""
+        rows.append([str(number), step.name, step.verb, str(step.outcome), took, step.said])
     table(console(), ["#", "step", "verb", "outcome", "took", "result"], rows, right=())
+
     if reboots:
         click.echo(f"rebooted: {reboots}")
-    over = sum(s.outcome == "failed" for s in found.steps)
-    headline = {
-        "done": "done" + (f"; failed steps that were allowed to fail: {over}" if over else ""),
-        "resting": f"waiting: {found.why}",
-        "stopped": f"stopped: {found.why}",
-        "failed": f"failed: {found.why}",
-    }.get(str(found.state), str(found.state))
-    click.echo(headline)
-    if found.outside:
-        click.echo(f"run outside its window: {found.outside}")
-    sets = [f"--set={name}={value}" for name, value in book.given.items()]
-    again = shlex.join(["zkprov", "runbook", "run", book.place, *sets]) + typed_target()
-    following = {
-        "resting": f"{again}    in the next window",
-        "stopped": again,
-        "failed": f"fix the cause, then: {again} --retry",
-    }.get(str(found.state))
-    if found.state is State.FAILED and found.exit_code == StaleError.exit_code:
-        click.echo(f"next   restore what has changed since the plan, then: {again} --retry")
-        click.echo(f"       or end an unfinished change with zkprov abort, then: {again}")
-    elif following:
-        click.echo(f"next   {following}")
+    click.echo(_headline(record))
+    if record.outside:
+        click.echo(f"run outside its window: {record.outside}")
+    _print_next_step(record, book)
 
 
-def reboots_in(found: RunbookRecord, journal: Journal) -> str:
+def _headline(record: RunbookRecord) -> str:
+    failed_steps = sum(step.outcome == "failed" for step in record.steps)
+    match record.state:
+        case State.DONE if failed_steps:
+            return f"done; failed steps that were allowed to fail: {failed_steps}"
+        case State.RESTING:
+            return f"waiting: {record.why}"
+        case State.STOPPED | State.FAILED:
+            return f"{record.state}: {record.why}"
+    return str(record.state)
+
+
+def _print_next_step(record: RunbookRecord, book: Runbook) -> None:
+    parameters = [f"--set={name}={value}" for name, value in book.given.items()]
+    again = shlex.join(["zkprov", "runbook", "run", book.place, *parameters]) + typed_target()
+    match record.state:
+        case State.RESTING:
+            click.echo(f"next   {again}    in the next window")
+        case State.STOPPED:
+            click.echo(f"next   {again}")
+        case State.FAILED if record.exit_code == StaleError.exit_code:
+            click.echo(f"next   restore what has changed since the plan, then: {again} --retry")
+            click.echo(f"       or end an unfinished change with zkprov abort, then: {again}")
+        case State.FAILED:
+            click.echo(f"next   fix the cause, then: {again} --retry")
+
+
+def reboots_in(record: RunbookRecord, journal: Journal) -> str:
     """The hosts that the steps of a run have rebooted, in words; empty if there are none."""
     from zkprov.reports.run.reboots import reboots_of, reboots_text
 
-    plans = dict.fromkeys(s.plan for s in found.steps if s.plan)
+    plans = dict.fromkeys(step.plan for step in record.steps if step.plan)
     return reboots_text([reboot for plan in plans for reboot in reboots_of(journal.events(plan))])
 
 
-def listing(found: Sequence[RunbookRecord], reboots: Mapping[str, str]) -> None:
+def print_runs(runs: Sequence[RunbookRecord], reboots: Mapping[str, str]) -> None:
     """`reboots`: id of a run → the hosts that it rebooted."""
-    if not found:
+    if not runs:
         click.echo("no runbook runs")
         return
-    rows = [
-        [
-            datetime.fromtimestamp(r.began, UTC).strftime("%Y-%m-%d %H:%M"),
-            r.runbook,
-            r.ensemble,
-            str(r.state),
-            f"{r.shown_position} of {len(r.steps)}",
-            r.who,
-            r.id,
-        ]
-        for r in found
-    ]
+    rows = []
+    for run in runs:
+        began = datetime.fromtimestamp(run.began, UTC).strftime("%Y-%m-%d %H:%M")
+        position = f"{run.shown_position} of {len(run.steps)}"
+        rows.append([began, run.runbook, run.ensemble, str(run.state), position, run.who, run.id])
     head = ["began (UTC)", "runbook", "ensemble", "state", "at step", "by", "run"]
     table_of_names(console(), head, rows, right=())
-    for r in found:
-        # sentences are too long for the table
-        rebooted = f"rebooted: {reboots[r.id]}" if reboots.get(r.id) else ""
-        for said in (rebooted, r.why, r.outside and f"run outside its window: {r.outside}"):
-            if said:
-                click.echo(f"{r.id}  {said}")
+
+    # sentences are too long for the table
+    for run in runs:
+        if rebooted := reboots.get(run.id):
+            click.echo(f"{run.id}  rebooted: {rebooted}")
+        if run.why:
+            click.echo(f"{run.id}  {run.why}")
+        if run.outside:
+            click.echo(f"{run.id}  run outside its window: {run.outside}")
 
 
-def timeline(found: Timeline, book: Runbook) -> None:
-    from zkprov.runbooks.select_run import reboots
+def timeline(schedule: Timeline, book: Runbook) -> None:
+    """Print when each step would run, window by window."""
+    steps = counted(len(book.steps), "step")
+    click.echo(f"{book.name}: {steps}; times in {book.zone}, durations as stated, measured or estimated")
+    if not schedule.windows:
+        _print_steps_of_window(schedule, 0, book)
+    for index, window in enumerate(schedule.windows):
+        opens = _local(window.opens, book.zone)
+        closes = _local(window.closes, book.zone)
+        click.echo(f"\nwindow {index + 1}: {opens} to {closes} ({duration_text(window.length_s)})")
+        _print_steps_of_window(schedule, index, book)
 
-    click.echo(
-        f"{book.name}: {counted(len(book.steps), 'step')}; times in {book.zone}, durations as stated, measured or estimated"
-    )
-    rebooting = {s.name for s in book.steps if reboots(book, s)}
-    shown = found.windows or (None,)
-    for number, window in enumerate(shown):
-        if window is not None:
-            click.echo(
-                f"\nwindow {number + 1}: {_local(window.opens, book.zone)} to {_local(window.closes, book.zone)}"
-                f" ({duration_text(window.length_s)})"
-            )
-        for one in found.planned:
-            if one.window == number:
-                rests = "  … continues in the next window" if one.rests else ""
-                takes = duration_text((one.ends - one.begins).total_seconds())
-                begins, ends = (
-                    at.astimezone(ZoneInfo(book.zone)).strftime("%H:%M:%S") for at in (one.begins, one.ends)
-                )
-                reboot = "; hosts reboot one at a time" * (one.name in rebooting)
-                click.echo(f"  {begins} – {ends}  {one.name}  ({takes}{reboot}){rests}")
-    if found.unplaced:
-        first, *others = found.unplaced
+    if schedule.unplaced:
+        first, *others = schedule.unplaced
         click.echo()
-        if found.windows:
-            click.echo(f"{first}: may not fit (estimate {duration_text(found.unplaced_s)})")
+        if schedule.windows:
+            click.echo(f"{first}: may not fit (estimate {duration_text(schedule.unplaced_s)})")
         else:
             click.echo(f"{first}: no window is left")
         if others:
-            click.echo(f"  the steps after it then do not run: {', '.join(others)}")
+            click.echo("  the steps after it then do not run: " + ", ".join(others))
 
 
-def planned_changes(found: Sequence[PlannedChange], book: Runbook | None = None) -> None:
+def _print_steps_of_window(schedule: Timeline, window_index: int, book: Runbook) -> None:
+    from zkprov.runbooks.timeline import reboots
+
+    zone = ZoneInfo(book.zone)
+    rebooting = {step.name for step in book.steps if reboots(book, step)}
+    for step in schedule.planned:
+        if step.window != window_index:
+            continue
+        remarks = duration_text((step.ends - step.begins).total_seconds())
+        if step.name in rebooting:
+            remarks += "; hosts reboot one at a time"
+        begins = step.begins.astimezone(zone)
+        ends = step.ends.astimezone(zone)
+        line = f"  {begins:%H:%M:%S} – {ends:%H:%M:%S}  {step.name}  ({remarks})"
+        if step.rests:
+            line += "  … continues in the next window"
+        click.echo(line)
+
+
+def planned_changes(changes: Sequence[PlannedChange], book: Runbook | None = None) -> None:
     """Print what the plan of each change would be now, and each refusal. With `book`, also the hooks."""
     from zkprov.operations.hook_checks import hooks_text
     from zkprov.reports.text import show_refusal
 
     steps = book.steps if book else ()
-    folders = {s.name: Path(str(s.values["playbooks"])) for s in steps if "playbooks" in s.values}
-    if found:
+    folders = {step.name: Path(str(step.values["playbooks"])) for step in steps if "playbooks" in step.values}
+    if changes:
         click.echo("\nplans for the present state of the ensemble")
-    for change in found:
+    for change in changes:
         if change.refusal is not None:
             click.echo(f"  {change.name}: refused")
         elif change.after:
             click.echo(f"  {change.name}: planned after {change.after}")
         else:
-            click.echo(f"  {change.name}: {counted(change.steps, 'step') if change.steps else 'nothing to do'}")
+            size = counted(change.steps, "step") if change.steps else "nothing to do"
+            click.echo(f"  {change.name}: {size}")
             for number, title in enumerate(change.titles, 1):
                 click.echo(f"    {number}  {title}")
         if (folder := folders.get(change.name)) and change.steps:
             click.echo(f"    {hooks_text(folder)}")
-    for change in found:
+    for change in changes:
         if change.refusal is not None:
             click.echo(err=True)
             show_refusal(change.refusal)

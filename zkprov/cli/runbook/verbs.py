@@ -8,9 +8,10 @@ from functools import cache
 import click
 
 from zkprov.cli import CHANGES, zkprov
-from zkprov.cli.common.options import operator_option, plan_options, run_options
+from zkprov.cli.common.options import operator_option
+from zkprov.cli.common.run_options import plan_options, run_options
 from zkprov.cli.common.target_options import target_options
-from zkprov.cli.running.fleet_change import fleet_change
+from zkprov.cli.running.fleet_change import fleet_change_options
 from zkprov.runbooks.verbs import OWN, Kind, Option, Verb
 
 LOOKS = {
@@ -26,7 +27,7 @@ LOOKS = {
 @plan_options
 @run_options
 @operator_option
-@fleet_change()
+@fleet_change_options
 def _shared() -> None:
     """Has the options that apply to a whole runbook, or only to the screen."""
 
@@ -47,16 +48,16 @@ def verbs() -> dict[str, Verb]:
 
 
 def _command(words: Sequence[str]) -> click.Command:
-    found: click.Command = zkprov
+    command: click.Command = zkprov
     for word in words:
-        assert isinstance(found, click.Group)  # noqa: S101 — the table above is ours
-        found = found.get_command(click.Context(found), word) or found
-    return found
+        assert isinstance(command, click.Group)  # noqa: S101 — the table above is ours
+        command = command.get_command(click.Context(command), word) or command
+    return command
 
 
 def _verb(name: str, kind: Kind, words: tuple[str, ...], command: click.Command) -> Verb:
-    unsaid = {o.name for o in _options(_shared)} | {"alert-rules", "verbose"}
-    options = tuple(o for o in _options(command) if o.name not in unsaid)
+    left_out = {option.name for option in _options(_shared)} | {"alert-rules", "verbose"}
+    options = tuple(option for option in _options(command) if option.name not in left_out)
     return Verb(name, kind, command.get_short_help_str(200), options, words, _parser(command))
 
 
@@ -65,21 +66,22 @@ def _options(command: click.Command) -> Iterator[Option]:
 
 
 def _option(param: click.Parameter) -> Option | None:
-    choices = tuple(str(c) for c in param.type.choices) if isinstance(param.type, click.Choice) else ()
+    choices = tuple(str(choice) for choice in param.type.choices) if isinstance(param.type, click.Choice) else ()
     if isinstance(param, click.Argument):
         many = param.nargs != 1
         return Option(param.name or "", "", many=many, argument=True, required=param.required, choices=choices)
     assert isinstance(param, click.Option)  # noqa: S101 — click has these two
-    name = next((o[2:] for o in param.opts if o.startswith("--")), "")
-    if not name or param.hidden:
+    long_names = [flag.removeprefix("--") for flag in param.opts if flag.startswith("--")]
+    if not long_names or param.hidden:
         return None
+    name = long_names[0]
     return Option(
         name, param.help or "", flag=param.is_flag, many=param.multiple, required=param.required, choices=choices
     )
 
 
 def _parser(command: click.Command) -> Callable[[Sequence[str]], str]:
-    def said(words: Sequence[str]) -> str:
+    def error_message(words: Sequence[str]) -> str:
         """Click's error message for these arguments; empty if they are valid. Nothing is run."""
         try:
             command.make_context(command.name or "", list(words)).close()
@@ -87,4 +89,4 @@ def _parser(command: click.Command) -> Callable[[Sequence[str]], str]:
             return error.format_message()
         return ""
 
-    return said
+    return error_message

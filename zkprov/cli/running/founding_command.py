@@ -3,67 +3,87 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
-
-import click
+from typing import TYPE_CHECKING, NamedTuple, NoReturn, TypeVar
 
 from zkprov.cli.common.ci_reports import account
 from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
-from zkprov.cli.common.options import typed_options
-from zkprov.cli.running.change_command import exit_refused
+from zkprov.cli.common.options import Decorator, dry_run_option, operator_option, with_options, yes_option
+from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.run_options import RunOptions, ci_options, events_option
+from zkprov.cli.common.step_options import StepOptions, accept_option, pace_options
+from zkprov.cli.common.target_options import TargetOptions, source_options
 from zkprov.cli.running.run_command import run_with_journal
+from zkprov.model.exit_codes import ExitCode
+from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.result import Result
     from zkprov.engine.runner import Runner
     from zkprov.ensemble.ensemble import Ensemble
-    from zkprov.plan.plan import Options, Refusal
+    from zkprov.plan.plan import Options
+
 
 T = TypeVar("T")
 
 
-def show_and_found(
-    ctx: click.Context,
+def founding_options(settle: str, *risks: str) -> Decorator:
+    """The options of the commands that start a first server without a plan. `risks`: more words for `--accept`."""
+    return with_options(
+        pace_options(settle),
+        accept_option(*risks, "unknown-release"),
+        source_options(),
+        yes_option,
+        dry_run_option,
+        events_option,
+        operator_option,
+        ci_options,
+    )
+
+
+class FoundingArguments(NamedTuple):
+    """The values of `target_options` and `founding_options`."""
+
+    target: TargetOptions
+    steps: StepOptions
+    run: RunOptions
+
+
+def confirm_and_found(
     ensemble: Ensemble,
-    given: dict[str, Any],
-    made: T | Refusal | None,
+    args: FoundingArguments,
+    founding: T,
     *,
-    nothing: str,
     show: Callable[[T, Ensemble], None],
     carry_out: Callable[[Runner, T, Options, Callable[[str], None]], Result | None],
 ) -> NoReturn:
     """Show what will be done, ask for confirmation and do it. Ends the command.
 
-    `nothing`: what to print if `made` is None. `carry_out` reports each action as one line, on stderr and for CI.
+    `founding`: what will be done. `carry_out` reports each action as one line, on stderr and for CI.
     """
     from zkprov.ensemble.hosts.host_pythons import check_pythons
-    from zkprov.plan.options import check_options
-    from zkprov.plan.plan import Refusal
     from zkprov.plan.provenance import unknown_releases
     from zkprov.plan.release_notes import release_notes
-    from zkprov.reports import terminal
     from zkprov.reports.text import console, labelled
 
     hosts = ensemble.inventory.hosts
-    if isinstance(made, Refusal):
-        exit_refused(made, "text")
-    if made is None:
-        click.echo(f"{ensemble.inventory.ensemble}: {nothing}")
-        ctx.exit(0)
-    options = check_options(typed_options(given), ensemble.inventory)
-    check_pythons(ensemble, [h.name for h in hosts])
-    show(made, ensemble)
-    releases = [h.release for h in hosts if h.release]
-    labelled(console(), [("note", note) for note in release_notes(used=releases, installed=releases)])
-    if given["dry_run"]:
-        ctx.exit(0)
-    known = account()
+    options = args.steps.for_plan(ensemble.inventory)
+    check_pythons(ensemble, [host.name for host in hosts])
+
+    show(founding, ensemble)
+    releases = [host.release for host in hosts if host.release]
+    notes = release_notes(used=releases, installed=releases)
+    labelled(console(), [("note", note) for note in notes])
+    if args.run.dry_run:
+        exit_with(ExitCode.DONE)
     accept_unknown(unknown_releases(releases, options))
-    ask_to_apply(given["yes"])
+    ask_to_apply(args.run.yes)
 
-    def say(line: str) -> None:
-        terminal.say(line, err=True)
-        if known is not None:
-            known.say(line)
+    ci_account = account()
 
-    ctx.exit(run_with_journal(ctx, ensemble, lambda runner: carry_out(runner, made, options, say), given) or 0)
+    def report_action(line: str) -> None:
+        say(line, err=True)
+        if ci_account is not None:
+            ci_account.say(line)
+
+    exit_code = run_with_journal(ensemble, lambda runner: carry_out(runner, founding, options, report_action), args.run)
+    exit_with(exit_code or ExitCode.DONE)

@@ -7,11 +7,13 @@ import time
 from collections.abc import Callable, Iterator
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 import click
 
-from zkprov.cli.common.output import check_writable, replace_file, warn
+from zkprov.cli.common.arguments import arguments_from
+from zkprov.cli.common.options import was_typed
+from zkprov.cli.common.output import check_writable, exit_with, replace_file, warn
 from zkprov.cli.common.suggested import F
 from zkprov.model.errors import ZkprovError
 
@@ -66,30 +68,39 @@ notify_option = click.option(
 class Outlets:
     """The metrics file and the notifications of one command. If one fails, a warning is printed, and the command continues."""
 
-    def __init__(self, metrics: Path | None, tell: Callable[[Message], None] | None) -> None:
+    def __init__(self, metrics_file: Path | None, send: Callable[[Message], None] | None) -> None:
         from zkprov.reports.monitoring import Changes
 
-        self._metrics = metrics
-        self._tell = tell
+        self._metrics_file = metrics_file
+        self._send = send
         self._changes = Changes()
-        self._wrong = ""
+        self._last_write_error = ""
 
     def publish(self, health: Health, document: StatusDocument) -> None:
-        if self._metrics is not None:
-            from zkprov.reports.monitoring import metrics
+        if self._metrics_file is not None:
+            self._write_metrics(self._metrics_file, health, document)
+        if self._send is not None:
+            self._notify_of_change(self._send, document)
 
-            try:
-                replace_file(self._metrics, metrics(document, health.topology.survey.began))
-                self._wrong = ""
-            except OSError as error:
-                if self._wrong != str(error):
-                    warn(f"cannot write {self._metrics}: {error.strerror}")
-                self._wrong = str(error)
-        if self._tell is not None and (notification := self._changes.seen(document, time.monotonic())) is not None:
-            from zkprov.cli.running.notified_commands import from_any_folder
-            from zkprov.reports.notifications import watch_message
+    def _write_metrics(self, file: Path, health: Health, document: StatusDocument) -> None:
+        """Warns of an error once, and not at each update of a watch."""
+        from zkprov.reports.monitoring import metrics
 
-            self._tell(watch_message(notification, from_any_folder))
+        try:
+            replace_file(file, metrics(document, health.topology.survey.began))
+            self._last_write_error = ""
+        except OSError as error:
+            if self._last_write_error != str(error):
+                warn(f"cannot write {file}: {error.strerror}")
+            self._last_write_error = str(error)
+
+    def _notify_of_change(self, send: Callable[[Message], None], document: StatusDocument) -> None:
+        from zkprov.cli.running.notified_commands import from_any_folder
+        from zkprov.reports.notifications import watch_message
+
+        notification = self._changes.seen(document, time.monotonic())
+        if notification is not None:
+            send(watch_message(notification, from_any_folder))
 
 
 @contextlib.contextmanager
@@ -100,8 +111,8 @@ def outlets(metrics: Path | None, notify: str | None) -> Iterator[Outlets]:
     if not notify:
         yield Outlets(metrics, None)
         return
-    with notifying(_receiver(notify)) as tell:
-        yield Outlets(metrics, tell)
+    with notifying(_receiver(notify)) as send:
+        yield Outlets(metrics, send)
 
 
 def _receiver(text: str) -> Receiver:
@@ -109,16 +120,15 @@ def _receiver(text: str) -> Receiver:
     from zkprov.system.environment import NOTIFY
     from zkprov.system.notify.receiver import receiver_of
 
-    source = click.get_current_context().get_parameter_source("notify")
-    is_typed = source is click.core.ParameterSource.COMMANDLINE
-    to = receiver_of(text, "--notify" if is_typed else NOTIFY)
-    if is_typed and to.has_credentials:
+    is_typed = was_typed("notify")
+    receiver = receiver_of(text, "--notify" if is_typed else NOTIFY)
+    if is_typed and receiver.has_credentials:
         warn(f"ps shows the credentials in --notify; set {NOTIFY} instead")
-    return to
+    return receiver
 
 
 @contextlib.contextmanager
-def notifying(to: Receiver) -> Iterator[Callable[[Message], None]]:
+def notifying(receiver: Receiver) -> Iterator[Callable[[Message], None]]:
     """Yields a function that takes a notification, and returns at once."""
     import threading
 
@@ -128,33 +138,38 @@ def notifying(to: Receiver) -> Iterator[Callable[[Message], None]]:
 
     sender = Sender(Outbox(), SystemClock(), lambda text: warn(text.replace("\n", "\n  ")))
 
-    def tell(message: Message) -> None:
-        sender.add(to, message)
+    def send(message: Message) -> None:
+        sender.add(receiver, message)
 
     try:
         with sender.in_background():
             try:
-                yield tell
+                yield send
             finally:
                 sender.finish(threading.Event(), AT_EXIT_S)
     finally:
         sender.report_lost()
 
 
-def plugin(command: F) -> F:
+class _OutputOption(NamedTuple):
+    output: str
+
+
+def errors_as_plugin_result(command: F) -> F:
     """For `check`: with `--output nagios`, errors are printed as a plugin's result, with its exit codes."""
 
     @wraps(command)
-    def as_plugin(*args: Any, **given: Any) -> Any:
-        if given.get("output") != "nagios":
-            return command(*args, **given)
+    def as_plugin(**values: object) -> object:
+        if arguments_from(_OutputOption, values).output != "nagios":
+            return command(**values)
         from zkprov.reports.monitoring import nagios_failed
 
         try:
-            return command(*args, **given)
+            return command(**values)
         except (ZkprovError, click.UsageError) as error:
-            said, code = nagios_failed(str(error) if isinstance(error, ZkprovError) else error.format_message())
-            click.echo(said)
-            click.get_current_context().exit(code)
+            message = str(error) if isinstance(error, ZkprovError) else error.format_message()
+            line, exit_code = nagios_failed(message)
+            click.echo(line)
+            exit_with(exit_code)
 
     return cast(F, as_plugin)

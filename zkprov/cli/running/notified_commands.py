@@ -12,7 +12,7 @@ import click
 from zkprov.cli import COMMANDS
 from zkprov.cli.common.config_file import VARIABLE, path_in_use
 from zkprov.cli.common.suggested import completed
-from zkprov.cli.running.run_command import journal_path
+from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
 from zkprov.model.text.shell import shell_command
 from zkprov.runbooks.commands import is_usual_journal
@@ -28,10 +28,10 @@ def from_any_folder(suggestion: str) -> str:
     They change the folder first, because `ansible.cfg`, templates and probes are found from there, not only the inventory.
     """
 
-    def prefix(found: re.Match[str]) -> str:
-        if found["first"] not in COMMANDS and not found["first"].startswith("-"):
+    def prefix(match: re.Match[str]) -> str:
+        if match["first"] not in COMMANDS and not match["first"].startswith("-"):
             return ""
-        return _prefix(names_journal=found["first"] == "--journal")
+        return _prefix(names_journal=match["first"] == "--journal")
 
     return _COMMAND.sub(prefix, completed(suggestion))
 
@@ -39,7 +39,7 @@ def from_any_folder(suggestion: str) -> str:
 def _prefix(*, names_journal: bool) -> str:
     variables = {name: os.environ[name] for name in SELECTING if os.environ.get(name)}
     with contextlib.suppress(BadInput):
-        journal = journal_path(click.get_current_context())
+        journal = journal_path()
         if not names_journal and not is_usual_journal(journal):
             variables["ZKPROV_JOURNAL"] = str(journal)
     with contextlib.suppress(BadInput):

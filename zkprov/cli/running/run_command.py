@@ -5,18 +5,18 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, BinaryIO, TypeAlias
 
-import click
-
-from zkprov.cli.common.ci_reports import current
+from zkprov.cli.common.ci_reports import account, current_reports
 from zkprov.cli.common.confirm import confirm_run
-from zkprov.cli.common.options import LOCK_TIMEOUT, UNTIL
 from zkprov.cli.common.output import print_json, show
+from zkprov.cli.common.run_options import STDOUT, RunOptions
 from zkprov.cli.common.suggested import completed_result, typed_target
 from zkprov.cli.common.surroundings import surroundings
+from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BadInput, ZkprovError
 
 if TYPE_CHECKING:
@@ -28,127 +28,141 @@ if TYPE_CHECKING:
     from zkprov.plan.plan import Plan
 
 
+EventReader: TypeAlias = "Callable[[Event], None]"
+
+
 def run_with_journal(
-    ctx: click.Context,
     ensemble: Ensemble,
     work: Callable[[Runner], Result | None],
-    given: Mapping[str, Any],
+    options: RunOptions,
     plan: Plan | None = None,
 ) -> int | None:
     """Call `work` with a runner, and print its result. Returns the exit code; None if there was nothing to do.
 
-    `given`: the typed options, of which `--output`, `--events`, `--yes` and `--as` are used if the command has them.
+    `plan`: the plan that `work` runs, for the JSON document.
     """
+    with (
+        open_journal(create=True) as journal,
+        _event_readers(options.events) as readers,
+        contextlib.closing(_create_runner(ensemble, journal, readers, options)) as runner,
+    ):
+        result = work(runner)
+        if result is None:
+            return None
+        result = _with_effect_on_clients(result, ensemble, journal)
+
+    if (ci_account := account()) is not None:
+        ci_account.ended(result)
+    try:
+        _print_result(result, plan, options)
+    except BrokenPipeError:
+        # the program that read the output has ended; the journal and the exit code have the result
+        _discard_further_output()
+    return result.exit_code
+
+
+def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventReader], options: RunOptions) -> Runner:
+    """A runner that stops at Ctrl-C or SIGTERM."""
     from zkprov.engine.runner import Runner
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.registry import HANDLERS
 
-    around = surroundings()
-    reports = current()
-    with (
-        open_journal(ctx, create=True) as journal,
-        event_lines(given.get("events")) as lines,
-        around.progress() as progress,
-    ):
-        stopping = around.stop_signal(again=f"zkprov resume{typed_target()}")
-        readers: list[Callable[[Event], None]] = [progress, *([lines] if lines else [])]
-        readers += [reports.account] if reports else []
-        runner = Runner(
-            ensemble,
-            journal,
-            HANDLERS,
-            who=operator_name(given.get("made_by")),
-            clock=around.clock,
-            stop=stopping.stop,
-            readers=readers,
-        )
-        runner.lock_timeout_s = float(ctx.meta.get(LOCK_TIMEOUT, 0.0))
-        # --yes cannot vouch for a run that the operator has not seen, so such a run must be named
-        if sys.stdin.isatty() and not given.get("yes"):
-            runner.acceptance.confirm = confirm_run
-        runner.until = ctx.meta.get(UNTIL)
-        stopping.last_acts = [runner.give_up, *([reports.cut_off] if reports else [])]
-        try:
-            result = _with_clients(work(runner), ensemble, journal)
-        finally:
-            runner.close()
-    if result is None:
-        return None
-    if reports:
-        reports.account.ended(result)
+    stop_signal = surroundings().stop_signal(again=f"zkprov resume{typed_target()}")
+    runner = Runner(
+        ensemble,
+        journal,
+        HANDLERS,
+        who=operator_name(options.made_by),
+        clock=surroundings().clock,
+        stop=stop_signal.stop,
+        readers=readers,
+    )
+    runner.lock_timeout_s = options.lock_timeout_s
+    runner.until = options.finish_by
+
+    # Any client can write a run into the ledger. --yes does not confirm such a run: the operator must name it.
+    if sys.stdin.isatty() and not options.yes:
+        runner.acceptance.confirm = confirm_run
+
+    # if the run does not stop in time after a signal, the process ends with these calls
+    stop_signal.last_acts = [runner.give_up]
+    if reports := current_reports():
+        stop_signal.last_acts.append(reports.cut_off)
+    return runner
+
+
+@contextlib.contextmanager
+def _event_readers(events_path: str | None) -> Iterator[list[EventReader]]:
+    """Yields all readers of a run's events: the progress display, the file of `--events`, and the reports for CI."""
+    with event_lines(events_path) as write_event, surroundings().progress() as show_progress:
+        readers = [show_progress]
+        if write_event is not None:
+            readers.append(write_event)
+        if (ci_account := account()) is not None:
+            readers.append(ci_account)
+        yield readers
+
+
+@contextlib.contextmanager
+def event_lines(path: str | None) -> Iterator[EventReader | None]:
+    """Yields a function that writes an event as a line of JSON; None without a path. Raises `BadInput`."""
+    if path is None:
+        yield None
+    elif path == STDOUT:
+        yield partial(_write_event, sys.stdout.buffer)
+    else:
+        with _open_events_file(path) as file:
+            yield partial(_write_event, file)
+
+
+def _open_events_file(path: str) -> BinaryIO:
     try:
-        _show_result(result, plan, given)
-        sys.stdout.flush()
-    except BrokenPipeError:
-        # the program that read the output has ended; the journal and the exit code have the result
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        for stream in (sys.stdout, sys.stderr):
-            with contextlib.suppress(OSError, ValueError):
-                os.dup2(nowhere, stream.fileno())
-    return result.exit_code
+        # unbuffered, so that a full disk is reported at the write, and not again when the file is closed
+        return Path(path).open("ab", buffering=0)
+    except OSError as error:
+        remedy = "name a writable file with --events"
+        raise BadInput(f"cannot be written: {error.strerror}", place=path, remedy=remedy) from None
 
 
-def _show_result(result: Result, plan: Plan | None, given: Mapping[str, Any]) -> None:
-    from zkprov.reports.documents import ChangeDocument
-    from zkprov.reports.text import show_result
+def _write_event(stream: BinaryIO, event: Event) -> None:
+    import msgspec
 
-    if given.get("output") == "json":
-        print_json(ChangeDocument(plan=plan, result=result))
-    elif given.get("events") != "-":
-        show(completed_result(result), show_result)
+    stream.write(msgspec.json.encode(event) + b"\n")
+    stream.flush()
 
 
-def _with_clients(result: Result | None, ensemble: Ensemble, journal: Journal) -> Result | None:
-    """The result, with what it means for clients if a run has finished its change."""
+def _with_effect_on_clients(result: Result, ensemble: Ensemble, journal: Journal) -> Result:
+    """The result, with what the change means for clients. Only a run that is done gets that."""
     import msgspec
 
     from zkprov.operations.connect_string.after_change import clients_after
     from zkprov.plan.run_state import State
 
-    if result is None or result.clients or result.state is not State.DONE or ensemble.stop.is_set():
+    if result.clients or result.state is not State.DONE or ensemble.stop.is_set():
         return result
     try:
         run = journal.get_run(result.run)
     except ZkprovError:
         return result
-    return result if run is None else msgspec.structs.replace(result, clients=clients_after(ensemble, run.plan))
+    if run is None:
+        return result
+    return msgspec.structs.replace(result, clients=clients_after(ensemble, run.plan))
 
 
-def journal_path(ctx: click.Context) -> Path:
-    """The path from `--journal`, otherwise from `$ZKPROV_JOURNAL`, otherwise the default. Raises `BadInput`."""
-    from zkprov.system.environment import chosen
-    from zkprov.system.state_folder import default_path
+def _print_result(result: Result, plan: Plan | None, options: RunOptions) -> None:
+    from zkprov.reports.documents import ChangeDocument
+    from zkprov.reports.text import show_result
 
-    given = (ctx.find_root().obj or {}).get("journal") or chosen(os.environ, "ZKPROV_JOURNAL")
-    return Path(given) if given else default_path()
-
-
-def open_journal(ctx: click.Context, *, create: bool = False) -> contextlib.closing[Journal]:
-    """The journal, for `with`. `create`: make the file if there is none."""
-    return contextlib.closing(surroundings().journal(journal_path(ctx), create=create))
+    if options.output == "json":
+        print_json(ChangeDocument(plan=plan, result=result))
+    elif options.prints_text:
+        show(completed_result(result), show_result)
+    sys.stdout.flush()
 
 
-@contextlib.contextmanager
-def event_lines(path: str | None) -> Iterator[Callable[[Event], None] | None]:
-    import msgspec
-
-    if path is None:
-        yield None
-        return
-    try:
-        stream = sys.stdout.buffer if path == "-" else Path(path).open("ab", buffering=0)  # noqa: SIM115 — closed below, but stdout is not
-    except OSError as error:
-        raise BadInput(
-            f"cannot be written: {error.strerror}", place=path, remedy="name a writable file with --events"
-        ) from None
-
-    def write(event: Event) -> None:
-        # the file is unbuffered, so that a full disk is reported now, and not again when the file is closed
-        stream.write(msgspec.json.encode(event) + b"\n")
-        stream.flush()
-
-    try:
-        yield write
-    finally:
-        if path != "-":
-            stream.close()
+def _discard_further_output() -> None:
+    """Point stdout and stderr at /dev/null, so that the flush at Python's exit does not fail too."""
+    null_device = os.open(os.devnull, os.O_WRONLY)
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(OSError, ValueError):
+            os.dup2(null_device, stream.fileno())

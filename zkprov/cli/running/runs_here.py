@@ -5,14 +5,12 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
-import click
-
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.overall import Condition
-from zkprov.cli.running.run_command import open_journal
+from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.survey.facts import Outcome
-from zkprov.plan.plan import HEAL
+from zkprov.plan.plan import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS
 from zkprov.reports.repair_advice import UnfinishedRepair
@@ -24,7 +22,7 @@ if TYPE_CHECKING:
     from zkprov.model.survey.facts import Survey
 
 
-def runs_here(ctx: click.Context, health: Health) -> RunsHere:
+def runs_here(health: Health) -> RunsHere:
     """Nothing if the journal cannot be used, or if the ensemble shows no sign of a run.
 
     The ledger cannot show a run that began without a quorum, so every ensemble that is not safe may have one.
@@ -34,7 +32,7 @@ def runs_here(ctx: click.Context, health: Health) -> RunsHere:
     has_open_run = ledger is not None and ledger.open_run is not None
     may_hide_fence = any(facts.disk.outcome is Outcome.TIMEOUT for facts in survey.servers)
     if has_open_run or fence_holders(survey) or may_hide_fence or health.condition is not Condition.SAFE:
-        with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
+        with contextlib.suppress(ZkprovError), open_journal() as journal:
             return _read(journal, survey)
     return RunsHere()
 
@@ -51,12 +49,14 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
     if run is None:
         has_no_plan = any(remedy_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
         return RunsHere(fences=_remedies_of_fences(journal, survey), needs_all_hosts=has_no_plan)
-    found = journal.step_in_hand(survey.ensemble)
-    if found is None or found[0].id != run.run:
+
+    in_hand = journal.step_in_hand(survey.ensemble)
+    if in_hand is None or in_hand[0].id != run.run:
         known = journal.get_run(run.run)
-        return RunsHere(run, is_aborted=known is not None and known.kind == HEAL and known.state is State.ABORTED)
-    record, step = found
-    return RunsHere(run, can_repair(record.plan, step, survey), unneeded_members(record.plan, step))
+        is_aborted_heal = known is not None and known.kind == PlanKind.HEAL and known.state is State.ABORTED
+        return RunsHere(run, is_aborted=is_aborted_heal)
+    record, step = in_hand
+    return RunsHere(run, repairs=can_repair(record.plan, step, survey), unneeded=unneeded_members(record.plan, step))
 
 
 def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
@@ -89,7 +89,7 @@ def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | 
         f"run {record.id} ({record.kind})",
         "zkprov resume",
         record.plan.hosts,
-        needs_leader=record.kind == HEAL and all(step.kind not in SPLIT_STEPS for step in left),
+        needs_leader=record.kind == PlanKind.HEAL and all(step.kind not in SPLIT_STEPS for step in left),
         running=journal.with_killed_stopped(record).state is State.RUNNING,
     )
 

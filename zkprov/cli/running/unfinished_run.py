@@ -5,30 +5,51 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
-import click
-
-from zkprov.cli.common.options import LOCK_TIMEOUT
-from zkprov.cli.running.run_command import open_journal
+from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BusyError, ZkprovError
+from zkprov.model.suggestion import Suggestion
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.survey.ledger_entries import OpenRun
-    from zkprov.plan.plan import Plan
+    from zkprov.operations.recover.unfinished import UnfinishedRecovery
+    from zkprov.plan.plan import Plan, Refusal
 
 
-def open_run_of(ctx: click.Context, ensemble: Ensemble) -> OpenRun | None:
+def open_run_of(ensemble: Ensemble) -> OpenRun | None:
     """The unfinished run, by the last survey and this machine's journal. None also if the journal cannot be used."""
     from zkprov.engine.admission.open_run import find_open_run
     from zkprov.operations.registry import HANDLERS
 
-    with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
+    with contextlib.suppress(ZkprovError), open_journal() as journal:
         return find_open_run(ensemble.last, journal, ensemble.inventory.ensemble, HANDLERS)
     return None
 
 
-def check_journal(ctx: click.Context, ensemble: Ensemble, *, own_runs: bool = True) -> None:
+def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
+    """The refusal, which names an unfinished run first if there is one. A second leader is more urgent than that."""
+    from zkprov.checks.health import check_health
+    from zkprov.cli.running.runs_here import runs_here
+    from zkprov.plan.refusals import as_command, name_open_run
+    from zkprov.reports.run_advice import repairs_before_resume
+
+    survey = ensemble.last
+    run = open_run_of(ensemble)
+    if run is None:
+        return refusal
+    if survey is None:
+        return name_open_run(refusal, run)
+
+    health = check_health(survey)
+    splits = [incident for incident in health.incidents if len(incident.sides) > 1]
+    if any(not split.weak and not split.foreign for split in splits):
+        return refusal
+    repairs = () if run.running else repairs_before_resume(health, runs_here(health))
+    return name_open_run(refusal, run, tuple(map(as_command, repairs)))
+
+
+def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     """Raises `BusyError` if this machine has an unfinished recovery, restore, or (`own_runs`) run without a quorum."""
     from zkprov.engine.admission.open_run import find_open_run, find_own_run, unfinished
     from zkprov.model.repair.recovery import UNFINISHED
@@ -37,30 +58,37 @@ def check_journal(ctx: click.Context, ensemble: Ensemble, *, own_runs: bool = Tr
 
     name = ensemble.inventory.ensemble
     is_recovering = False
-    begun = None
-    found = None
+    recovery = None
+    own_run = None
     # a journal that cannot be used is reported when a run needs it
-    with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
+    with contextlib.suppress(ZkprovError), open_journal() as journal:
         is_recovering = bool(journal.documents(UNFINISHED, name))
         if own_runs and find_own_run(journal, name, HANDLERS):
-            found = find_open_run(None, journal, name, HANDLERS)
-        begun = unfinished_recovery(journal, name)
+            own_run = find_open_run(None, journal, name, HANDLERS)
+        recovery = unfinished_recovery(journal, name)
+
     if is_recovering:
-        noun, command = (begun.recovery.noun, begun.recovery.command) if begun else ("recovery", "zkprov recover")
-        ways = (
-            f"{command}    continues it, unless the ensemble has changed",
-            "zkprov abort    ends it, if it has moved no data",
-        )
-        raise BusyError(f"its {noun} is unfinished", place=name, remedy="\n".join(ways))
-    if found is not None:
-        raise unfinished(found)
+        raise _busy_recovering(name, recovery)
+    if own_run is not None:
+        raise unfinished(own_run)
 
 
-def check_no_open_run(ctx: click.Context, ensemble: Ensemble, plan: Plan | None, *, runs: bool) -> None:
+def _busy_recovering(ensemble_name: str, begun: UnfinishedRecovery | None) -> BusyError:
+    """`begun`: None if the journal's entry cannot be read."""
+    noun = begun.recovery.noun if begun else "recovery"
+    command = begun.recovery.command if begun else "zkprov recover"
+    remedies = (
+        Suggestion(command, "continues it, unless the ensemble has changed"),
+        Suggestion("zkprov abort", "ends it, if it has moved no data"),
+    )
+    return BusyError(f"its {noun} is unfinished", place=ensemble_name, remedy=remedies)
+
+
+def check_no_open_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock_now: bool) -> None:
     """Raises `BusyError` if an unfinished run forbids the change. Prints a note about a run that does not.
 
     `plan`: None if there is nothing to do
-    `runs`: whether the command would run the plan, and not only show it
+    `needs_lock_now`: whether the plan will be run without waiting for another run
     """
     from zkprov.checks.cluster.newcomers import ledger_of
     from zkprov.engine.admission.open_run import begins_without_quorum, unfinished
@@ -69,40 +97,40 @@ def check_no_open_run(ctx: click.Context, ensemble: Ensemble, plan: Plan | None,
     from zkprov.ensemble.write.endpoints import endpoints_of
     from zkprov.operations.registry import HANDLERS
 
-    if open_run_of(ctx, ensemble) is None:
+    if open_run_of(ensemble) is None:
         return
     # the run may have ended during the last survey, or since
     survey = ensemble.survey(clients=False)
-    found = open_run_of(ctx, ensemble)
-    if found is None:
+    run = open_run_of(ensemble)
+    if run is None:
         return
     ledger = ledger_of(survey)
     if plan is not None and begins_without_quorum(plan.kind, HANDLERS):
         # that run may be unable to end before this repair, so only its fences count
-        if _has_fenced(ctx, ensemble, found, plan):
-            raise unfinished(found)
-        say(f"note: {found}; resume or abort it afterwards", err=True)
+        if _has_fenced(ensemble, run, plan):
+            raise unfinished(run)
+        say(f"note: {run}; resume or abort it afterwards", err=True)
     elif ledger is None and endpoints_of(survey):
         # only the journal has it, perhaps from another ensemble of the same name
-        say(f"note: {found}, according to this machine's journal", err=True)
-    elif ledger is None or not found.running:
-        raise unfinished(found)
-    elif runs and not ctx.meta.get(LOCK_TIMEOUT):
+        say(f"note: {run}, according to this machine's journal", err=True)
+    elif ledger is None or not run.running:
+        raise unfinished(run)
+    elif needs_lock_now:
         raise busy_with(ledger.lock_holder, LOCK)
     else:
-        say(f"note: {found}, and is running now", err=True)
+        say(f"note: {run}, and is running now", err=True)
 
 
-def _has_fenced(ctx: click.Context, ensemble: Ensemble, run: OpenRun, plan: Plan) -> bool:
+def _has_fenced(ensemble: Ensemble, run: OpenRun, plan: Plan) -> bool:
     """Whether `run` keeps the plan from one of its hosts."""
     from zkprov.engine.admission.open_run import idle_run_on
     from zkprov.operations.registry import HANDLERS
-    from zkprov.plan.plan import START
+    from zkprov.plan.plan import PlanKind
 
     for name in plan.hosts:
         # the run reports a host or a journal that cannot be read
-        with contextlib.suppress(ZkprovError), open_journal(ctx) as journal:
-            may_start = plan.kind == START and idle_run_on(journal, run.run, name, HANDLERS)
+        with contextlib.suppress(ZkprovError), open_journal() as journal:
+            may_start = plan.kind == PlanKind.START and idle_run_on(journal, run.run, name, HANDLERS)
             if not may_start and ensemble.host(name).fenced_by() == run.run:
                 return True
     return False

@@ -1,4 +1,4 @@
-"""What a shell gets when a person presses the key: commands, options, and hosts of an inventory that is never run."""
+"""Shell completion offers commands, options and hosts, and never runs an inventory script."""
 
 from __future__ import annotations
 
@@ -51,34 +51,34 @@ def inventory(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return folder if request.param == "folder" else file
 
 
-def test_commands_and_options() -> None:
+def test_commands_and_options_are_completed() -> None:
     assert {"remove-node", "resume", "render"} <= set(completed("zkprov re"))
     assert "--settle" in completed("zkprov add-node --s")
     assert completed("zkprov set-role zk1 p") == ["participant"]
 
 
-def test_hosts_and_ids_of_the_inventory(inventory: Path) -> None:
+def test_hosts_and_ids_of_the_inventory_are_completed(inventory: Path) -> None:
     assert completed(f"zkprov -i {inventory} remove-node z") == ["zk1", "zk2", "zoo"]
     assert completed(f"zkprov remove-node -i {inventory} 1") == ["11"]
     assert completed("zkprov restart --only zk", ZKPROV_INVENTORY=str(inventory)) == ["zk1", "zk2"]
 
 
-def test_those_of_the_group_alone(inventory: Path) -> None:
+def test_only_hosts_of_the_selected_group_are_offered(inventory: Path) -> None:
     assert completed(f"zkprov -i {inventory} -E kafka_zk ok-to-stop z") == ["zk1", "zk2"]
 
 
-def test_not_what_was_typed_already(inventory: Path) -> None:
+def test_hosts_that_were_typed_are_not_offered_again(inventory: Path) -> None:
     assert completed(f"zkprov -i {inventory} replace-node zk1 zk") == ["zk2"]
 
 
 @pytest.mark.parametrize("text", ["{", "[a\nb", "- 1", "all: 3", "all: {hosts: [a]}", "\0"])
-def test_whatever_is_wrong_there_nothing_is_offered(tmp_path: Path, text: str) -> None:
+def test_a_broken_inventory_offers_nothing(tmp_path: Path, text: str) -> None:
     (tmp_path / "hosts.yml").write_text(text)
     assert completed(f"zkprov -i {tmp_path}/hosts.yml remove-node z") == []
     assert completed(f"zkprov -i {tmp_path}/none.yml remove-node z") == []
 
 
-def test_no_program_is_run_for_it(tmp_path: Path) -> None:
+def test_completion_does_not_run_an_inventory_script(tmp_path: Path) -> None:
     script = tmp_path / "hosts"
     proof = tmp_path / "ran"
     script.write_text(f"#!/bin/sh\ntouch {proof}\necho '{{}}'\n")
@@ -88,13 +88,13 @@ def test_no_program_is_run_for_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_the_script_of_each_shell(shell: str) -> None:
+def test_each_shell_gets_a_script(shell: str) -> None:
     done = CliRunner().invoke(zkprov, ["completion", shell])
     assert done.exit_code == 0 and f"{shell}_complete" in done.output
     assert CliRunner().invoke(zkprov, ["completion", "tcsh"]).exit_code == 2
 
 
-def test_bash_takes_it() -> None:
+def test_the_script_works_in_bash() -> None:
     script = CliRunner().invoke(zkprov, ["completion", "bash"]).output
     run = f"""
 zkprov() {{ {sys.executable} -m zkprov "$@"; }}; export -f zkprov

@@ -13,8 +13,10 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli import zkprov
-from zkprov.cli.common import config_file, target_options
-from zkprov.cli.common.options import LOCK_TIMEOUT
+from zkprov.cli.common import config_file
+from zkprov.cli.common.arguments import arguments_from
+from zkprov.cli.common.selected_ensemble import inventory_of
+from zkprov.cli.common.target_options import InventoryOptions
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.defaults import KEYS
 from zkprov.model.inventory.hosts import Inventory
@@ -48,9 +50,9 @@ def values(line: str) -> dict:
             command = command.get_command(click.Context(command), word)
 
     def record(**given) -> None:
-        found.update(given, lock_timeout_s=click.get_current_context().meta.get(LOCK_TIMEOUT))
+        found.update(given)
         if config_file.configured_value(click.get_current_context(), "inventory"):
-            found["target"] = target_options.inventory_of(given)
+            found["target"] = inventory_of(arguments_from(InventoryOptions, given))
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(command, "callback", record)

@@ -133,12 +133,12 @@ def test_every_option_for_a_duration_has_the_shared_type() -> None:
         ("1e2s", 100),
     ],
 )
-def test_forms_of_a_duration(text: str, seconds: float) -> None:
+def test_each_form_of_a_duration_is_accepted(text: str, seconds: float) -> None:
     assert duration_s(text) == seconds
 
 
 @pytest.mark.parametrize("text", ["", "s", "5x", "1h30", "-1s", "nan", "inf", "31d", "1,5s", "5 s!"])
-def test_other_text_is_no_duration(text: str) -> None:
+def test_other_text_is_refused_as_a_duration(text: str) -> None:
     with pytest.raises(ValueError, match=r"not a duration|not between"):
         duration_s(text)
 

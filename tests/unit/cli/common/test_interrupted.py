@@ -1,4 +1,4 @@
-"""A signal before anything was begun: exit 7 and one line, wherever Python is just then."""
+"""A signal before a change has begun gives exit code 7 and one line, at any moment."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def ended(command: subprocess.Popen[str]) -> tuple[int, str, str]:
 
 
 @BOTH
-def test_while_the_command_is_still_being_imported(number: signal.Signals) -> None:
+def test_a_signal_during_imports_exits_with_one_line(number: signal.Signals) -> None:
     """A module that the command line needs never comes to an end of its import."""
     code = (
         "import sys, time\n"
@@ -41,7 +41,7 @@ def test_while_the_command_is_still_being_imported(number: signal.Signals) -> No
 
 
 @BOTH
-def test_in_the_midst_of_a_finalizer(number: signal.Signals) -> None:
+def test_a_signal_in_a_finalizer_still_stops_the_command(number: signal.Signals) -> None:
     """Python prints what is raised there, and goes on: into a change that somebody had just stopped."""
     code = (
         "import os, time, zkprov.cli as cli\n"
@@ -57,7 +57,7 @@ def test_in_the_midst_of_a_finalizer(number: signal.Signals) -> None:
     assert ended(command) == STOPPED
 
 
-def test_what_else_a_finalizer_raises_is_not_shown() -> None:
+def test_other_exceptions_of_finalizers_are_hidden() -> None:
     code = (
         "import zkprov.cli as cli\n"
         "class Dying:\n"
@@ -76,7 +76,7 @@ def test_what_else_a_finalizer_raises_is_not_shown() -> None:
         ("lab up --name x", "stopped; the lab may be incomplete\nnext   zkprov lab down --name x\n"),
     ],
 )
-def test_a_lab_that_was_changed_already(tmp_path, words, said):
+def test_an_interrupted_lab_command_says_what_is_left(tmp_path, words, said):
     code = (
         "import os, signal, sys, time, zkprov.cli as cli, zkprov.cli.lab.demo as demo, zkprov.lab.asked as asked\n"
         "def stopped(*_, **__): os.kill(os.getpid(), signal.SIGINT); time.sleep(60)\n"

@@ -35,7 +35,7 @@ def refusal_in(stdout):
 @pytest.mark.parametrize(
     "problem", ["BadInput", "Unsafe", "NotHealthyError", "BusyError", "StaleError", "InterruptedRun"]
 )
-def test_whatever_stops_a_command_is_a_refusal_with_its_exit_code(problem, capsys, monkeypatch):
+def test_each_error_is_a_json_refusal_with_its_exit_code(problem, capsys, monkeypatch):
     kind = getattr(errors, problem)
 
     def stopped(**_):
@@ -62,18 +62,18 @@ def test_a_document_that_was_printed_is_not_followed_by_another(capsys, monkeypa
     assert capsys.readouterr().out == "{}\n"
 
 
-def test_words_that_cannot_be_parsed(tmp_path):
+def test_json_is_recognized_in_arguments_that_cannot_be_parsed(tmp_path):
     done = zkprov(tmp_path, "status", "--output=json", "--no-such-option")
     assert done.returncode == refusal_in(done.stdout)["exit_code"] == 2 and "No such option" in done.stderr
 
 
-def test_what_is_no_json_stays_as_it_was(tmp_path):
+def test_an_error_without_json_output_prints_no_document(tmp_path):
     assert zkprov(tmp_path, "apply", "none.plan.json", "--yes").stdout == ""
     assert not wants_json(["status", "--output", "text", "--", "--output", "json"])
     assert wants_json(["--output", "text", "--output=json"])
 
 
-def test_history_is_what_its_schema_describes(tmp_path):
+def test_history_matches_its_schema(tmp_path):
     journal = Journal(tmp_path / "journal.db")
     journal.begin(plan("4f1c00"), "hosts", "me", 1.0)
     journal.close()

@@ -5,14 +5,14 @@ import pytest
 
 from zkprov.cli import zkprov
 from zkprov.cli.common.options import is_placeholder, real_reason
-from zkprov.cli.repair.recover import attested_by
+from zkprov.cli.repair.rebuild import LostServerOptions
 from zkprov.model.errors import BadInput
 
 
 @pytest.mark.parametrize("word", ["WHY", "why", "…", '"..."', "TEXT", "<reason>", "how you know it"])
 def test_recover_refuses_a_placeholder(word):
     with pytest.raises(BadInput, match="is a placeholder"):
-        attested_by({"dead": [f"zk3={word}"], "wiped": []})
+        LostServerOptions(dead=(f"zk3={word}",), wiped=()).attested()
 
 
 @pytest.mark.parametrize("reason", ["", "why not", "INC-7", "磁盘坏了"])

@@ -57,12 +57,12 @@ def context(**typed: str) -> click.Context:
         ("once: ZKPROV_SUPER_PASSWORD=… zkprov grant", f"once: ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}"),
     ],
 )
-def test_with_an_inventory(text: str, shown: str) -> None:
+def test_commands_get_the_typed_inventory(text: str, shown: str) -> None:
     with context(**TARGET):
         assert completed(text) == shown
 
 
-def test_the_commands_of_a_refusal() -> None:
+def test_commands_of_a_refusal_get_the_typed_options() -> None:
     ways = (("zkprov status", "shows all servers"), ("", "stop Puppet there; then: zkprov adopt"))
     with context(**TARGET):
         shown = completed_refusal(Refusal("R8", "no", next=ways)).next
@@ -72,19 +72,19 @@ def test_the_commands_of_a_refusal() -> None:
     )
 
 
-def test_with_servers() -> None:
+def test_commands_get_the_typed_servers() -> None:
     with context(connect="zk1:2281", ca_file="ca.pem"):
         assert completed("zkprov prove") == "zkprov prove --connect zk1:2281 --ca-file ca.pem"
         assert completed("zkprov heal --plan") == "zkprov heal --plan"
 
 
-def test_without_typed_options() -> None:
+def test_commands_stay_unchanged_without_typed_options() -> None:
     for outside in (context(), contextlib.nullcontext()):
         with outside:
             assert completed("zkprov status") == "zkprov status" and typed_target() == ""
 
 
-def test_the_remedy_of_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_remedy_of_an_error_gets_the_typed_options(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`-i` after the command adds to the one before it."""
 
     def fail(*_: object, **__: object) -> None:
@@ -97,7 +97,7 @@ def test_the_remedy_of_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     )
 
 
-def test_commands_for_an_unfinished_run(tmp_path: Path) -> None:
+def test_commands_for_an_unfinished_run_get_the_typed_options(tmp_path: Path) -> None:
     """Both commands work when pasted."""
     run = RunDocument("abc", State.STOPPED, 2, 0, "you", plan())
     remedies = [already_unfinished(run).remedy]
@@ -112,7 +112,7 @@ def test_commands_for_an_unfinished_run(tmp_path: Path) -> None:
         assert completed(busy_with("bob", "/zkprov/lock").remedy).endswith(f": zkprov pause --reason …{ADDED}")
 
 
-def test_commands_for_a_disk_that_can_still_vote() -> None:
+def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None:
     left = Retired(6, "zk6", None, 1, "zk6:/var/lib/zookeeper", LEFT_BEHIND)
     following = status_document(healthy(3).ledger((1, 2, 3), {}, (left,)).health()).next
     with context(**TARGET):

@@ -1,4 +1,4 @@
-"""Which ensemble a command acts on: never another one because a variable of the shell was unset."""
+"""An unset shell variable never makes a command act on another ensemble."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_an_empty_value_is_refused_by_name(words: list[str], named: str) -> None
     assert f"'{named}' is empty" in done.output
 
 
-def test_an_empty_reason_chooses_nothing() -> None:
+def test_an_empty_reason_is_accepted() -> None:
     done = CliRunner().invoke(zkprov, ["plan", "restart", "--reason", "", "--as=", "--help"])
     assert done.exit_code == 0
 
@@ -42,7 +42,7 @@ def test_an_empty_reason_chooses_nothing() -> None:
     ("variable", "command"),
     [("ZKPROV_INVENTORY", "status"), ("ZKPROV_ENSEMBLE", "status"), ("ZKPROV_JOURNAL", "history")],
 )
-def test_an_empty_variable_that_chooses_is_refused(variable: str, command: str, tmp_path: Path) -> None:
+def test_an_empty_variable_that_selects_the_ensemble_is_refused(variable: str, command: str, tmp_path: Path) -> None:
     done = CliRunner(env={variable: "", "XDG_STATE_HOME": str(tmp_path)}).invoke(zkprov, [command])
     assert isinstance(done.exception, BadInput)
     assert str(done.exception) == f"{variable} is set, but empty"
@@ -60,11 +60,11 @@ def test_an_empty_variable_that_chooses_is_refused(variable: str, command: str, 
         "zk1,zk2:2182/",
     ],
 )
-def test_a_connect_string_is_read_as_zookeeper_s_client_reads_it(text: str) -> None:
+def test_a_connect_string_is_parsed_like_in_the_zookeeper_client(text: str) -> None:
     assert [str(place) for place in endpoints_of(text)] == ["zk1:2181", "zk2:2182"]
 
 
-def test_an_address_of_ipv6_stands_in_brackets() -> None:
+def test_an_ipv6_address_is_written_in_brackets() -> None:
     assert [str(place) for place in endpoints_of("[::1]:2182,[fe80::2]/kafka")] == ["[::1]:2182", "[fe80::2]:2181"]
 
 
@@ -81,7 +81,7 @@ def test_an_address_of_ipv6_stands_in_brackets() -> None:
         ("/kafka", "/kafka"),
     ],
 )
-def test_what_is_not_understood_is_named(text: str, named: str) -> None:
+def test_an_invalid_connect_string_is_named_in_the_error(text: str, named: str) -> None:
     with pytest.raises(BadInput) as wrong:
         endpoints_of(text)
     assert repr(named) in str(wrong.value)

@@ -1,4 +1,4 @@
-"""Mistakes with `zkprov discover` that are told before any server is asked."""
+"""`zkprov discover` reports wrong usage before it asks any server."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from zkprov.cli import zkprov
-from zkprov.cli.inspect.discover import _stopped, discover
+from zkprov.cli.inspect.discover import _is_manager_stopped, discover
 from zkprov.model.errors import BadInput
 
 
@@ -41,7 +41,9 @@ def test_a_wrong_use_is_explained(words: list[str], told: str) -> None:
         ("folder", "this is a folder", "folder/hosts.yml"),
     ],
 )
-def test_a_file_that_cannot_be_written_is_told_first(tmp_path: Path, out: str, told: str, remedy: str) -> None:
+def test_an_unwritable_file_is_reported_before_any_server_is_asked(
+    tmp_path: Path, out: str, told: str, remedy: str
+) -> None:
     (tmp_path / "there.yml").write_text("mine")
     (tmp_path / "folder").mkdir()
     done = run("--connect", "zk1:2181", "--out", str(tmp_path / out))
@@ -50,7 +52,7 @@ def test_a_file_that_cannot_be_written_is_told_first(tmp_path: Path, out: str, t
     assert (tmp_path / "there.yml").read_text() == "mine"
 
 
-def test_semicolons_between_servers() -> None:
+def test_semicolons_between_servers_are_explained() -> None:
     done = run("--connect", "zk1:2181;zk2:2181")
     assert isinstance(done.exception, BadInput)
     assert "zk1:2181,zk2:2181" in done.exception.remedy
@@ -59,10 +61,10 @@ def test_semicolons_between_servers() -> None:
 @pytest.mark.parametrize(("word", "stopped"), [("none", True), ("stopped", True), ("running", False)])
 def test_none_is_another_word_for_stopped(word: str, stopped: bool) -> None:
     given = discover.make_context("discover", ["--foreign-config-manager", word]).params
-    assert _stopped(given["manager"], None, may_ask=False) is stopped
+    assert _is_manager_stopped(given["manager"], None, may_ask=False) is stopped
 
 
-def test_without_an_ensemble_all_ways_to_name_one_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_an_ensemble_the_error_lists_how_to_select_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert "ZKPROV_INVENTORY or in zkprov.toml" in run().exception.remedy

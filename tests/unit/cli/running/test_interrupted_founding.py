@@ -19,7 +19,7 @@ from zkprov.operations.bootstrap.steps import AGAIN, resumable
         ),
     ],
 )
-def test_what_stops_it_once_it_is_begun_leaves_something_standing(wrong: NotHealthyError, remedy: str) -> None:
+def test_an_error_after_a_founding_has_begun_is_an_interruption(wrong: NotHealthyError, remedy: str) -> None:
     with pytest.raises(InterruptedRun) as stopped, resumable(AGAIN):
         raise wrong
     assert (str(stopped.value), stopped.value.remedy, stopped.value.exit_code) == ("zk2: not reached", remedy, 7)

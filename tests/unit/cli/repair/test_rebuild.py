@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from tests.support.surveys import host, inventory
-from zkprov.cli.repair.recover import unit_notes
+from zkprov.cli.repair.rebuild import unit_notes
 
 
 def test_only_hosts_with_a_unit_are_named():

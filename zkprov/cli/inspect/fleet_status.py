@@ -1,0 +1,39 @@
+"""`status` and `check` with `--all` or `--limit`: one line for each ensemble."""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+from typing import NoReturn
+
+from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.fleet_options import FleetSelection, selected_fleet
+from zkprov.cli.common.output import exit_with, print_document
+from zkprov.cli.common.target_options import TargetOptions
+
+
+def show_fleet_status(target: TargetOptions, selection: FleetSelection, output: str, *, strict: bool) -> NoReturn:
+    """Survey all selected ensembles, and end the command. `strict`: a degraded ensemble counts as a failure."""
+    from zkprov.live.line import working
+    from zkprov.operations.fleet.status import look_at
+    from zkprov.reports.documents import status_document
+    from zkprov.reports.fleet import fleet_document, seen_row, show_seen, wrong_row
+
+    fleet = selected_fleet(target, selection)
+    began = time.monotonic()
+    with working("asking the servers"):
+        answers = list(look_at(fleet.ensembles, target.timeout_s))
+
+    rows = []
+    for answer in answers:
+        if answer.health is not None:
+            rows.append(seen_row(status_document(answer.health), strict=strict))
+        elif answer.wrong is not None:
+            rows.append(wrong_row(answer.name, answer.wrong))
+    document = fleet_document(fleet.path, rows, fleet.left_out, time.monotonic() - began)
+
+    if (ci_account := account()) is not None:
+        results = [(row.ensemble, row.exit_code, f"{row.verdict}: {row.headline}", tuple(row.next)) for row in rows]
+        ci_account.fleet(fleet.path, results)
+    print_document(document, output, partial(show_seen, own_labs=fleet.own_labs))
+    exit_with(document.exit_code)

@@ -1,0 +1,112 @@
+"""What `recover` and `backup restore` share: the statements about lost servers, and the steps of a rebuild."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+import click
+
+from zkprov.cli.common.options import is_placeholder, with_options
+from zkprov.cli.running.journal import open_journal
+from zkprov.model.errors import BadInput
+from zkprov.reports.terminal import say
+
+if TYPE_CHECKING:
+    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.inventory.hosts import Inventory
+    from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.recover.confirmations import Attested
+    from zkprov.operations.recover.unfinished import UnfinishedRecovery
+
+
+_LONGEST_STATEMENT = 500
+
+lost_server_options = with_options(
+    click.option(
+        "--dead",
+        multiple=True,
+        metavar="HOST=WHY",
+        help="HOST (name or id) will never return with its data; WHY says how you know. One option for each host.",
+    ),
+    click.option(
+        "--wiped",
+        multiple=True,
+        metavar="HOST=WHY",
+        help="The disk of HOST is empty, not just unmounted. One option for each host.",
+    ),
+)
+"""The operator's statements about lost servers, for `recover` and `backup restore`."""
+
+
+class LostServerOptions(NamedTuple):
+    """The values of `lost_server_options`. Each is HOST=WHY."""
+
+    dead: tuple[str, ...]
+    wiped: tuple[str, ...]
+
+    def attested(self) -> Attested:
+        """Raises `BadInput` unless each value is HOST=WHY, with different hosts."""
+        from zkprov.operations.recover.confirmations import Attested
+
+        return Attested(_reasons_by_host("--dead", self.dead), _reasons_by_host("--wiped", self.wiped))
+
+
+def _reasons_by_host(option: str, statements: Sequence[str]) -> dict[str, str]:
+    reasons: dict[str, str] = {}
+    for statement in statements:
+        host, _, why = (part.strip() for part in statement.partition("="))
+        if not host or not why or not statement.isprintable() or len(statement) > _LONGEST_STATEMENT:
+            remedy = f"write {option} zk3='how you know it'"
+            raise BadInput(f"not HOST=WHY: {statement!r:.80}", place=option, remedy=remedy)
+        if is_placeholder(why):
+            remedy = f"write how you know that the data of {host} will not come back"
+            raise BadInput(f"{why} is a placeholder, not a reason", place=f"{option} {host}", remedy=remedy)
+        if host in reasons:
+            raise BadInput(f"{host} is named twice", place=option, remedy="name each host once")
+        reasons[host] = why
+    return reasons
+
+
+def begun_here(ensemble: Ensemble) -> UnfinishedRecovery | None:
+    """The recovery or restore that this machine has begun and not ended."""
+    from zkprov.operations.recover.steps import unfinished_recovery
+
+    with open_journal() as journal:
+        return unfinished_recovery(journal, ensemble.inventory.ensemble)
+
+
+def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
+    """Print the steps up to the start of the first server, those that add the others, and the proof."""
+    from zkprov.operations.recover.plan import joins_of
+
+    steps = list(first_steps)
+    joins = joins_of(recovery, ensemble.inventory, wait=wait)
+    steps += [f"add {name}, with an empty disk" for name in joins.voters]
+    steps += [f"add {name} as an observer, with an empty disk" for name in joins.observers]
+    for number, step in enumerate(steps, 1):
+        say(f"  {number:>2}  {step}")
+    if joins.later:
+        say(f"  not added: {', '.join(joins.later)}; add --wait, or use zkprov add-node afterwards")
+    if len(joins.voters) > 1:
+        say("  before it adds a voter, it waits if newcomers would be a quorum (R2)")
+    for line in unit_notes(recovery.hosts, ensemble.inventory):
+        say(f"  {line}")
+    say("  nothing is deleted; each added server is a newcomer (R2)")
+    say(f"  {recovery.proof}")
+    sys.stdout.flush()
+
+
+def unit_notes(names: Sequence[str], inventory: Inventory) -> tuple[str, ...]:
+    """What happens to the files of the operator on hosts whose servers systemd starts."""
+    hosts = filter(None, map(inventory.host, names))
+    with_unit = [host.name for host in hosts if host.connection != "local" and not host.start_command]
+    if not with_unit:
+        return ()
+    return (
+        f"on {', '.join(with_unit)}:",
+        "  the folder of the configuration is moved aside too, with any java.env",
+        "  zkprov's logback.xml replaces yours: warnings go to systemd's journal",
+        "  zkprov's unit replaces a unit of your own; adopt --revert cannot undo that",
+    )

@@ -1,0 +1,241 @@
+"""The commands `salvage from` and `salvage compare`, which read the data of two sides."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+import click
+
+from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.options import operator_option, output_option, output_option_with
+from zkprov.cli.common.output import exit_with, print_document
+from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.suggested import typed_target
+from zkprov.cli.common.target_options import InventoryOptions, TargetOptions, target_options
+from zkprov.cli.repair.salvage.options import ANY_PATH, limit_option
+from zkprov.cli.running.journal import journal_path, open_journal
+from zkprov.model.errors import ZkprovError
+from zkprov.model.exit_codes import ExitCode
+from zkprov.reports.terminal import say
+
+if TYPE_CHECKING:
+    from zkprov.operations.salvage.extract import KeptSide
+
+
+_say = partial(say, err=True)
+
+
+def _file_to_write(ctx: click.Context, _param: click.Parameter, typed: str | None) -> Path | None:
+    """The file after `-o`. Raises `UsageError` for a format, which is what `-o` takes in other commands."""
+    if typed in ("json", "text") and not ctx.resilient_parsing:
+        raise click.UsageError(f"here -o names the file; use `--output {typed}`, or `-o ./{typed}`", ctx)
+    return None if typed is None else Path(typed)
+
+
+class SalvageFromArguments(NamedTuple):
+    sources: tuple[Path, ...]
+    kept: Path | None
+    kept_disks: tuple[Path, ...]
+    server_logs: tuple[Path, ...]
+    side: str
+    out: Path | None
+    target: TargetOptions
+    made_by: str | None
+    output: str
+
+
+@click.command("from")
+@click.argument("sources", metavar="FROM…", nargs=-1, required=True, type=ANY_PATH)
+@click.option(
+    "--kept",
+    type=ANY_PATH,
+    metavar="DIR",
+    help="Data folder of a server of the kept side. [default: ask the ensemble]",
+)
+@click.option(
+    "--kept-disk",
+    "kept_disks",
+    multiple=True,
+    type=ANY_PATH,
+    metavar="DIR",
+    help="Data folder of a server of the kept side from before the repair, such as a backup. "
+    "zkprov then also finds the writes that this server has lost since.",
+)
+@click.option(
+    "--server-log",
+    "server_logs",
+    multiple=True,
+    type=ANY_PATH,
+    metavar="FILE",
+    help="Log file of a server. The log of a leader shows which transactions it removed from others.",
+)
+@click.option(
+    "--side", default="", metavar="SIDE", help="With RUN: the letter of the side, if the repair fenced several."
+)
+@click.option(
+    "-o",
+    "--out",
+    type=click.Path(),
+    callback=_file_to_write,
+    metavar="FILE",
+    help="File to write the stranded writes to. [default with RUN: stranded-RUN, in this folder]",
+)
+@target_options(connect=True)
+@operator_option
+@output_option_with("--output")  # -o names the file
+@pass_arguments(SalvageFromArguments)
+def from_(args: SalvageFromArguments) -> None:
+    """Find stranded writes and save them to FILE.
+
+    FROM is the RUN of `zkprov heal`: its id, the beginning of one, or `last`. zkprov finds the data that the run moved aside.
+
+    Or FROM is a data folder of a server on the losing side: data that was moved aside, a backup, or a copy. Name the folders
+    of several servers if you have them.
+
+    For a folder on a host of the inventory, write HOST:DATADIR or HOST:DATADIR:LOGDIR. zkprov copies it to FILE.disks/
+    first. Neither side is changed.
+    """
+    from zkprov.ensemble.operator import operator_name
+    from zkprov.live.line import working
+    from zkprov.operations.heal.set_aside_disks import run_named
+    from zkprov.operations.salvage.salvage import check_can_be_made, find_disks, make
+    from zkprov.reports.salvage import SalvageDocument, show_made
+
+    run = run_named(args.sources)
+    paths = _paths_of_run(run, args) if run else _typed_paths(args)
+    check_can_be_made(paths.out)
+    copies = _copy_from_hosts(paths, args.target)
+    lost_disks, kept_disks = find_disks(paths.lost, paths.out, paths.kept, copies)
+
+    target = args.target
+    if (run or copies) and args.kept is not None:
+        # the inventory was only for the copied disks, which are compared with the folder
+        target = target._replace(selection=InventoryOptions())
+    kept_side = _read_kept_side(args.kept, target, logs=True)
+    with working("looking for stranded writes"):
+        origin = make(lost_disks, kept_side, paths.out, operator_name(args.made_by), _say, kept_disks, args.server_logs)
+
+    _record_as_salvaged(paths)
+    document = SalvageDocument("from", str(paths.out), origin)
+    print_document(document, args.output, partial(show_made, target=typed_target()))
+
+
+class _SalvagePaths(NamedTuple):
+    """The data folders of the losing side, those of the kept side from before the repair, and the file to write."""
+
+    lost: tuple[Path, ...]
+    kept: tuple[Path, ...]
+    out: Path
+
+
+def _typed_paths(args: SalvageFromArguments) -> _SalvagePaths:
+    if args.side:
+        raise click.UsageError("--side needs the id of a repair, not folders")
+    if args.out is None:
+        raise click.UsageError("add -o FILE, the file to write to")
+    return _SalvagePaths(lost=args.sources, kept=args.kept_disks, out=args.out)
+
+
+def _paths_of_run(run: str, args: SalvageFromArguments) -> _SalvagePaths:
+    """The folders that a run of `heal` has moved aside or backed up."""
+    from zkprov.operations.heal.set_aside_disks import find_moved_data
+
+    if args.target.connect:
+        raise click.UsageError("the data that a repair moved aside is found with an inventory: use -i, not --connect")
+    with ensemble_of(args.target) as ensemble, open_journal() as journal:
+        moved = find_moved_data(run, args.side, ensemble, journal)
+    for note in moved.notes:
+        _say(f"warning: {note}")
+
+    lost = tuple(Path(disk.source) for disk in moved.side.disks)
+    kept = tuple(Path(disk.source) for disk in moved.kept)
+    return _SalvagePaths(lost=lost, kept=kept + args.kept_disks, out=args.out or Path(moved.side.file))
+
+
+def _copy_from_hosts(paths: _SalvagePaths, target: TargetOptions) -> dict[Path, Path]:
+    """Copy the folders that are on hosts to this machine. Returns each such folder → its copy."""
+    from zkprov.operations.salvage.salvage import copies_beside, fetch_disks, on_host
+    from zkprov.reports.progress import showing_progress
+
+    remote_disks = {source: disk for source in paths.lost + paths.kept if (disk := on_host(source)) is not None}
+    if not remote_disks:
+        return {}
+    if target.connect:
+        raise click.UsageError("folders on hosts need an inventory: use -i, not --connect")
+    with ensemble_of(target) as ensemble, showing_progress("listing the files") as meters:
+        copies = fetch_disks(ensemble, remote_disks.values(), copies_beside(paths.out), _say, meters)
+    return {source: copies[disk] for source, disk in remote_disks.items()}
+
+
+def _record_as_salvaged(paths: _SalvagePaths) -> None:
+    """Record that the writes of these disks are saved, so that a later `heal` does not list the disks again."""
+    from zkprov.operations.heal.set_aside_disks import note_salvaged
+
+    try:
+        note_salvaged(journal_path(), paths.lost, paths.out)
+    except ZkprovError as error:
+        _say(
+            f"warning: cannot record that {paths.out} has the writes of these disks, "
+            f"so zkprov heal may list them: {error}"
+        )
+
+
+def _read_kept_side(folder: Path | None, target: TargetOptions, *, logs: bool = False) -> KeptSide:
+    """The data in the folder, or without one that of the running ensemble."""
+    from zkprov.live.line import working
+    from zkprov.operations.salvage.salvage import kept_folder, kept_live
+
+    if folder is None:
+        with ensemble_of(target) as ensemble, working("reading the kept side"):
+            _say(f"reading {ensemble.inventory.ensemble}")
+            return kept_live(ensemble)
+
+    if target.connect or target.selection.inventory or target.selection.ensemble:
+        raise click.UsageError("for the kept side, use only one of a folder, --connect, and -i with -E")
+    _say(f"reading {folder}")
+    with working("reading the kept side"):
+        return kept_folder(folder, logs=logs)
+
+
+class SalvageCompareArguments(NamedTuple):
+    here: Path
+    there: Path | None
+    target: TargetOptions
+    limit: int
+    output: str
+
+
+@click.command()
+@click.argument("here", metavar="DIR", type=ANY_PATH)
+@click.argument("there", metavar="[KEPT]", required=False, type=ANY_PATH)
+@target_options(connect=True)
+@limit_option
+@output_option
+@pass_arguments(SalvageCompareArguments)
+def compare(args: SalvageCompareArguments) -> None:
+    """Compare two data folders, znode by znode.
+
+    Without KEPT, zkprov compares DIR with the running ensemble. It ignores /zookeeper and /zkprov. Exit code 4: they differ.
+    """
+    from zkprov.live.line import working
+    from zkprov.observe.host.data_dir import find, load
+    from zkprov.operations.salvage.switched_history import Flaws
+    from zkprov.reports.salvage import ComparedTree, comparison_document, show_differences
+    from zkprov.storage.tree_diff import differences
+
+    files = find(args.here)
+    flaws = Flaws()
+    kept = _read_kept_side(args.there, args.target)
+    _say(f"reading {files.name}")
+    with working("reading the data"):
+        tree = load(files, flaws)
+
+    here = ComparedTree(files.name, len(tree), tree.zxid)
+    there = ComparedTree(kept.name, len(kept.tree), kept.tree.zxid)
+    unread = (f"{path}: zkprov may not read it, so it counts as different" for path in kept.unread)
+    notes = (*flaws.lines(), *kept.flaws, *unread)
+    document = comparison_document(here, there, differences(tree, kept.tree), limit=args.limit, flaws=notes)
+    print_document(document, args.output, show_differences)
+    exit_with(ExitCode.DONE if document.same else ExitCode.NOT_HEALTHY)

@@ -1,0 +1,34 @@
+"""Finds and opens the journal of this machine."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from zkprov.cli.common.arguments import root_options
+from zkprov.cli.common.surroundings import surroundings
+
+if TYPE_CHECKING:
+    from zkprov.engine.journal.store import Journal
+
+
+def named_journal() -> str | None:
+    """The path from `--journal`, otherwise from `$ZKPROV_JOURNAL`; None without both. Raises `BadInput`."""
+    from zkprov.system.environment import chosen
+
+    return root_options().journal or chosen(os.environ, "ZKPROV_JOURNAL")
+
+
+def journal_path() -> Path:
+    """The path that the operator has named, otherwise the default. Raises `BadInput`."""
+    from zkprov.system.state_folder import default_path
+
+    named = named_journal()
+    return Path(named) if named else default_path()
+
+
+def open_journal(*, create: bool = False) -> contextlib.closing[Journal]:
+    """The journal, for `with`. `create`: make the file if there is none."""
+    return contextlib.closing(surroundings().journal(journal_path(), create=create))

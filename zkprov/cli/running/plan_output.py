@@ -1,0 +1,86 @@
+"""Prints a plan, a refusal, or that there is nothing to do."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+from typing import TYPE_CHECKING, NoReturn
+
+import click
+
+from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.output import exit_with, print_json, show
+from zkprov.cli.common.suggested import completed_refusal, typed_target
+from zkprov.cli.common.target_options import TargetOptions
+from zkprov.model.exit_codes import ExitCode
+
+if TYPE_CHECKING:
+    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.plan.plan import Plan, Refusal
+
+
+def print_plan(plan: Plan, output: str) -> None:
+    from zkprov.reports.documents import ChangeDocument
+    from zkprov.reports.plan import show_plan
+
+    if output == "json":
+        print_json(ChangeDocument(plan=plan))
+    else:
+        show(plan, show_plan)
+
+
+def print_missing_right(ensemble: Ensemble, plan: Plan) -> None:
+    """Print below a plan that it cannot be run with the present credentials. A saved plan may be run with others."""
+    from zkprov.ensemble.write.reconfig_rights import missing_right
+    from zkprov.reports.text import console, labelled
+
+    if plan.split is not None:
+        return
+    why, remedy = missing_right(ensemble, plan)
+    if why:
+        labelled(console(), [("missing", f"this plan cannot be run from here: {why}"), ("next", remedy)])
+
+
+def print_how_to_heal(plan: Plan) -> None:
+    """Print the command that runs a plan of `heal`. For other changes, that is the command that was typed."""
+    if plan.split is not None:
+        click.echo(f"next  zkprov heal --keep {plan.split.keep}{typed_target()}  # repairs it as planned")
+
+
+def print_how_to_apply(plan_file: Path, target: TargetOptions) -> None:
+    """Print the command that runs a saved plan, on the same ensemble and with the same sources."""
+    command = f"zkprov apply {shlex.quote(str(plan_file))}{typed_target()}"
+    if target.templates:
+        command += f" --templates {shlex.quote(str(target.templates))}"
+    if target.playbooks:
+        command += f" --playbooks {shlex.quote(str(target.playbooks))}"
+    click.echo(f"saved to {plan_file}\nnext   {command}")
+
+
+def add_to_ci_reports(plan: Plan) -> None:
+    if (ci_account := account()) is not None:
+        ci_account.planned(plan)
+
+
+def exit_nothing_to_do(ensemble: Ensemble, output: str) -> NoReturn:
+    if output == "json":
+        from zkprov.reports.documents import ChangeDocument
+
+        print_json(ChangeDocument())
+    else:
+        click.echo(f"{ensemble.inventory.ensemble}: nothing to do")
+    exit_with(ExitCode.DONE)
+
+
+def exit_refused(refusal: Refusal, output: str) -> NoReturn:
+    """Print the refusal, and end the command with its exit code. JSON gets the text on stderr too."""
+    from zkprov.reports.documents import ChangeDocument
+    from zkprov.reports.text import show_refusal
+
+    with_typed_options = completed_refusal(refusal)
+    if (ci_account := account()) is not None:
+        ci_account.refused(with_typed_options)
+    if output == "json":
+        print_json(ChangeDocument(refusal=refusal))
+    show(with_typed_options, show_refusal)
+    exit_with(refusal.exit_code)

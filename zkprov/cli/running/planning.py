@@ -1,0 +1,168 @@
+"""Makes the plan of a change, and passes it through the checks that all plans share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+
+from zkprov.cli.common.step_options import StepOptions
+from zkprov.cli.running.plan_output import add_to_ci_reports, exit_nothing_to_do, exit_refused
+from zkprov.cli.running.unfinished_run import check_journal, check_no_open_run, with_open_run
+from zkprov.model.exit_codes import ExitCode
+from zkprov.reports.terminal import say
+
+if TYPE_CHECKING:
+    from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.plan.plan import Options, Plan, Refusal
+
+
+PlanningOutcome: TypeAlias = "Plan | Refusal | None"
+"""None, like a plan without steps, means that there is nothing to do."""
+
+
+class ChangeInput(NamedTuple):
+    """What the planner of every change gets, besides the command's own arguments.
+
+    `made_by`: the operator's name of `--as`
+    `is_preview`: whether the plan is only shown, and neither saved nor run
+    """
+
+    ensemble: Ensemble
+    steps: StepOptions
+    made_by: str | None
+    output: str
+    is_preview: bool
+
+    def options(self, **own_fields: object) -> Options:
+        """The options of the plan. `own_fields`: fields of `Options` that only this command sets. Raises `BadInput`."""
+        return self.steps.for_plan(self.ensemble.inventory, **own_fields)
+
+
+Planner: TypeAlias = Callable[[ChangeInput], PlanningOutcome]
+
+
+def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | None, *, needs_lock_now: bool) -> Plan:
+    """A plan with steps that has passed all checks. Ends the command if it is refused, or if there is nothing to do.
+
+    `playbooks`: the folder with the operator's hooks
+    `needs_lock_now`: whether the plan will be run without waiting for another run
+    """
+    from zkprov.ensemble.hosts.host_pythons import check_pythons, hosts_of
+    from zkprov.live.line import working
+    from zkprov.plan.plan import Refusal
+
+    ensemble = change.ensemble
+    check_journal(ensemble)
+    ensemble.read_credential()
+    with working("planning"):
+        outcome = _check_against_ensemble(ensemble, planner(change))
+
+    if isinstance(outcome, Refusal):
+        exit_refused(with_open_run(ensemble, outcome), change.output)
+    if outcome is None or not outcome.steps:
+        check_no_open_run(ensemble, plan=None, needs_lock_now=False)
+        exit_nothing_to_do(ensemble, change.output)
+    check_no_open_run(ensemble, outcome, needs_lock_now=needs_lock_now)
+
+    plan = _with_notes(ensemble, outcome, playbooks)
+    add_to_ci_reports(plan)
+    check_pythons(ensemble, hosts_of(plan))
+    return plan
+
+
+def _check_against_ensemble(ensemble: Ensemble, outcome: PlanningOutcome) -> PlanningOutcome:
+    """Pass a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
+    from zkprov.ensemble.surveys.brokers import check_brokers
+    from zkprov.operations.capacity import check_capacity
+    from zkprov.operations.clients import check_clients
+    from zkprov.operations.local_archives import check_archives
+    from zkprov.operations.start_checks import check_starts
+    from zkprov.plan.plan import Plan
+
+    checks = (check_archives, check_brokers, check_capacity, check_starts, _check_server_settings, check_clients)
+    for check in checks:
+        if not isinstance(outcome, Plan) or not outcome.steps:
+            break
+        outcome = check(ensemble, outcome)
+    return outcome
+
+
+def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    from zkprov.checks.cluster.topology import topology_of
+    from zkprov.operations.registry import traits_of
+    from zkprov.plan.server_settings import with_server_settings
+
+    survey = ensemble.last or ensemble.survey()
+    return with_server_settings(plan, topology_of(survey), traits_of(plan).command(plan))
+
+
+def _with_notes(ensemble: Ensemble, plan: Plan, playbooks: Path | None) -> Plan:
+    """The plan, with what it changes on the hosts, the notes about its releases, and the operator's hooks."""
+    from zkprov.plan.host_changes import with_host_changes
+    from zkprov.plan.release_notes import with_release_notes
+
+    plan = with_host_changes(plan, ensemble.inventory, ensemble.last, _joiners_without_unit(ensemble, plan))
+    plan = with_release_notes(plan)
+    if playbooks:
+        from zkprov.operations.hook_checks import check_hooks
+
+        plan = check_hooks(playbooks, plan)
+    return plan
+
+
+def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
+    """The new hosts that are reached over SSH, and are known to have no systemd unit of the operator."""
+    from zkprov.ensemble.hosts.host_files import read_jvms
+
+    hosts = (ensemble.inventory.host(joiner.host) for joiner in plan.joiners)
+    remote_names = [host.name for host in hosts if host is not None and host.connection != "local"]
+    if not remote_names:
+        return set()
+    jvms = read_jvms(ensemble, remote_names)
+    # a host that cannot be read reports no memory
+    return {name for name, jvm in jvms.items() if jvm.memory_kb and not jvm.own_unit}
+
+
+class WaitingPlanner:
+    """A planner that waits until no other run is active, as long as `--lock-timeout` allows.
+
+    `left_s`: what remains of that time, to wait for the lock itself
+    """
+
+    def __init__(self, planner: Planner, lock_timeout_s: float) -> None:
+        self._planner = planner
+        self.left_s = lock_timeout_s
+
+    def __call__(self, change: ChangeInput) -> PlanningOutcome:
+        if not self.left_s:
+            return self._planner(change)
+        from zkprov.ensemble.surveys.other_runs import plan_between_runs
+
+        make_plan = partial(self._planner, change)
+        wait = partial(self._wait_for_other_runs, change.ensemble)
+        return plan_between_runs(make_plan, _is_refused_as_unhealthy, wait, change.ensemble.clock)
+
+    def _wait_for_other_runs(self, ensemble: Ensemble) -> bool:
+        """Returns whether there was another run, and it has ended in time."""
+        from zkprov.ensemble.surveys.other_runs import wait_for_others
+        from zkprov.live.line import working
+
+        other_runs: list[str] = []
+
+        def announce(other_run: str) -> None:
+            other_runs.append(other_run)
+            say(f"waiting for {other_run}", err=True)
+
+        with working("waiting for other runs to end", self.left_s):
+            left_s = wait_for_others(ensemble, self.left_s, announce)
+        self.left_s = max(1.0, left_s)
+        return bool(other_runs) and left_s > 0
+
+
+def _is_refused_as_unhealthy(outcome: PlanningOutcome) -> bool:
+    """Another run may be the cause of such a refusal, for example while it restarts a server."""
+    from zkprov.plan.plan import Refusal
+
+    return isinstance(outcome, Refusal) and outcome.exit_code == ExitCode.NOT_HEALTHY

@@ -18,7 +18,6 @@ from tests.support.inventories import own_cache, write
 from tests.support.plans import plan
 from tests.unit.operations.fleet.test_plan import FLEET
 from zkprov.cli import zkprov
-from zkprov.engine import child_process as zkprov_process
 from zkprov.engine.child_process import ChangeOutput, Child
 from zkprov.engine.journal.result import Result
 from zkprov.operations.fleet import change as fleet_change
@@ -27,6 +26,7 @@ from zkprov.operations.fleet.plan import FleetOptions
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
+from zkprov.system import this_zkprov
 
 __all__ = ["own_cache", "write"]
 NAMES = ("alpha", "beta", "test")
@@ -175,7 +175,7 @@ def test_rows_of_what_was_only_planned() -> None:
 @pytest.fixture
 def program(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
     def becomes(code: str) -> None:
-        monkeypatch.setattr(zkprov_process, "_CODE", code)
+        monkeypatch.setattr(this_zkprov, "_CODE", code)
 
     return becomes
 

@@ -15,6 +15,7 @@ from tests.simulation.language.script import Operator
 from tests.simulation.process import Process
 from tests.simulation.scene import Scene
 from tests.simulation.world.build import inventory_of
+from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.executor import Executor
 from zkprov.engine.journal.events import Event, Value
 from zkprov.engine.runner import Runner
@@ -124,7 +125,8 @@ class Parts:
         """A run that is in the journal, but not in the ledger."""
         self.runner.begin(plan, 1, attempt)
         handler = HANDLERS[plan.kind]
-        return Executor(plan, self.runner, handler, client=self.client, ledger=self.ledger, attempt=attempt)
+        access = WriteAccess(self.client, self.ledger, endpoints=())
+        return Executor(plan, self.runner, handler, access, attempt)
 
     def take_over(self) -> Executor:
         """The next attempt at the run in the ledger."""

@@ -7,12 +7,14 @@ from every server, never assumed (R9).
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any, NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.overwritten import REPAIR
-from zkprov.checks.verdict import GateResult
+from zkprov.engine.abort import Abort, with_missing_members
+from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
@@ -22,9 +24,10 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_before, remedy_of, stop_text
 from zkprov.engine.steps.closing_events import emit_write_pauses
 from zkprov.engine.steps.dependents import DependentChecks
-from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
@@ -33,44 +36,64 @@ from zkprov.plan.step import LEAVING, Step, StepKind
 from zkprov.plan.time_window import too_late
 from zkprov.system.clock import Clock
 
-if TYPE_CHECKING:
-    from kazoo.client import KazooClient
+UNKNOWN_STATE = "unknown: see zkprov status"
+PLAY_FIELDS = ("host", "play", "task", "outcome", "changed")
 
 
 def why_too_late(plan: Plan, number: int, until: float | None, clock: Clock, journal: Journal) -> str:
     """Why a run that must pause at `until` must not begin step `number` now; empty if it may."""
     if until is None:
         return ""
-    late = too_late(plan, number, now=clock.now(), until=until, measured=journal.longest_steps(plan.ensemble))
-    return late and f"{rfc3339(until)}: {late}"
+    why = too_late(plan, number, now=clock.now(), until=until, measured=journal.longest_steps(plan.ensemble))
+    return f"{rfc3339(until)}: {why}" if why else ""
 
 
-def _avoided_servers(plan: Plan, step: Step) -> frozenset[int]:
-    """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
-    if step.kind is StepKind.RESTART:
-        return frozenset({step.server})
-    return plan.leaving if step.kind in LEAVING else frozenset()
+class _Failure(msgspec.Struct, frozen=True, kw_only=True):
+    """A step that has failed, and what the operator is told about it."""
+
+    step: Step
+    headline: str
+    evidence: tuple[str, ...]
+    advice: tuple[str, ...]
+    """The first lines of `next`."""
+    exit_code: int
+    """The exit code if the run is undone completely."""
+
+    @property
+    def exit_code_if_unfinished(self) -> ExitCode:
+        """`resume` can continue the run, but after a danger the operator must look first."""
+        return ExitCode.UNSAFE if self.exit_code == ExitCode.UNSAFE else ExitCode.INTERRUPTED
+
+
+class _Remainder(NamedTuple):
+    """What an undone run leaves."""
+
+    members: str
+    """The present members, in words."""
+    commands: tuple[str, ...]
+    """The commands for what the run has not done."""
 
 
 class Executor(ActiveRun):
-    """One attempt to run a plan. The caller holds the lock and has opened the client."""
+    """One attempt to run a plan. The caller holds the lock."""
 
     def __init__(
-        self,
-        plan: Plan,
-        context: RunContext,
-        handler: Handler,
-        *,
-        client: KazooClient,
-        ledger: Ledger,
-        attempt: int = 0,
+        self, plan: Plan, context: RunContext, handler: Handler, access: WriteAccess, attempt: int = 0
     ) -> None:
-        super().__init__(plan, context, client=client, ledger=ledger, attempt=attempt)
+        super().__init__(plan, context, client=access.client, ledger=access.ledger, attempt=attempt)
         self.handler = handler
         self.until: float | None = None
         """When the run must pause, in seconds since 1970."""
         self.dependents = DependentChecks(self)
+        self._endpoints = access.endpoints
         self.ensemble.on_play = self._on_play_event
+
+    def open_canary(self) -> RunCanary:
+        """Gives the run a canary, which does not write yet."""
+        connect = partial(self.ensemble.connect, self._endpoints, self.stop)
+        folder = self.journal.path.parent / "canary"
+        self.canary = self.ensemble.servers.canary(self.ensemble, connect, self.ledger.acl, folder)
+        return self.canary
 
     def carry_out(self, first: int = 1) -> Result:
         """Runs the steps from number `first` on. Problems do not raise an exception, but end with a result."""
@@ -79,173 +102,263 @@ class Executor(ActiveRun):
             self.dependents.before(self.plan.steps[first - 1])
             self.take_steps(first, len(self.plan.steps))
             self.dependents.before(None)
-        except NotRecorded as lost:
-            started = self.handler.start_stopped(self, self.current_step) if self.current_step is not None else ""
-            return self.stopped_result(self.current_step, lost, started)
-        except InterruptedRun as stopped:
-            return self.stopped_result(self.current_step, stopped)
-        except StaleError as problem:
-            return self.stopped_result(
-                self.current_step, InterruptedRun(problem.problem, place=problem.place, remedy=problem.remedy)
-            )
         except (GateFailed, ZkprovError) as error:
-            step = self.current_step
-            if self.stop.is_set():
-                return self.stopped_result(step, InterruptedRun("stopped by a signal", remedy="zkprov resume"))
-            assert step is not None  # noqa: S101 — only a step raises these
-            if isinstance(error, GateFailed):
-                failed = self._fail(step, error.gate.summary, error.gate, code=3 if error.gate.unsafe else 4)
-                return self._with_time_limit(failed, error)
-            code = error.exit_code if isinstance(error, BusyError) else 4
-            return self._fail(step, str(error), None, remedy_of(error), code)
+            return self._end_after(error)
         except Exception:
-            self._try_state(State.STOPPED, self.current_step.number if self.current_step else 1)
+            self._try_record_stop(self.current_step.number if self.current_step else 1)
             raise
+        return self._finish()
+
+    def _finish(self) -> Result:
+        """Releases the hosts, and records that the run is done."""
+        last = len(self.plan.steps)
         try:
-            self.fence(len(self.plan.steps))
+            self.fence(last)
             self.unfence()
-            self.end(State.DONE, len(self.plan.steps))
-        except ZkprovError as problem:
-            remedy = remedy_before(problem, "zkprov resume")
-            return self.stopped_result(
-                self.current_step, InterruptedRun(problem.problem, place=problem.place, remedy=remedy)
-            )
-        final, (more, following) = self.plan.final, self.handler.summary(self)
+            self.end(State.DONE, last)
+        except ZkprovError as error:
+            remedy = remedy_before(error, "zkprov resume")
+            interruption = InterruptedRun(error.problem, place=error.place, remedy=remedy)
+            return self.stopped_result(self.current_step, interruption)
+
+        summary = self.handler.summary(self)
+        headline = f"Done: {self.plan.ensemble} has the members {self.plan.final}"
+        if summary.text:
+            headline += f"; {summary.text}"
+        longest_pause_s = self.canary.total if self.canary else 0.0
         return Result(
-            self.plan.id,
-            State.DONE,
-            0,
-            f"Done: {self.plan.ensemble} has the members {final}" + f"; {more}" * bool(more) + ".",
-            next=following,
-            longest_pause_s=round(self.canary.total if self.canary else 0.0, 3),
+            run=self.plan.id,
+            state=State.DONE,
+            exit_code=ExitCode.DONE,
+            headline=f"{headline}.",
+            next=summary.next,
+            longest_pause_s=round(longest_pause_s, 3),
         )
 
     def with_doubts(self, result: Result) -> Result:
         """The result with the warnings about clients, and with all that the run could not check."""
         clients = self.dependents.clients
-        unchecked = (*self.gates.unchecked.values(), *clients.unchecked, *clients.not_confirmed)
         return msgspec.structs.replace(
             result,
             evidence=(*result.evidence, *clients.evidence),
             warnings=tuple(clients.warnings),
-            unchecked=tuple(dict.fromkeys(unchecked)),
+            unchecked=_each_once(*self.gates.unchecked.values(), *clients.unchecked, *clients.not_confirmed),
         )
+
+    # One step: `PlanRun.take_steps` calls `rest`, `prepare` and `act`, in this order
+
+    def rest(self, number: int) -> None:
+        """Raises `InterruptedRun` if there is no time for step `number`, which is then `current_step`."""
+        step = self.plan.steps[number - 1]
+        if late := why_too_late(self.plan, number, self.until, self.clock, self.journal):
+            # `resume` begins with the clients that it finds, so a loss must be reported now
+            self.dependents.clients.confirm(stops_next=False)
+            self.current_step = step
+            self.events.step = number
+            raise InterruptedRun(f"too little time before {late}", remedy="zkprov resume")
+        self.dependents.before(step)
 
     def prepare(self, step: Step) -> Step:
         self.gates.leaving = excused_ids(self.plan, step.number)
-        self.current_step = step = self.handler.prepare(self, step)
+        step = self.handler.prepare(self, step)
+        self.current_step = step
         self._move_sessions(step)
         return step
 
     def act(self, step: Step) -> tuple[str, float]:
-        self._hooks("before", step)
-        said = self.handler.of(step).act(self, step)
-        self._hooks("after", step)
+        self._run_hook("before", step)
+        done = self.handler.of(step).act(self, step)
+        self._run_hook("after", step)
         self.dependents.after(step)
         emit_write_pauses(self)
-        return said, self.canary.take_longest() if self.canary else 0.0
-
-    def rest(self, number: int) -> None:
-        """Raises `InterruptedRun` if there is no time for step `number`, which is then `current_step`."""
-        if late := why_too_late(self.plan, number, self.until, self.clock, self.journal):
-            # `resume` begins with the clients that it finds, so a loss must be reported now
-            self.dependents.clients.confirm(stops_next=False)
-            self.current_step = self.plan.steps[number - 1]
-            self.events.step = number
-            raise InterruptedRun(f"too little time before {late}", remedy="zkprov resume")
-        self.dependents.before(self.plan.steps[number - 1])
+        longest_pause_s = self.canary.take_longest() if self.canary else 0.0
+        return done, longest_pause_s
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
+        stops_members = self.plan.leavers or self.plan.restarted
+        if not stops_members or not self.ensemble.last:
+            return
         avoided = _avoided_servers(self.plan, step)
-        concerned = self.plan.leavers or self.plan.restarted
-        if concerned and self.ensemble.last and (endpoints := endpoints_of(self.ensemble.last, avoided)):
-            self.ensemble.use_endpoints(endpoints)
-            if avoided - self.plan.leaving:
-                # a leader that hands over leadership would keep requests in its queue (measured: up to 1.8 s)
-                self.ensemble.servers.reconnect(self.client, endpoints)
+        endpoints = endpoints_of(self.ensemble.last, avoided)
+        if not endpoints:
+            return
+        self.ensemble.use_endpoints(endpoints)
+        if avoided - self.plan.leaving:
+            # a leader that hands over leadership would keep requests in its queue (measured: up to 1.8 s)
+            self.ensemble.servers.reconnect(self.client, endpoints)
 
-    def _on_play_event(self, line: dict[str, Any]) -> None:
-        """Emits an event for a task of a playbook that has ended."""
-        if line["outcome"] != "skipped":
-            self.events.try_emit("play", **{k: line[k] for k in ("host", "play", "task", "outcome", "changed")})
-
-    def _hooks(self, when: str, step: Step) -> None:
-        """Runs the operator's hook before or after a step. Steps over SSH may be several playbooks, which run hooks of their own."""
+    def _run_hook(self, when: str, step: Step) -> None:
+        """Runs the operator's hook `before` or `after` a step."""
         hooks = self.handler.of(step).hooks
         if not step.host or self.plan.may_be_silent(step.host) or hooks == "none":
             return
         if hooks == "local" and self.ensemble.inventory_host(step.host).connection != "local":
-            return
+            return  # over SSH, the step is several playbooks, which run hooks of their own
         if self.ensemble.hooks(when, str(step.kind), step.host, self.plan.id):
             self.events.emit("hook", hook=f"{when}-{step.kind}", host=step.host)
 
+    def _on_play_event(self, line: dict[str, Any]) -> None:
+        """Emits an event for a task of a playbook that has ended."""
+        if line["outcome"] != "skipped":
+            self.events.try_emit("play", **{field: line[field] for field in PLAY_FIELDS})
+
+    # A run that does not reach its end
+
+    def abort(self, head: int) -> Result:
+        """Ends the run at step `head`, and undoes that step if it can. If that fails, the run remains unfinished."""
+        step = self.plan.steps[head - 1]
+        self.gates.leaving = excused_ids(self.plan, step.number)
+        try:
+            self.events.emit("run.aborting", head=head, by=self.who)
+            undone = self.undo(step, UndoCause.ABORT)
+            live = self.handler.give_up(self, step, undone)
+            unreached = self.unfence(given_up=True)
+            self.end(State.ABORTED, head)
+        except (ZkprovError, GateFailed) as error:
+            remedy = remedy_before(error, "zkprov abort", "zkprov resume    continues it instead")
+            return self.stopped_result(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
+        result = self.handler.aborted(self, Abort(step=step, live=live, undone=undone, unreached=unreached))
+        return with_missing_members(self, result)
+
     def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> str | None:
         """Undoes `step` with the restart that it belongs to. See `Handler.undo`."""
-        if (owner := owning_step(self.plan, step)) != step:
+        owner = owning_step(self.plan, step)
+        if owner != step:
             # if this is interrupted, `resume` begins with that restart
             self.journal.advance(self.plan.id, owner.number)
             self.fence(owner.number)
         return self.handler.undo(self, owner, cause)
 
-    def _fail(self, step: Step, why: str, gate: GateResult | None, remedy: str = "", code: int = 4) -> Result:
-        """Undoes a failed step if that is safe. The result says what remains (R11)."""
+    def _end_after(self, error: GateFailed | ZkprovError) -> Result:
+        """Ends the run after an error in `current_step`. An interruption stops the run; only a failure is undone."""
+        step = self.current_step
+        if isinstance(error, NotRecorded):
+            started = self.handler.start_stopped(self, step) if step is not None else ""
+            return self.stopped_result(step, error, undone=started)
+        if isinstance(error, InterruptedRun):
+            return self.stopped_result(step, error)
+        if isinstance(error, StaleError):
+            return self.stopped_result(step, InterruptedRun(error.problem, place=error.place, remedy=error.remedy))
+        if self.stop.is_set():
+            return self.stopped_result(step, InterruptedRun("stopped by a signal", remedy="zkprov resume"))
+
+        assert step is not None  # noqa: S101 - only a step raises other errors
+        failure = self._report_failure(step, error)
+        result = self._undo_after(failure)
+        return self._with_time_limit(result, error) if isinstance(error, GateFailed) else result
+
+    def _report_failure(self, step: Step, error: GateFailed | ZkprovError) -> _Failure:
+        """Emits the events of a failed step, and puts the error into words."""
+        if isinstance(error, GateFailed):
+            why = error.gate.summary
+            gate = error.gate.gate
+            headline, evidence = stop_text(self.plan, step, error.gate)
+            exit_code = ExitCode.UNSAFE if error.gate.unsafe else ExitCode.NOT_HEALTHY
+        else:
+            why = str(error)
+            gate = ""
+            headline, evidence = stop_text(self.plan, step, why)
+            exit_code = error.exit_code if isinstance(error, BusyError) else ExitCode.NOT_HEALTHY
+
         emit_write_pauses(self)
-        self.events.try_emit("step.failed", step=step.name, host=step.host, why=why, gate=gate.gate if gate else "")
-        headline, evidence = stop_text(self.plan, step, gate or why)
-        advice = ((gate.remedy if gate else "") or remedy or "zkprov status").splitlines()
-        # `resume` can continue the run, but after a danger (3) a person must look first
-        code_if_stopped = 3 if code == 3 else 7
+        self.events.try_emit("step.failed", step=step.name, host=step.host, why=why, gate=gate)
+        remedy = remedy_of(error) or "zkprov status"
+        advice = tuple(remedy.splitlines())
+        return _Failure(step=step, headline=headline, evidence=evidence, advice=advice, exit_code=exit_code)
+
+    def _undo_after(self, failure: _Failure) -> Result:
+        """Undoes the failed step if that is safe. The result says what remains (R11)."""
+        step = failure.step
         undone = None
         try:
             undone = self.undo(step)
-            if as_before := undone is not None and not has_restarted_others(self.plan, step):
+            is_as_before = undone is not None and not has_restarted_others(self.plan, step)
+            if is_as_before:
                 self.unfence()
                 self.end(State.UNDONE, step.number)
-        except InterruptedRun as stopped:
-            return self.stopped_result(self._first_step_to_repeat(step), stopped, undone or "")
-        except (ZkprovError, GateFailed) as problem:
-            self._try_state(State.STOPPED, self._first_step_to_repeat(step).number)
-            first = remedy_of(problem).splitlines() or advice
-            again = tuple(dict.fromkeys((*first, "zkprov resume", "zkprov abort")))
-            failed = "the step could not be undone" if undone is None else "the end of the run could not be recorded"
-            stands = "" if undone else self.stands or "unknown: see zkprov status"
-            evidence = (*evidence, f"{failed}: {problem}")
-            return Result(self.plan.id, State.STOPPED, code_if_stopped, headline, evidence, undone or "", stands, again)
-        if as_before:
-            stands, left = self._members_now()
-            return Result(self.plan.id, State.UNDONE, code, headline, evidence, undone or "", stands, (*advice, *left))
-        self._try_state(State.STOPPED, owning_step(self.plan, step).number)
-        others = self.handler.commands_without_dead(self, step)
+        except InterruptedRun as interruption:
+            return self.stopped_result(self._first_step_to_repeat(step), interruption, undone or "")
+        except (ZkprovError, GateFailed) as error:
+            return self._stop_after_failed_undo(failure, undone, error)
+
+        if is_as_before:
+            return self._undone_result(failure, undone or "")
+        return self._stop_halfway(failure, undone)
+
+    def _undone_result(self, failure: _Failure, undone: str) -> Result:
+        remainder = self._read_remainder()
+        return Result(
+            run=self.plan.id,
+            state=State.UNDONE,
+            exit_code=failure.exit_code,
+            headline=failure.headline,
+            evidence=failure.evidence,
+            undone=undone,
+            stands=remainder.members,
+            next=(*failure.advice, *remainder.commands),
+        )
+
+    def _stop_halfway(self, failure: _Failure, undone: str | None) -> Result:
+        """Stops a run whose effects remain: those of the failed step, or of earlier restarts."""
+        step = failure.step
+        self._try_record_stop(owning_step(self.plan, step).number)
+
+        advice = failure.advice
+        alternatives = self.handler.commands_without_dead(self, step)
         if REPAIR in advice:
-            advice = self.handler.before_repair(self)
-            others = ("zkprov abort", REPAIR)
+            advice = tuple(self.handler.before_repair(self))
+            alternatives = ("zkprov abort", REPAIR)
         if undone is not None:
             self.stands = ""
-            others = others or ("zkprov abort",)
-        stands = self.handler.state_after_failure(self, step)
-        following = tuple(dict.fromkeys((*advice, "zkprov resume", *others)))
-        return Result(self.plan.id, State.STOPPED, code_if_stopped, headline, evidence, undone or "", stands, following)
+            alternatives = alternatives or ("zkprov abort",)
+        return Result(
+            run=self.plan.id,
+            state=State.STOPPED,
+            exit_code=failure.exit_code_if_unfinished,
+            headline=failure.headline,
+            evidence=failure.evidence,
+            undone=undone or "",
+            stands=self.handler.state_after_failure(self, step),
+            next=_each_once(*advice, "zkprov resume", *alternatives),
+        )
 
-    def _with_time_limit(self, result: Result, failure: GateFailed) -> Result:
+    def _stop_after_failed_undo(self, failure: _Failure, undone: str | None, error: GateFailed | ZkprovError) -> Result:
+        """Stops the run after a second error, during the undo or after it."""
+        self._try_record_stop(self._first_step_to_repeat(failure.step).number)
+
+        advice = remedy_of(error).splitlines() or failure.advice
+        problem = "the step could not be undone" if undone is None else "the end of the run could not be recorded"
+        state = self.stands or UNKNOWN_STATE
+        return Result(
+            run=self.plan.id,
+            state=State.STOPPED,
+            exit_code=failure.exit_code_if_unfinished,
+            headline=failure.headline,
+            evidence=(*failure.evidence, f"{problem}: {error}"),
+            undone=undone or "",
+            stands="" if undone else state,
+            next=_each_once(*advice, "zkprov resume", "zkprov abort"),
+        )
+
+    def _with_time_limit(self, result: Result, error: GateFailed) -> Result:
         """The result of a failed step, which names the time limit if that has ended it."""
-        limit = failure.limit
+        limit = error.limit
         if limit is None:
             return result
-        following = result.next
-        if failure.more_time_helps:
-            again = {"zkprov resume", *self._members_now()[1]}
-            following = tuple(f"{way} {limit.longer_option}" if way in again else way for way in following)
-        return msgspec.structs.replace(result, evidence=(*result.evidence, str(limit)), next=following)
+        commands = result.next
+        if error.more_time_helps:
+            retries = {"zkprov resume", *self._read_remainder().commands}
+            commands = tuple(f"{line} {limit.longer_option}" if line in retries else line for line in commands)
+        return msgspec.structs.replace(result, evidence=(*result.evidence, str(limit)), next=commands)
 
-    def _members_now(self) -> tuple[str, tuple[str, ...]]:
-        """The current members in words, and the command for what the run has not done."""
+    def _read_remainder(self) -> _Remainder:
         try:
             live = self.ledger.live()
         except ZkprovError:
-            return "unknown: see zkprov status", ()
-        before = ", as before" if live.same_list(self.plan.base) else ""
-        return f"members {live}{before}", self.handler.left_to_do(self.plan, live)
+            return _Remainder(UNKNOWN_STATE, commands=())
+        as_before = ", as before" if live.same_list(self.plan.base) else ""
+        return _Remainder(f"members {live}{as_before}", self.handler.left_to_do(self.plan, live))
 
     def _first_step_to_repeat(self, step: Step) -> Step:
         """The step with which `resume` begins. If the joiner was removed again, that is the joiner's first step."""
@@ -255,28 +368,41 @@ class Executor(ActiveRun):
         return owning_step(self.plan, step)
 
     def stopped_result(self, step: Step | None, why: InterruptedRun, undone: str = "") -> Result:
-        """The result of a run that `resume` can continue. `undone`: what was undone, in words."""
+        """Records that the run stops at `step`, where `resume` can continue it. `undone`: what was undone, in words."""
         emit_write_pauses(self)
         self.events.try_emit("run.stopped", why=str(why))
-        self._try_state(State.STOPPED, step.number if step else 1)
+        self._try_record_stop(step.number if step else 1)
+
         where = f"at step {step.number} of {len(self.plan.steps)}" if step else "before the first step"
+        remedy = why.remedy or "zkprov resume"
         return Result(
-            self.plan.id,
-            State.STOPPED,
-            why.exit_code,
-            f"Stopped {where}: {why}.",
+            run=self.plan.id,
+            state=State.STOPPED,
+            exit_code=why.exit_code,
+            headline=f"Stopped {where}: {why}.",
             undone=undone,
             stands="" if undone else self.stands,
-            next=tuple((why.remedy or "zkprov resume").splitlines()),
+            next=tuple(remedy.splitlines()),
         )
 
-    def _try_state(self, state: State, head: int) -> None:
-        """Records the end of a run as far as possible. `resume` asks the servers anyway."""
+    def _try_record_stop(self, head: int) -> None:
+        """Records, as far as possible, that the run has stopped at step `head`. `resume` asks the servers anyway."""
         try:
-            self.ledger.advance(self.document(state, head))
-        except ZkprovError as problem:
-            self.events.try_emit("ledger.missed", why=str(problem))
+            self.ledger.advance(self.document(State.STOPPED, head))
+        except ZkprovError as error:
+            self.events.try_emit("ledger.missed", why=str(error))
         with contextlib.suppress(ZkprovError):
             # the same step as in the ledger, because `resume` uses the journal if no member serves
             self.journal.advance(self.plan.id, head, self.plan)
-            self.journal.finish(self.plan.id, state, self.clock.now())
+            self.journal.finish(self.plan.id, State.STOPPED, self.clock.now())
+
+
+def _avoided_servers(plan: Plan, step: Step) -> frozenset[int]:
+    """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
+    if step.kind is StepKind.RESTART:
+        return frozenset({step.server})
+    return plan.leaving if step.kind in LEAVING else frozenset()
+
+
+def _each_once(*lines: str) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(lines))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.topology import topology_of
@@ -37,15 +37,24 @@ class _Locking(RunContext, Protocol):
     lock_timeout_s: float
 
 
+class WriteAccess(NamedTuple):
+    """A session that can change the ensemble."""
+
+    client: KazooClient
+    ledger: Ledger
+    endpoints: tuple[HostPort, ...]
+    """Where the members serve clients."""
+
+
 @contextlib.contextmanager
-def acting_on(context: RunContext, survey: Survey) -> Iterator[tuple[KazooClient, Ledger, tuple[HostPort, ...]]]:
-    """A client, the ledger, and where members serve clients. Raises `NotHealthyError` if no member serves."""
+def acting_on(context: RunContext, survey: Survey) -> Iterator[WriteAccess]:
+    """Opens a session for this block. Raises `NotHealthyError` if no member serves."""
     with acting_session(context.ensemble, survey, context.stop) as client:
         fixed = unchangeable_list(topology_of(survey))
         ledger = Ledger.of(context.ensemble, client, context.stop, fixed)
         # after a change of leader, no write succeeds until a quorum has the data
         with ledger.patient_for(PATIENCE_S + time_for_data_s(context.ensemble.size)):
-            yield client, ledger, endpoints_of(survey)
+            yield WriteAccess(client, ledger, endpoints_of(survey))
 
 
 @contextlib.contextmanager

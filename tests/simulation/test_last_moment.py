@@ -88,7 +88,7 @@ def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion():
 
 def check_promotion(made: FakeSurvey, season_s: float, *, lab: bool = False) -> None:
     run = Parts(inventory=inventory(lab=lab)).run(plan(options=Options(season_s=season_s)))
-    add_steps._rules(run, made.health(Purpose.CHANGE), made.live, made.live.with_server(server(4)), server(4), NOW_MS)
+    add_steps._check_promotion(run, made.health(Purpose.CHANGE), made.live.with_server(server(4)), server(4), NOW_MS)
 
 
 def test_only_a_lab_needs_no_digests_for_a_short_newcomer_period():

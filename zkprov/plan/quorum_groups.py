@@ -13,15 +13,15 @@ candidate.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence
 
 from zkprov.checks.cluster.newcomers import newcomers_rule
-from zkprov.checks.gates.joiner import joins_too_early
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import Joiner, Options, Refusal
+from zkprov.plan.promotion import Promotion, too_few_in_sync
 from zkprov.plan.step import Step, StepKind
 
 GROUP = "zkprov_quorum_group"
@@ -98,30 +98,23 @@ def _nowhere(name: str, live: Members, command: str) -> Refusal:
     return Refusal("", f"{name} has no quorum group.", evidence, ways, exit_code=2)
 
 
-def margin(
-    before: Members,
-    joiner: Joiner,
-    up: Set[int],
-    options: Options,
-    names: Mapping[int, str] = {},
-    command: str = "zkprov status",
-    evidence: Iterable[str] = (),
+def refuse_early_vote(
+    promotion: Promotion, options: Options, names: Mapping[int, str], command: str, evidence: Iterable[str] = ()
 ) -> Refusal | None:
-    """Refuse a vote that comes too early (see `joins_too_early`).
+    """Refuse a vote that comes too early (`too_few_in_sync`). An override holds as long as the new voter completes the quorum.
 
-    An override holds as long as the joiner completes the quorum.
-
-    `up`: the voters in sync
-    `names`: id → name of each server
+    `names`: id → name of each server, also of the new voter
     `command`: what to type when the missing voters are back
     """
-    server_id = joiner.server.id
-    after = before.with_server(joiner.server, joiner.seat)
-    if not joins_too_early(before, after, up, server_id):
+    server_id = promotion.server_id
+    before = promotion.before
+    after = promotion.after
+    up = promotion.in_sync
+    if not too_few_in_sync(promotion):
         return None
     if "R4" in options.overrides and after.quorums.contains_quorum({*up, server_id}):
         return None
-    name = joiner.host or f"server {server_id}"
+    name = names.get(server_id) or f"server {server_id}"
     missing = before.voters - up
     size = f"with {name} {quorum_size(after)}"
     following: tuple[tuple[str, str], ...]

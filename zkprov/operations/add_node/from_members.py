@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 from zkprov.checks.changes.inventory_mismatch import common_settings, settings_unlike_members
 from zkprov.checks.cluster.observer_masters import PORT_SETTING
@@ -11,10 +11,11 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_jvms
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import without_passwords
+from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.observe.host.disk import ZOO_CFG
-from zkprov.operations.add_node.member_defaults import EQUAL, unequal, with_defaults
+from zkprov.operations.add_node.member_defaults import EQUAL, starts_by_own_command, unequal, with_defaults
 from zkprov.operations.add_node.members_release import replace_host, take_members_release
 from zkprov.plan.server_lines import with_several_addresses
 
@@ -22,50 +23,82 @@ from zkprov.plan.server_lines import with_several_addresses
 def take_from_members(
     ensemble: Ensemble, name: str, topology: Topology, render: Callable[[], Mapping[str, str]]
 ) -> tuple[str, ...]:
-    """Complete the host in `ensemble.inventory`, from which its files are made. Returns notes for the plan.
+    """Completes the host in `ensemble.inventory`, from which its files are made. Returns notes for the plan.
 
     `render`: makes the files of the new server from the present inventory
     """
-    release_notes = take_members_release(ensemble, name, topology)
-    members = [f for f in topology.members if f.name != name]
-    disks = [f.disk.value for f in members if f.disk.value is not None and f.disk.value.settings]
-    settings = [without_passwords(disk.real_settings) for disk in disks]
-    if _shares_address(ensemble.inventory_host(name), topology):
-        # two followers cannot listen on one port
-        settings = [{key: value for key, value in own.items() if key != PORT_SETTING} for own in settings]
-    seen = read_jvms(ensemble, [name, *(f.name for f in members)])
-    own = seen.pop(name, Jvm())
-    host, taken = with_defaults(ensemble.inventory_host(name), _settings(render()), settings, tuple(seen.values()), own)
-    needs_flag = topology.live is not None and bool(with_several_addresses(topology.live))
-    starts_itself = own.own_unit or bool(host.start_command)
-    if topology.live is not None and not starts_itself:
+    notes = list(take_members_release(ensemble, name, topology))
+    host = ensemble.inventory_host(name)
+
+    members = [facts for facts in topology.members if facts.name != name]
+    disks = [facts.disk.value for facts in members if facts.disk.value is not None and facts.disk.value.settings]
+    member_settings = _settings_to_share(disks, host, topology)
+    jvms = read_jvms(ensemble, [name, *(facts.name for facts in members)])
+    own_jvm = jvms.pop(name, Jvm())
+    member_jvms = tuple(jvms.values())
+
+    host, taken = with_defaults(host, _zoo_cfg_in(render()), member_settings, member_jvms, own_jvm)
+    has_own_start = starts_by_own_command(host, own_jvm)
+    if topology.live is not None and not has_own_start:
         host = host.able_to_read(topology.live)
     replace_host(ensemble, host)
 
-    def notes() -> Iterator[str]:
-        yield from release_notes
-        if taken:
-            yield f"{name} takes from the members what the inventory does not set: {', '.join(taken)}"
-            variables = "zkprov_heap, zkprov_jvm_flags or zkprov_settings"
-            yield f"`zkprov restart --config` would undo that on {name}; to keep it, set it in {variables}"
-        if starts_itself and (needs_flag or host.further_addresses):
-            yield f"{name} must have the flag {MULTI_ADDRESS_FLAG}, like the members: check its own start command"
-        files = _settings(render())
-        kept = [key for key in host.kept_settings if any(key in disk.settings for disk in disks)]
-        if lacking := [key for key in kept if key not in files]:
-            yield f"{name} will lack {', '.join(lacking)}, in which the members differ: set that in zkprov_settings of {name}"
-        yield from unequal(host, files, settings, tuple(seen.values()), own)
-        told = {key: value for key, value in common_settings(settings).items() if key in EQUAL}
-        yield settings_unlike_members(topology, name, {**files, **told})
+    notes += _notes_on_taken(name, taken)
+    if has_own_start and _needs_multi_address_flag(host, topology):
+        notes.append(f"{name} must have the flag {MULTI_ADDRESS_FLAG}, like the members: check its own start command")
 
-    return tuple(filter(None, notes()))
+    zoo_cfg = _zoo_cfg_in(render())  # now with what the host has taken
+    notes.append(_note_on_lacking(host, zoo_cfg, disks))
+    notes += unequal(host, zoo_cfg, member_settings, member_jvms, own_jvm)
+    # `unequal` has reported these settings already
+    reported = {key: value for key, value in common_settings(member_settings).items() if key in EQUAL}
+    notes.append(settings_unlike_members(topology, name, {**zoo_cfg, **reported}))
+    return tuple(note for note in notes if note)
+
+
+def _settings_to_share(disks: Sequence[Disk], host: InventoryHost, topology: Topology) -> list[dict[str, str]]:
+    """The settings of each member that the host could have too."""
+    member_settings = [dict(without_passwords(disk.real_settings)) for disk in disks]
+    if _shares_address(host, topology):
+        # two followers cannot listen on one port
+        for settings in member_settings:
+            settings.pop(PORT_SETTING, None)
+    return member_settings
 
 
 def _shares_address(host: InventoryHost, topology: Topology) -> bool:
     """Whether another member has the host's address."""
-    others = [s for s in (topology.live.servers if topology.live else ()) if not host.is_server(s)]
+    if topology.live is None:
+        return False
+    others = [server for server in topology.live.servers if not host.is_server(server)]
     return any(address.host == host.address for server in others for address in server.addresses)
 
 
-def _settings(files: Mapping[str, str]) -> dict[str, str]:
+def _needs_multi_address_flag(host: InventoryHost, topology: Topology) -> bool:
+    if host.further_addresses:
+        return True
+    return topology.live is not None and bool(with_several_addresses(topology.live))
+
+
+def _notes_on_taken(name: str, taken: Sequence[str]) -> list[str]:
+    if not taken:
+        return []
+    variables = "zkprov_heap, zkprov_jvm_flags or zkprov_settings"
+    return [
+        f"{name} takes from the members what the inventory does not set: " + ", ".join(taken),
+        f"`zkprov restart --config` would undo that on {name}; to keep it, set it in {variables}",
+    ]
+
+
+def _note_on_lacking(host: InventoryHost, zoo_cfg: Mapping[str, str], disks: Sequence[Disk]) -> str:
+    """A note on the settings that members keep, but that the host has not got; empty if there are none."""
+    on_members = {key for disk in disks for key in disk.settings}
+    lacking = [key for key in host.kept_settings if key in on_members and key not in zoo_cfg]
+    if not lacking:
+        return ""
+    keys = ", ".join(lacking)
+    return f"{host.name} will lack {keys}, in which the members differ: set that in zkprov_settings of {host.name}"
+
+
+def _zoo_cfg_in(files: Mapping[str, str]) -> dict[str, str]:
     return dict(scan_zoo_cfg(files[ZOO_CFG], ZOO_CFG).settings)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -17,103 +18,150 @@ from zkprov.model.security.admin_access import COMMAND_URL, WITH_TLS
 from zkprov.model.text.sizes import java_size
 
 EQUAL = ("tickTime", "initLimit", "syncLimit", "localSessionsEnabled")
-"""Lines of zoo.cfg that must be the same on all servers, besides those that the rules decide; so must `jute.maxbuffer`."""
-# of each single server, of the configuration, or made from other variables
-_OWN = re.compile(
+"""The settings that must be the same on all servers, besides `jute.maxbuffer` and those that the rules decide."""
+IGNORE_UNKNOWN = "-XX:+IgnoreUnrecognizedVMOptions"
+"""The new host may have another release of Java than the members."""
+_NEVER_TAKEN = re.compile(
     r"(server|group|weight|quorum|observer|authProvider|enforce)\..*"
     r"|(ssl|secureClient|client|sessionRequire|requireClient).*|peerType"
 )
-_HEAP = re.compile(r"-X(mx|ms|mn)")
-IGNORE_UNKNOWN = "-XX:+IgnoreUnrecognizedVMOptions"
-"""The new host may have another release of Java than the members."""
+"""The settings that belong to a single server or to the configuration, or that are made from other variables."""
+_MAX_HEAP = "-Xmx"
+_HEAP_FLAGS = (_MAX_HEAP, "-Xms", "-Xmn")
+
+
+class CompletedHost(NamedTuple):
+    """A host with what it takes from the members."""
+
+    host: InventoryHost
+    taken: tuple[str, ...]
+    """The names of what it has taken, with the values that are no secrets."""
+
+
+class _JavaOptions(NamedTuple):
+    flags: tuple[str, ...] = ()
+    heap: str = ""
 
 
 def with_defaults(
     host: InventoryHost,
-    files: Mapping[str, str],
-    members: Sequence[Mapping[str, str]],
-    running: Sequence[Jvm],
-    own: Jvm,
-) -> tuple[InventoryHost, tuple[str, ...]]:
-    """The host with what it takes from the members, and the names and harmless values of that.
+    zoo_cfg: Mapping[str, str],
+    member_settings: Sequence[Mapping[str, str]],
+    member_jvms: Sequence[Jvm],
+    own_jvm: Jvm,
+) -> CompletedHost:
+    """Completes the host with what all members have in common.
 
-    `files`: the settings of its zoo.cfg so far. `members`: those of each member, without passwords. `running`, `own`: the Java
-    processes of the members, and what is known of the new host.
+    `zoo_cfg`: the settings that the host would have otherwise
+    `member_settings`: the settings of each member, without passwords
+    `own_jvm`: what is known about Java on the new host
     """
-    settings = {key: value for key, value in common_settings(members).items() if _is_free(key, value, host, files)}
-    flags, heap = _flags(host, running, own)
-    taken = [f"heap {heap}"] if heap else []
-    taken += [public_flag(flag) for flag in flags if flag != IGNORE_UNKNOWN and not flag.startswith("-Xmx")]
+    common = common_settings(member_settings)
+    settings = {key: value for key, value in common.items() if _should_take(key, value, host, zoo_cfg)}
+    java = _java_options(host, member_jvms, own_jvm)
+
+    taken = [f"heap {java.heap}"] if java.heap else []
+    taken += [public_flag(flag) for flag in java.flags if flag != IGNORE_UNKNOWN and not flag.startswith(_MAX_HEAP)]
     taken += [f"{key}={public_value(key, value)}" for key, value in settings.items()]
-    found = msgspec.structs.replace(
+    completed = msgspec.structs.replace(
         host,
-        settings={**settings, **host.settings, **adopted_whitelist(host, common_settings(members))},
-        jvm_flags=(*flags, *host.jvm_flags),
-        heap=heap or host.heap,
+        settings={**settings, **host.settings, **adopted_whitelist(host, common)},
+        jvm_flags=(*java.flags, *host.jvm_flags),
+        heap=java.heap or host.heap,
     )
-    return found, tuple(taken)
+    return CompletedHost(completed, tuple(taken))
 
 
-def _is_free(key: str, value: str, host: InventoryHost, files: Mapping[str, str]) -> bool:
+def _should_take(key: str, value: str, host: InventoryHost, zoo_cfg: Mapping[str, str]) -> bool:
     """Whether neither a rule nor the inventory decides this setting, and the new server would have another value."""
-    if key in host.settings or key in host.posture_settings or plain(files.get(key)) == plain(value):
+    is_in_inventory = key in host.settings or key in host.posture_settings
+    if is_in_inventory or plain(zoo_cfg.get(key)) == plain(value):
         return False
     names_file = value.startswith("/") and key != COMMAND_URL
     if names_password(key) or HIDDEN in value or names_file:
         return False
     if key in WITH_TLS and not host.posture.quorum:
         return False  # the new server has no key store, and would not start
-    return not (_OWN.fullmatch(key) or why_not_settable(key))
+    return not _NEVER_TAKEN.fullmatch(key) and not why_not_settable(key)
 
 
 def plain(value: str | None) -> str:
     """A setting's value for a comparison: ZooKeeper ignores blanks after commas, and mostly upper case."""
-    return ",".join(part.strip() for part in (value or "").split(",")).lower()
+    parts = (value or "").split(",")
+    return ",".join(part.strip() for part in parts).lower()
 
 
-def _flags(host: InventoryHost, running: Sequence[Jvm], own: Jvm) -> tuple[tuple[str, ...], str]:
-    """The Java flags and the heap that the members have alike. The inventory's own flags replace all but `jute.maxbuffer`."""
-    seen = [jvm.flags for jvm in running if jvm.flags is not None]
-    if not seen or own.own_unit or host.start_command:
-        return (), ""
-    alike = [flag for flag in dict.fromkeys(seen[0]) if all(flag in flags for flags in seen)]
-    if host.jvm_flags:
-        alike = [f for f in alike if f.startswith(MAX_BUFFER) and not max_buffer_in(host.jvm_flags)]
-    heap = next((f.removeprefix("-Xmx") for f in alike if f.startswith("-Xmx")), "")
-    fits = not own.memory_kb or (java_size(heap) or 0) // 1024 <= own.memory_kb * 3 // 4
-    heap = heap if fits and not host.heap else ""
-    flags = [f for f in alike if not _HEAP.match(f) or (heap and not f.startswith("-Xmx"))]
-    if host.connection == "local" and heap:
-        flags.append(f"-Xmx{heap}")
-    if any(f.startswith("-XX:") for f in flags):
+def starts_by_own_command(host: InventoryHost, own_jvm: Jvm) -> bool:
+    """Whether the operator's own unit or command starts the server, so that zkprov cannot set its Java flags."""
+    return own_jvm.own_unit or bool(host.start_command)
+
+
+def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) -> _JavaOptions:
+    """The Java flags and the heap that the host takes from the members."""
+    if starts_by_own_command(host, own_jvm):
+        return _JavaOptions()
+    offered = _offered_flags(host, member_jvms)
+    heap = _heap_to_take(host, offered, own_jvm)
+
+    # the other flags about the heap fit only the members' heap
+    left_out = (_MAX_HEAP,) if heap else _HEAP_FLAGS
+    flags = [flag for flag in offered if not flag.startswith(left_out)]
+    if heap and host.connection == "local":
+        flags.append(f"{_MAX_HEAP}{heap}")
+    if any(flag.startswith("-XX:") for flag in flags):
         flags.insert(0, IGNORE_UNKNOWN)
-    return tuple(flags), heap
+    return _JavaOptions(tuple(flags), heap)
+
+
+def _offered_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> list[str]:
+    """The flags that all members have. The inventory's own flags replace all but `jute.maxbuffer`."""
+    known = [jvm.flags for jvm in member_jvms if jvm.flags is not None]
+    if not known or max_buffer_in(host.jvm_flags):
+        return []
+    common = [flag for flag in dict.fromkeys(known[0]) if all(flag in flags for flags in known)]
+    if host.jvm_flags:
+        return [flag for flag in common if flag.startswith(MAX_BUFFER)]
+    return common
+
+
+def _heap_to_take(host: InventoryHost, offered: Sequence[str], own_jvm: Jvm) -> str:
+    """The members' heap; empty if the inventory sets one, or if it needs more than three quarters of the host's memory."""
+    heaps = [flag.removeprefix(_MAX_HEAP) for flag in offered if flag.startswith(_MAX_HEAP)]
+    if host.heap or not heaps:
+        return ""
+    heap_kb = (java_size(heaps[0]) or 0) // 1024
+    fits = not own_jvm.memory_kb or heap_kb <= own_jvm.memory_kb * 3 // 4
+    return heaps[0] if fits else ""
 
 
 def unequal(
     host: InventoryHost,
-    files: Mapping[str, str],
-    members: Sequence[Mapping[str, str]],
-    running: Sequence[Jvm],
-    own: Jvm,
+    zoo_cfg: Mapping[str, str],
+    member_settings: Sequence[Mapping[str, str]],
+    member_jvms: Sequence[Jvm],
+    own_jvm: Jvm,
 ) -> Iterator[str]:
-    """A sentence for each setting that must be the same on all servers, but is not. See `with_defaults`."""
-    alike = common_settings(members)
+    """A sentence for each setting that must be the same on all servers, but is not. The arguments are as for `with_defaults`."""
+    common = common_settings(member_settings)
     for key in EQUAL:
-        if key in alike and plain(files.get(key)) != plain(alike[key]):
-            its = public_value(key, files.get(key, "not set"))
-            yield _must(host, key, public_value(key, alike[key]), its, "zkprov_settings")
-    buffers = {jvm.max_buffer for jvm in running if jvm.max_buffer}
-    wanted = buffers.pop() if len(buffers) == 1 else None
-    if own.own_unit or host.start_command:
-        if wanted not in (None, DEFAULT_MAX_BUFFER):
-            yield f"{host.name} must have the flag {MAX_BUFFER}{wanted}, like the members: check its own start command"
+        if key in common and plain(zoo_cfg.get(key)) != plain(common[key]):
+            own = public_value(key, zoo_cfg.get(key, "not set"))
+            theirs = public_value(key, common[key])
+            yield _describe_difference(host, key, own=own, theirs=theirs, variable="zkprov_settings")
+
+    buffers = {jvm.max_buffer for jvm in member_jvms if jvm.max_buffer}
+    if len(buffers) != 1:
         return
-    given = max_buffer_in(host.jvm_flags) or DEFAULT_MAX_BUFFER
-    if wanted not in (None, given):
-        yield _must(host, "jute.maxbuffer", wanted or "", given, "zkprov_jvm_flags")
+    (theirs,) = buffers
+    if starts_by_own_command(host, own_jvm):
+        if theirs != DEFAULT_MAX_BUFFER:
+            yield f"{host.name} must have the flag {MAX_BUFFER}{theirs}, like the members: check its own start command"
+        return
+    own = max_buffer_in(host.jvm_flags) or DEFAULT_MAX_BUFFER
+    if own != theirs:
+        yield _describe_difference(host, "jute.maxbuffer", own=own, theirs=theirs, variable="zkprov_jvm_flags")
 
 
-def _must(host: InventoryHost, key: str, theirs: str, its: str, variable: str) -> str:
-    what = f"{key} must be the same on all servers, but {host.name} will have {its} (members: {theirs})"
-    return f"{what}: correct {variable}"
+def _describe_difference(host: InventoryHost, key: str, *, own: str, theirs: str, variable: str) -> str:
+    difference = f"{key} must be the same on all servers, but {host.name} will have {own} (members: {theirs})"
+    return f"{difference}: correct {variable}"

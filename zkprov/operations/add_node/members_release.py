@@ -10,38 +10,54 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.model.config.secrets import Seal
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.admission import with_members_release
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 
 
 def take_members_release(ensemble: Ensemble, name: str, topology: Topology) -> tuple[str, ...]:
-    """Set the release of the host in `ensemble.inventory`. Returns a note for the plan if that changes it."""
+    """Sets the release of the host in `ensemble.inventory`. Returns a note for the plan if that changes it."""
     listed = ensemble.inventory_host(name)
     host = with_members_release(listed, topology)
     if host.release == listed.release:
         return ()
     replace_host(ensemble, host)
-    stale = f", although zkprov_release is {listed.release}" if listed.release else ""
-    return (f"{name} gets ZooKeeper {host.release}, which the members run{stale}",)
+
+    note = f"{name} gets ZooKeeper {host.release}, which the members run"
+    if listed.release:
+        note += f", although zkprov_release is {listed.release}"
+    return (note,)
 
 
 def replace_host(ensemble: Ensemble, host: InventoryHost) -> None:
+    """Puts `host` into `ensemble.inventory`, in place of the one with its name. The inventory's files stay as they are."""
     hosts = tuple(host if listed.name == host.name else listed for listed in ensemble.inventory.hosts)
     ensemble.inventory = msgspec.structs.replace(ensemble.inventory, hosts=hosts)
 
 
 def refuse_without_archive(ensemble: Ensemble, name: str, command: str) -> Refusal | None:
-    """Refuse a host that lacks its release, if the inventory has no archive of it. `command`: what to type again."""
+    """Refuses a host that lacks its release, if the inventory has no archive of it. `command`: what to type again."""
     host = ensemble.inventory_host(name)
     # a playbook or hook of the operator may install the release
-    installs = host.connection != "local" and not host.why_no_switch and ensemble.playbooks is None
-    if not installs or not host.release or host.source_of(host.release):
+    zkprov_installs = host.connection != "local" and not host.why_no_switch and ensemble.playbooks is None
+    if not zkprov_installs or not host.release or host.source_of(host.release):
         return None
-    there = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[name].value
-    if there is None or host.release in there.releases or (there.unit and there.unit.path):
+
+    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[name].value
+    if installed is None or host.release in installed.releases:
         return None
-    evidence = (f"the members run {host.release}, and {name} does not have it in {host.install_dir}",)
-    name_it = ("", f"set archive and sha512 of {host.release} in zkprov_releases ({ensemble.inventory.path})")
-    return Refusal("", f"no archive of {host.release} is known.", evidence, (name_it, (command, AGAIN)), exit_code=2)
+    if installed.unit and installed.unit.path:
+        return None
+
+    set_archive = f"set archive and sha512 of {host.release} in zkprov_releases ({ensemble.inventory.path})"
+    return Refusal(
+        rule=Rule.NONE,
+        headline=f"no archive of {host.release} is known.",
+        evidence=(f"the members run {host.release}, and {name} does not have it in {host.install_dir}",),
+        next=(manual_step(set_archive), Suggestion(command, AGAIN)),
+        exit_code=ExitCode.WRONG_USAGE,
+    )

@@ -4,15 +4,14 @@ In every planned state there is only one quorum (R1), also after a crash. Newcom
 quorum of no configuration (R2), and each step changes one vote (R3). The voters in sync are a quorum
 of the new configuration *without* the joiner (R4).
 
-A plan waits for newcomers that it makes itself, because the operator has asked for all of them.
-Because of earlier newcomers it is refused without `--wait`: the operator who adds a fourth server may
-not know of the three before it.
+A plan waits for the newcomers that it makes itself, because the operator has asked for all of them.
+If it would have to wait for earlier newcomers, it is refused without `--wait`: the operator who adds a
+fourth server may not know that the others are new.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from math import ceil
+from collections.abc import Sequence
 from typing import ClassVar
 
 import msgspec
@@ -20,22 +19,24 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import configuration_unknown
 from zkprov.checks.cluster.newcomers import (
     SEASON_S,
-    least_season_of,
+    NewMajority,
     ledger_of,
     newcomers_in,
-    newcomers_rule,
     newcomers_to_await,
     why_season_too_short,
 )
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict, first_stop
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums
 from zkprov.plan.admission import joiner_of, why_id_not_new
@@ -43,8 +44,15 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
 from zkprov.plan.plan import Joiner, Plan, Refusal
+from zkprov.plan.promotion import (
+    Promotion,
+    PromotionPolicy,
+    newcomers_form_quorum,
+    period_too_short,
+    short_period_without_digests,
+)
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.quorum_groups import group_notes, margin, refuse_lone_quorum, seat_for
+from zkprov.plan.quorum_groups import group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
 from zkprov.plan.refusals import (
     as_command,
     refusal_for,
@@ -55,265 +63,376 @@ from zkprov.plan.refusals import (
 )
 from zkprov.plan.step import Step, StepKind
 
-TWO_LEADERS = ("one quorum", "one leader", "no rogue", "no standalone", "same history")
+TWO_LEADERS = (Gate.ONE_QUORUM, Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.NO_STANDALONE, Gate.SAME_HISTORY)
 """The gates that fail if there is, or may be, a second leader (R1)."""
-SUMMED = ("one leader", "one quorum")
+SUMMED = (Gate.ONE_LEADER, Gate.ONE_QUORUM)
 """The gates whose summary says more than their evidence."""
-
-
 SHORT_S = 120.0
 """The newcomer period to suggest to an operator who cannot wait for the default."""
 
 
 class AddRequest(Request, frozen=True):
-    """A request to add these hosts, in this order.
-
-    `can_wait`: whether the command has `--wait`
-    """
+    """A request to add these hosts, in this order."""
 
     hosts: tuple[InventoryHost, ...]
     can_wait: ClassVar[bool] = True
+    """Whether the command has the option `--wait`."""
 
     @property
     def command(self) -> str:
+        command = "zkprov add-node " + " ".join(host.name for host in self.hosts)
         role = self.options.role
-        typed = f" --role {role}" if any(h.role is not role for h in self.hosts) else ""
-        return f"zkprov add-node {' '.join(h.name for h in self.hosts)}{typed}"
+        if any(host.role is not role for host in self.hosts):
+            command += f" --role {role}"
+        return command
 
-    def like(self, health: Health) -> Seat | None:
-        """The seat of the server that is replaced, if there are groups."""
+    def inherited_seat(self, health: Health) -> Seat | None:
+        """The seat of the server that is replaced, if there is one and the ensemble has groups."""
         return None
 
 
 def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan | Refusal:
-    """Plan to add servers one at a time.
+    """Plans to add servers one at a time.
 
-    `health` must be checked for a change, by a survey that includes every new host. It is refused for the state of the
+    `health` must be checked for a change, by a survey that includes every new host. The plan is refused for the state of the
     ensemble, for a new host (`plan/admission.py`), for newcomers, or if a step cannot be proved. `request.py` then
     tests the new hosts themselves.
     """
-    live = health.topology.live
-    danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
-    first = danger or first_stop(health.gates)
     joiners = joiners_of(health, inventory, request)
-    # if the disk or the server of a new host could form a second quorum, the refusal should name that host
-    if isinstance(joiners, Refusal) and live and first and first.gate == "one quorum":
+    if isinstance(joiners, Refusal) and _comes_before_state(joiners, health):
         return joiners
-    # a wrong request is refused as such, and not because the member that it names is down
-    if isinstance(joiners, Refusal) and joiners.exit_code == BadInput.exit_code and danger is None:
-        return joiners
-    refusal = _why_state_forbids(health, inventory, request, danger)
-    if refusal or live is None:
-        return refusal or refusal_for(configuration_unknown(health), request.command)
+    if refusal := _why_state_forbids(health, inventory, request):
+        return refusal
+    live = health.topology.live
+    if live is None:
+        return refusal_for(configuration_unknown(health), request.command)
     if isinstance(joiners, Refusal):
         return joiners
-    planner = AddPlanner(health, live, request)
-    refusal = next((r for j in joiners if (r := why_id_not_new(j, health, inventory, request.command))), None)
-    refusal = refusal or next((r for j in joiners if (r := planner.add(j))), None)
-    if request.options.role is Role.OBSERVER:
-        refusal = refusal or refuse_observers_without_follower(health.topology, planner.list, request.hosts)
-    if refusal:
-        return refusal
-    plan = plan_of(health, live, inventory, request, kind=PlanKind.ADD, steps=planner.steps)
-    return msgspec.structs.replace(
-        plan,
-        joiners=tuple(joiners),
-        unseasoned=tuple(n.id for n in planner.first_newcomers),
-        notes=(*group_notes(joiners, plan.steps), *notes_of(health, request)),
-    )
+    return _plan_joiners(health, live, inventory, request, joiners)
 
 
 def joiners_of(health: Health, inventory: Inventory, request: AddRequest) -> list[Joiner] | Refusal:
+    """The requested hosts with their server lines and seats, or the refusal of the first host that cannot join."""
     joiners = list[Joiner]()
     live = health.topology.live or Members(())
-    like = request.like(health)
+    inherited = request.inherited_seat(health)
     for host in request.hosts:
         joiner = joiner_of(host, health, inventory, joiners, request.options.role)
         if isinstance(joiner, Refusal):
             return joiner
-        seat = seat_for(host, host.name, live, request.command, votes=joiner.server.votes, like=like)
+        seat = seat_for(host, host.name, live, request.command, votes=joiner.server.votes, like=inherited)
         if isinstance(seat, Refusal):
             return seat
         joiners.append(msgspec.structs.replace(joiner, seat=seat))
     return joiners
 
 
-def _why_state_forbids(
-    health: Health, inventory: Inventory, request: AddRequest, danger: GateResult | None
-) -> Refusal | None:
+def _plan_joiners(
+    health: Health, live: Members, inventory: Inventory, request: AddRequest, joiners: Sequence[Joiner]
+) -> Plan | Refusal:
+    for joiner in joiners:
+        if refusal := why_id_not_new(joiner, health, inventory, request.command):
+            return refusal
+
+    planner = AddPlanner(health, live, request)
+    for joiner in joiners:
+        if refusal := planner.add(joiner):
+            return refusal
+    if request.options.role is Role.OBSERVER:
+        refusal = refuse_observers_without_follower(health.topology, planner.members, request.hosts)
+        if refusal:
+            return refusal
+
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.ADD, steps=planner.steps)
+    return msgspec.structs.replace(
+        plan,
+        joiners=tuple(joiners),
+        unseasoned=tuple(newcomer.id for newcomer in planner.first_newcomers),
+        notes=(*group_notes(joiners, plan.steps), *joiner_notes(health, request)),
+    )
+
+
+def _danger_in(health: Health) -> GateResult | None:
+    """The first failed gate that makes the ensemble unsafe."""
+    return next((gate for gate in health.gates if gate.unsafe and gate.verdict is Verdict.FAIL), None)
+
+
+def _comes_before_state(host_refusal: Refusal, health: Health) -> bool:
+    """Whether the refusal of a new host tells the operator more than a refusal for the state of the ensemble."""
+    danger = _danger_in(health)
+    first_problem = danger or first_stop(health.gates)
+    if health.topology.live and first_problem and first_problem.gate == Gate.ONE_QUORUM:
+        # the disk or the server of the new host may be what could form a second quorum
+        return True
+    # a wrong request is refused as such, and not because the member that it names is down
+    return host_refusal.exit_code == ExitCode.WRONG_USAGE and danger is None
+
+
+def _why_state_forbids(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
     """Why the present ensemble allows no joiner: danger first, then R12 and R4, then the other gates, then R2."""
-    live = health.topology.live
-    options = request.options
-    if danger is not None:
-        evidence = tuple(str(e) for e in danger.evidence)
-        what = danger.summary if danger.gate in SUMMED else f"gate `{danger.gate}` failed"
-        headline = f"the ensemble is unsafe: {what}."
-        steps = (("zkprov status", "shows all servers"), as_command(danger.remedy))
-        return Refusal("R1" if danger.gate in TWO_LEADERS else "R8", headline, evidence, steps)
-    dynamic = health.gate("dynamic")
-    if live is not None and dynamic.verdict is Verdict.FAIL:
+    if danger := _danger_in(health):
+        return _refuse_unsafe(danger)
+    dynamic = health.gate(Gate.DYNAMIC)
+    if health.topology.live is not None and dynamic.verdict is Verdict.FAIL:
         return refuse_static(dynamic, request.command)
-    if refusal := refuse_closed_folder(health.topology, request.command) or _why_too_few_answer(health, request):
+    if refusal := refuse_closed_folder(health.topology, request.command):
+        return refusal
+    if refusal := _refuse_too_few_answers(health, request):
         return refusal
     if stop := first_stop(health.gates):
         return refuse_by_gate(stop, request.command, start_members(health))
-    if inventory.lab:
+    return _refuse_newcomer_period(health, inventory, request)
+
+
+def _refuse_unsafe(danger: GateResult) -> Refusal:
+    problem = danger.summary if danger.gate in SUMMED else f"gate `{danger.gate}` failed"
+    return Refusal(
+        rule=Rule.ONE_QUORUM if danger.gate in TWO_LEADERS else Rule.ASK_EVERY_SERVER,
+        headline=f"the ensemble is unsafe: {problem}.",
+        evidence=tuple(map(str, danger.evidence)),
+        next=(Suggestion("zkprov status", "shows all servers"), as_command(danger.remedy)),
+    )
+
+
+def _refuse_too_few_answers(health: Health, request: AddRequest) -> Refusal | None:
+    """R4 for the first new voter, if members do not answer. That says more than the failed gate would."""
+    live = health.topology.live
+    answers = health.gate(Gate.MEMBERS_ANSWER)
+    if live is None or request.options.role is not Role.PARTICIPANT or answers.verdict is not Verdict.FAIL:
         return None
-    if options.role is Role.PARTICIPANT and (short := why_season_too_short(health.topology, options.season_s)):
-        least = least_season_of(health.topology)
-        again = (request.command, "without --season")
-        if least > SEASON_S:
-            again = (f"{request.command} --season {ceil(least)}s", "the shortest that is allowed here")
-        return Refusal("R2", "the newcomer period is too short.", (short,), (again,))
-    digests = health.gate("digests")
-    if options.season_s < SEASON_S and digests.verdict is not Verdict.PASS:
-        season = f"newcomer period {short_duration(options.season_s)} instead of {short_duration(SEASON_S)}"
-        ways = ((request.command, "without --season"), ("zkprov check", "shows the digests"))
-        return Refusal("R2", "a shorter newcomer period needs equal digests.", (season, digests.summary), ways)
+
+    host = request.hosts[0]
+    server_id = host.id
+    if server_id is None:
+        server_id = max(live.ids, default=0) + 1
+    seat = seat_for(host, host.name, live, request.command, votes=True)
+    if isinstance(seat, Refusal) or server_id in live.ids:
+        return None
+
+    promotion = Promotion(
+        server_id=server_id,
+        before=live,
+        after=live.with_server(Server(server_id, host.server_addresses), seat),
+        in_sync=serving_voters(health.topology),
+        newcomers=frozenset(),
+    )
+    names = {**names_in(health.topology), server_id: host.name}
+    refusal = refuse_early_vote(promotion, request.options, names, request.command, map(str, answers.evidence))
+    if refusal is None:
+        return None
+    return msgspec.structs.replace(refusal, next=(*start_members(health), *refusal.next))
+
+
+def _refuse_newcomer_period(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
+    """R2: refuses a `--season` that is too short for this ensemble."""
+    policy = PromotionPolicy.of(request.options, inventory)
+    default_period = Suggestion(request.command, "without --season")
+
+    too_short = period_too_short(health, policy)
+    if too_short and request.options.role is Role.PARTICIPANT:
+        again = default_period
+        if too_short.least_s > SEASON_S:
+            again = Suggestion(f"{request.command} --season {too_short.least_s}s", "the shortest that is allowed here")
+        return Refusal(
+            rule=Rule.NEWCOMERS, headline="the newcomer period is too short.", evidence=(too_short.why,), next=(again,)
+        )
+
+    if not_equal := short_period_without_digests(health, policy):
+        return Refusal(
+            rule=Rule.NEWCOMERS,
+            headline="a shorter newcomer period needs equal digests.",
+            evidence=(_describe_short_period(policy.season_s), not_equal.digests.summary),
+            next=(default_period, Suggestion("zkprov check", "shows the digests")),
+        )
     return None
 
 
-def _why_too_few_answer(health: Health, request: AddRequest) -> Refusal | None:
-    """R4 for the first new voter, if members do not answer."""
-    live = health.topology.live
-    answer = health.gate("members answer")
-    host = request.hosts[0]
-    if live is None or request.options.role is not Role.PARTICIPANT:
-        return None
-    server_id = max(live.ids, default=0) + 1 if host.id is None else host.id
-    joiner = Server(server_id, host.server_addresses)
-    seat = seat_for(host, host.name, live, request.command, votes=True)
-    if answer.verdict is not Verdict.FAIL or isinstance(seat, Refusal) or joiner.id in live.ids:
-        return None
-    up = serving_voters(health.topology)
-    missing = tuple(str(e) for e in answer.evidence)
-    names = names_in(health.topology)
-    short = margin(live, Joiner(host.name, joiner, seat), up, request.options, names, request.command, missing)
-    return short and msgspec.structs.replace(short, next=(*start_members(health), *short.next))
+def _describe_short_period(season_s: float) -> str:
+    return f"newcomer period {short_duration(season_s)} instead of {short_duration(SEASON_S)}"
 
 
 class AddPlanner:
-    """Makes the steps, and keeps the configuration and the newcomers after each.
+    """Makes the steps for one joiner after the other, and keeps track of the state that they lead to.
 
-    `live`: the configuration to begin with, after `steps`
+    It continues a plan that has `steps` already, and whose configuration after them is `members`.
     """
 
-    def __init__(self, health: Health, live: Members, request: AddRequest, steps: Sequence[Step] = ()) -> None:
+    def __init__(self, health: Health, members: Members, request: AddRequest, steps: Sequence[Step] = ()) -> None:
         self.health = health
         self.request = request
         self.options = request.options
-        self.list = live
         self.first_newcomers = newcomers_in(health.topology, self.options.season_s)
-        self.newcomers: dict[int, float] = {n.id: n.left_s for n in self.first_newcomers}
-        self.names = names_in(health.topology)
-        self.up = set(serving_voters(health.topology)) & live.voters
-        self.made_newcomers = False
-        known = ledger_of(health.topology.survey)
-        self.founding = known is not None and known.founding
-        self.steps: list[Step] = list(steps)
+        """The newcomers before the plan."""
+        ledger = ledger_of(health.topology.survey)
+        self._is_founding = ledger is not None and ledger.founding
+        """While a bootstrap is unfinished, new voters are no newcomers."""
+
+        # the state after the steps so far
+        self.steps = list(steps)
+        self.members = members
+        self._names = names_in(health.topology)
+        self._in_sync = set(serving_voters(health.topology)) & members.voters
+        self._newcomers = {newcomer.id: newcomer.left_s for newcomer in self.first_newcomers}
+        """Id → the seconds that remain of its newcomer period."""
+        self._has_made_newcomers = False
 
     def add(self, joiner: Joiner) -> Refusal | None:
-        server = joiner.server
-        before = self.list
-        as_observer = before.with_server(server.with_role(Role.OBSERVER), joiner.seat)
-        after = before.with_server(server, joiner.seat)
-        if server.votes:
+        """Appends the steps for the joiner, or returns why it cannot join."""
+        if joiner.server.votes:
             # wait before the start, because a server that runs and waits for its vote can also fail
-            refusal = self._season(joiner, after) or margin(
-                before, joiner, self.up, self.options, self.names, self.request.command
-            )
+            refusal = self._await_newcomers(joiner) or self._refuse_early_vote(joiner)
             if refusal:
                 return refusal
-        straight = server.votes and len(before.voters) == 1
-        self.names[server.id] = joiner.host
-        undo = f"stop {joiner.host}, move its data aside" + ("" if straight else "; remove it if it was added")
-        self._step(StepKind.START, joiner, before, before, undo=undo, asks=("joiner",))
-        if not straight:
-            self._step(StepKind.ADMIT, joiner, before, as_observer, undo=undo)
-        if server.votes:
-            asks = (*(g.gate for g in self.health.gates), "steady")
-            self._step(StepKind.PROMOTE, joiner, before if straight else as_observer, after, asks=asks)
-            if not self.founding:
-                self.newcomers[server.id] = self.options.season_s
-                self.made_newcomers = True
-            self.up.add(server.id)
-        self.list = after
-        if self.options.settle_s > 0:
-            self._step(StepKind.SETTLE, joiner, after, after, wait_s=self.options.settle_s)
-        return next(filter(None, map(refuse_two_quorums, self.steps)), None)
 
-    def _season(self, joiner: Joiner, after: Members) -> Refusal | None:
-        """R2. A plan waits for newcomers that it makes itself; for earlier ones it needs `--wait`."""
-        if refusal := refuse_lone_quorum(after, joiner.server.id, joiner.host):
-            return refusal
-        while violated := newcomers_rule(after, {*self.newcomers, joiner.server.id}):
-            soonest = min(self.newcomers, key=lambda i: self.newcomers[i])
-            left = self.newcomers[soonest]
-            if not self.options.wait and not self.made_newcomers:
-                return self._refuse_newcomers(joiner, after, len(violated.unseasoned))
-            self._step(StepKind.SEASON, joiner, self.list, self.list, wait_s=left, server=soonest, asks=())
-            self.newcomers = {i: s - left for i, s in self.newcomers.items() if s > left}
+        self._names[joiner.server.id] = joiner.host
+        self._start_and_admit(joiner)
+        if joiner.server.votes:
+            self._promote(joiner)
+        if self.options.settle_s > 0:
+            settle = self._next_step(StepKind.SETTLE, joiner, self.members)
+            self._append(settle, wait_s=self.options.settle_s)
+
+        for step in self.steps:
+            if refusal := refuse_two_quorums(step):
+                return refusal
         return None
 
-    def _refuse_newcomers(self, joiner: Joiner, after: Members, count: int) -> Refusal:
-        """`count`: newcomers among the voters, with the joiner."""
-        young = listed({n.id for n in self.first_newcomers if n.id in after.voters}, self.names)
-        season = short_duration(self.options.season_s)
-        return Refusal(
-            "R2",
-            "the newest voters could elect a leader on their own.",
-            (
-                f"with {joiner.host} {quorum_size(after)}",
-                f"{count} are newcomers (voters for less than {season}): {young} and {joiner.host}",
-                "cut off from the others, they would become a second ensemble",
-            ),
-            tuple(self._when_allowed(joiner, after)),
+    def _start_and_admit(self, joiner: Joiner) -> None:
+        # ZooKeeper does not count an observer towards the new quorum, so the second voter cannot be one first
+        is_second_voter = joiner.server.votes and len(self.members.voters) == 1
+        undo = f"stop {joiner.host}, move its data aside"
+        if not is_second_voter:
+            undo += "; remove it if it was added"
+
+        start = self._next_step(StepKind.START, joiner, self.members)
+        self._append(start, undo=undo, asks=(Gate.JOINER.value,))
+        if not is_second_voter:
+            after = self.members.with_server(joiner.server.with_role(Role.OBSERVER), joiner.seat)
+            self._append(self._next_step(StepKind.ADMIT, joiner, after), undo=undo)
+            self.members = after
+
+    def _promote(self, joiner: Joiner) -> None:
+        self._in_sync.add(joiner.server.id)
+        after = self.members.with_server(joiner.server, joiner.seat)
+        promote = self._next_step(StepKind.PROMOTE, joiner, after)
+        self._append(promote, asks=(*promote.asks, "steady"))
+        self.members = after
+        if not self._is_founding:
+            self._newcomers[joiner.server.id] = self.options.season_s
+            self._has_made_newcomers = True
+
+    def _promotion_of(self, joiner: Joiner) -> Promotion:
+        return Promotion(
+            server_id=joiner.server.id,
+            before=self.members,
+            after=self.members.with_server(joiner.server, joiner.seat),
+            in_sync=frozenset(self._in_sync),
+            newcomers=frozenset(self._newcomers),
         )
 
-    def _when_allowed(self, joiner: Joiner, after: Members) -> Iterator[tuple[str, str]]:
-        """The commands that R2 allows: later, or with a shorter newcomer period."""
-        command = self.request.command
-        can_wait = self.request.can_wait
-        topology = self.health.topology
+    def _refuse_early_vote(self, joiner: Joiner) -> Refusal | None:
+        """R4."""
+        names = {**self._names, joiner.server.id: joiner.host}
+        return refuse_early_vote(self._promotion_of(joiner), self.options, names, self.request.command)
+
+    def _await_newcomers(self, joiner: Joiner) -> Refusal | None:
+        """R2: appends waits until the joiner may vote. For newcomers that this plan has not made, that needs `--wait`."""
+        if refusal := refuse_lone_quorum(self._promotion_of(joiner).after, joiner.server.id, joiner.host):
+            return refusal
+        while majority := newcomers_form_quorum(self._promotion_of(joiner)):
+            if not self.options.wait and not self._has_made_newcomers:
+                return self._refuse_newcomers(joiner, majority)
+            self._await_oldest_newcomer(joiner)
+        return None
+
+    def _await_oldest_newcomer(self, joiner: Joiner) -> None:
+        oldest = min(self._newcomers, key=lambda server_id: self._newcomers[server_id])
+        wait_s = self._newcomers[oldest]
+        season = self._next_step(StepKind.SEASON, joiner, self.members)
+        self._append(season, server=oldest, wait_s=wait_s, asks=())
+        self._newcomers = {
+            server_id: left_s - wait_s for server_id, left_s in self._newcomers.items() if left_s > wait_s
+        }
+
+    def _refuse_newcomers(self, joiner: Joiner, majority: NewMajority) -> Refusal:
+        after = majority.members
+        voting_newcomers = {newcomer.id for newcomer in self.first_newcomers} & after.voters
+        names = f"{listed(voting_newcomers, self._names)} and {joiner.host}"
+        period = short_duration(self.options.season_s)
+
+        suggestions = [self._suggest_waiting(joiner, after)]
+        if shorter := self._suggest_shorter_period(joiner, after):
+            suggestions.append(shorter)
+        return Refusal(
+            rule=Rule.NEWCOMERS,
+            headline="the newest voters could elect a leader on their own.",
+            evidence=(
+                f"with {joiner.host} {quorum_size(after)}",
+                f"{len(majority.unseasoned)} are newcomers (voters for less than {period}): {names}",
+                "cut off from the others, they would become a second ensemble",
+            ),
+            next=tuple(suggestions),
+        )
+
+    def _suggest_waiting(self, joiner: Joiner, after: Members) -> Suggestion:
         awaited = newcomers_to_await(after, self.first_newcomers, joiner.server.id)
-        left = short_duration(awaited[-1].left_s)
-        if can_wait:
-            are = "is a newcomer" if len(awaited) == 1 else "are newcomers"
-            yield f"{command} --wait", f"waits {left}: {listed((n.id for n in awaited), self.names)} {are}"
-        else:
-            yield command, f"again, in {left}"
-        equal = self.health.gate("digests").verdict is Verdict.PASS
-        if self.options.season_s <= SHORT_S or not equal or why_season_too_short(topology, SHORT_S):
-            return
-        waits = bool(newcomers_to_await(after, newcomers_in(topology, SHORT_S), joiner.server.id))
-        # a replacement removes the old server last, and that needs the newcomers' whole time
-        if can_wait or (self.steps and not waits):
-            shorter = f"{command}{' --wait' * waits} --season {SHORT_S / 60:g}m --reason …"
-            yield shorter, "shorter newcomer period"
+        wait = short_duration(awaited[-1].left_s)
+        if not self.request.can_wait:
+            return Suggestion(self.request.command, f"again, in {wait}")
+        names = listed((newcomer.id for newcomer in awaited), self._names)
+        are_newcomers = "is a newcomer" if len(awaited) == 1 else "are newcomers"
+        return Suggestion(f"{self.request.command} --wait", f"waits {wait}: {names} {are_newcomers}")
 
-    def _step(self, kind: StepKind, joiner: Joiner, before: Members, after: Members, **other: object) -> None:
-        """`other`: fields of the step with another value than `make_step` gives them."""
-        server = joiner.server.id
-        health = self.health
-        number = len(self.steps) + 1
-        up = self.up | {server} if kind is StepKind.PROMOTE else self.up
-        proves = kind in (StepKind.START, StepKind.ADMIT, StepKind.PROMOTE)
-        proofs = prove_step(health.topology, before, after, joiner.server) if proves else ()
-        step = make_step(health, kind, server, joiner.host, before, after, up, proofs, number=number)
-        self.steps.append(msgspec.structs.replace(step, **other))
+    def _suggest_shorter_period(self, joiner: Joiner, after: Members) -> Suggestion | None:
+        """The command with a newcomer period of `SHORT_S`, if that is allowed and helps."""
+        topology = self.health.topology
+        has_equal_digests = self.health.gate(Gate.DIGESTS).verdict is Verdict.PASS
+        if self.options.season_s <= SHORT_S or not has_equal_digests or why_season_too_short(topology, SHORT_S):
+            return None
+
+        must_still_wait = bool(newcomers_to_await(after, newcomers_in(topology, SHORT_S), joiner.server.id))
+        # a replacement that removes the old server last needs the newcomers' whole time for that
+        has_removed_first = bool(self.steps)
+        if not self.request.can_wait and (must_still_wait or not has_removed_first):
+            return None
+        wait = " --wait" if must_still_wait else ""
+        command = f"{self.request.command}{wait} --season {SHORT_S / 60:g}m --reason …"
+        return Suggestion(command, "shorter newcomer period")
+
+    def _next_step(self, kind: StepKind, joiner: Joiner, after: Members) -> Step:
+        """A step from the present configuration to `after`. It has proofs unless it only waits."""
+        only_waits = kind in (StepKind.SETTLE, StepKind.SEASON)
+        proofs = () if only_waits else prove_step(self.health.topology, self.members, after, joiner.server)
+        return make_step(
+            self.health,
+            kind,
+            server=joiner.server.id,
+            host=joiner.host,
+            before=self.members,
+            after=after,
+            here=self._in_sync,
+            proofs=proofs,
+            number=len(self.steps) + 1,
+        )
+
+    def _append(self, step: Step, **fields: object) -> None:
+        """Appends the step, with other values in `fields`."""
+        self.steps.append(msgspec.structs.replace(step, **fields))
 
 
-def notes_of(health: Health, request: AddRequest) -> tuple[str, ...]:
-    releases = [r for f in health.topology.members if f.srvr.value and (r := Release.read(f.srvr.value.release))]
+def joiner_notes(health: Health, request: AddRequest) -> tuple[str, ...]:
+    """The safeguards that the members' release lacks, and those that the operator has weakened."""
+    reported = [facts.srvr.value.release for facts in health.topology.members if facts.srvr.value]
+    releases = [release for release in map(Release.read, reported) if release]
+    options = request.options
+
     notes = []
-    if any(not r.has_autocreate for r in releases):
-        what = "an empty server can vote once it is listed as a voter"
-        notes.append(f"R5: this release has no db.autocreate: {what}")
-    if any(not r.has_digests for r in releases):
+    if not all(release.has_autocreate for release in releases):
+        notes.append("R5: this release has no db.autocreate: an empty server can vote once it is listed as a voter")
+    if not all(release.has_digests for release in releases):
         notes.append("R8: this release has no digests, so zkprov cannot compare the data")
-    notes.extend(f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items()))
-    if request.options.season_s < SEASON_S:
-        short = short_duration(request.options.season_s)
-        usual = short_duration(SEASON_S)
-        notes.append(f"newcomer period {short} instead of {usual}: {request.options.reason}")
+    for rule, reason in sorted(options.overrides.items()):
+        notes.append(f"override {rule}: {reason}")
+    if options.season_s < SEASON_S:
+        notes.append(f"{_describe_short_period(options.season_s)}: {options.reason}")
     return tuple(notes)

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from functools import partial
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
 from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import first_stop
+from zkprov.checks.verdict import GateResult, first_stop
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.reachability import members_on_hosts
@@ -20,7 +21,10 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.members_release import refuse_without_archive, take_members_release
 from zkprov.operations.add_node.plan import AddRequest, plan_add
@@ -28,123 +32,169 @@ from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.refusals import AGAIN, as_command
 from zkprov.plan.server_lines import line_notes
 
+MOST_NAMED = 20
+"""How many hosts an error names."""
+
+
+class NewServer(NamedTuple):
+    """A server that a plan starts with an empty disk."""
+
+    host: str
+    server: Server
+    render: Callable[[], Mapping[str, str]]
+    """Renders its files from the present inventory."""
+
 
 def request_add(
     ensemble: Ensemble, names: Sequence[str], options: Options, made_by: str | None = None
 ) -> Plan | Refusal:
-    """Plan to add the named hosts. Raises BadInput if a host is unknown or named twice."""
+    """Plans to add the named hosts. Raises `BadInput` if a host is unknown or named twice."""
     hosts = tuple(host_to_add(ensemble, name) for name in names)
     if len(set(names)) != len(names):
         raise BadInput("a host is named twice", place=" ".join(names), remedy="name each host once")
     for host in hosts:
         check_resolves(ensemble, host)
+
     request = AddRequest(new_provenance(ensemble, made_by), options, hosts)
     health = steady_health(ensemble)
     plan = plan_add(health, ensemble.inventory, request)
-    return plan if isinstance(plan, Refusal) else with_preflight(ensemble, plan, health, request.command)
+    if isinstance(plan, Refusal):
+        return plan
+    return with_preflight(ensemble, plan, health, request.command)
 
 
 def hosts_to_add(ensemble: Ensemble) -> tuple[str, ...]:
-    """The inventory hosts that are not members. Raises NotHealthyError if no server reports the configuration."""
+    """The inventory hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
     live = topology_of(ensemble.survey()).live
     if live is None:
         remedy = "zkprov status  for a new ensemble: zkprov bootstrap"
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
     members = {host.name for host, _ in members_on_hosts(ensemble, "", live)}
-    return tuple(h.name for h in ensemble.inventory.hosts if h.name not in members)
+    return tuple(host.name for host in ensemble.inventory.hosts if host.name not in members)
 
 
 def role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
-    """The `zkprov_role` of the named hosts. Raises BadInput if they differ, because a plan has one role."""
+    """The `zkprov_role` of the named hosts. Raises `BadInput` if they differ, because a plan has one role."""
     roles = {name: host_to_add(ensemble, name).role for name in names}
     if len(set(roles.values())) > 1:
-        what = ", ".join(f"{name} will be {role}" for name, role in list(roles.items())[:20])
-        remedy = "add them separately, or set --role"
-        raise BadInput(f"the hosts have different roles: {what}", place=ensemble.inventory.path, remedy=remedy)
-    return next(iter(roles.values()), Role.PARTICIPANT)
+        each = [f"{name} will be {role}" for name, role in roles.items()]
+        raise BadInput(
+            "the hosts have different roles: " + ", ".join(each[:MOST_NAMED]),
+            place=ensemble.inventory.path,
+            remedy="add them separately, or set --role",
+        )
+    return roles[names[0]] if names else Role.PARTICIPANT
 
 
 def with_preflight(ensemble: Ensemble, plan: Plan, health: Health, command: str) -> Plan | Refusal:
-    """Check every joiner as the first step would. The plan notes what could not be checked.
-
-    `command`: what to type again after a refusal
-    """
+    """`check_ready` for all joiners of the plan."""
     release = release_of(health.topology)
-    joiners = [
-        (j.host, j.server, partial(render_joiner, ensemble, j.host, j.server, plan.base, release)) for j in plan.joiners
-    ]
-    return check_ready(ensemble, plan, health, joiners, command)
+    servers = []
+    for joiner in plan.joiners:
+        render = partial(render_joiner, ensemble, joiner.host, joiner.server, plan.base, release)
+        servers.append(NewServer(joiner.host, joiner.server, render))
+    return check_ready(ensemble, plan, health, servers, command)
 
 
 def check_ready(
-    ensemble: Ensemble,
-    plan: Plan,
-    health: Health,
-    joiners: Iterable[tuple[str, Server, Callable[[], Mapping[str, str]]]],
-    command: str,
+    ensemble: Ensemble, plan: Plan, health: Health, servers: Iterable[NewServer], command: str
 ) -> Plan | Refusal:
-    """`joiners`: the host and the server line of each, and a function that renders its files."""
+    """Checks each new server as its first step would. The plan gets notes on what could not be checked.
+
+    `command`: what to type again after a refusal
+    """
+    topology = health.topology
     notes: list[str] = []
-    for host, server, render in joiners:
-        notes += take_members_release(ensemble, host, health.topology)
-        if refusal := refuse_without_archive(ensemble, host, command):
+    for new in servers:
+        notes += take_members_release(ensemble, new.host, topology)
+        if refusal := refuse_without_archive(ensemble, new.host, command):
             return refusal
-        gates = run_preflight(ensemble, health.topology, host, plan.base, server, frozenset(plan.stay_down))
-        if gate := first_stop(gates):
-            evidence = tuple(str(e) for e in gate.evidence)
-            headline = f"{host} and the members are not ready for each other."
-            return Refusal("R8", headline, evidence, (as_command(gate.remedy), (command, AGAIN)), exit_code=4)
-        notes += [f"{gate.gate}: {e}" for gate in gates for e in (*gate.evidence, *gate.warnings)]
-        notes += line_notes(host, server, health.topology)
-        notes += take_from_members(ensemble, host, health.topology, render)
-    notes += inventory_mismatches(health.topology, ensemble.inventory.hosts)
-    return msgspec.structs.replace(plan, notes=(*plan.notes, *filter(None, dict.fromkeys(notes))))
+
+        gates = run_preflight(ensemble, topology, new.host, plan.base, new.server, frozenset(plan.stay_down))
+        if failed := first_stop(gates):
+            return _refuse_not_ready(new.host, failed, command)
+        for gate in gates:
+            notes += [f"{gate.gate}: {evidence}" for evidence in (*gate.evidence, *gate.warnings)]
+
+        notes += line_notes(new.host, new.server, topology)
+        notes += take_from_members(ensemble, new.host, topology, new.render)
+    notes += inventory_mismatches(topology, ensemble.inventory.hosts)
+
+    distinct_notes = [note for note in dict.fromkeys(notes) if note]
+    return msgspec.structs.replace(plan, notes=(*plan.notes, *distinct_notes))
+
+
+def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"{host} and the members are not ready for each other.",
+        evidence=tuple(map(str, failed.evidence)),
+        next=(as_command(failed.remedy), Suggestion(command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes a member instead."""
     inventory = ensemble.inventory
-    found = inventory.host(name)
-    if found is not None:
-        return found
+    host = inventory.host(name)
+    if host is not None:
+        return host
+
     try:
-        near = get_close_matches(name, hosts_to_add(ensemble), 1)
+        similar = get_close_matches(name, hosts_to_add(ensemble), n=1)
     except NotHealthyError:
-        near = []  # the members are unknown
-    add = f"add {name} to {inventory.path}: {_example_line(inventory, name)}"
-    remedy = f"did you mean {near[0]}? If not, {add}" if near else add
+        similar = []  # the members are unknown
+    remedy = _how_to_list(inventory, name)
+    if similar:
+        remedy = f"did you mean {similar[0]}? If not, {remedy}"
     raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
-
-
-def _example_line(inventory: Inventory, name: str) -> str:
-    """A line for a new host, with the addresses that the other hosts have."""
-    reached_at = [(host, host.access.host if host.access else host.address) for host in inventory.hosts]
-    values = {}
-    if any(address != host.name for host, address in reached_at):
-        values["ansible_host"] = "ADDRESS"
-    if any(address != host.address for host, address in reached_at):
-        by_name = all(host.address == host.name for host in inventory.hosts)
-        values["zkprov_address"] = name if by_name else "ADDRESS"
-    if inventory.path.endswith((".yml", ".yaml")):
-        return f"{name}: {{{', '.join(f'{key}: {value}' for key, value in values.items())}}}"
-    return " ".join((name, *(f"{key}={value}" for key, value in values.items())))
 
 
 def named_host(inventory: Inventory, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes another one."""
-    found = inventory.host(name)
-    if found is None:
-        remedy = f"add {name} to {inventory.path}: {_example_line(inventory, name)}\nzkprov status  shows all servers"
+    host = inventory.host(name)
+    if host is None:
+        remedy = f"{_how_to_list(inventory, name)}\nzkprov status  shows all servers"
         raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
-    return found
+    return host
+
+
+def _how_to_list(inventory: Inventory, name: str) -> str:
+    """Tells the operator to add the host to the inventory, with a line in the inventory's format."""
+    variables = _address_variables(inventory, name)
+    if inventory.path.endswith((".yml", ".yaml")):
+        pairs = ", ".join(f"{key}: {value}" for key, value in variables.items())
+        line = name + ": {" + pairs + "}"
+    else:
+        assignments = [f"{key}={value}" for key, value in variables.items()]
+        line = " ".join([name, *assignments])
+    return f"add {name} to {inventory.path}: {line}"
+
+
+def _address_variables(inventory: Inventory, name: str) -> dict[str, str]:
+    """The variables with addresses that a new host needs, because the other hosts need them."""
+    hosts = inventory.hosts
+    variables = {}
+    if any(_reached_at(host) != host.name for host in hosts):
+        variables["ansible_host"] = "ADDRESS"
+    if any(_reached_at(host) != host.address for host in hosts):
+        are_names_addresses = all(host.address == host.name for host in hosts)
+        variables["zkprov_address"] = name if are_names_addresses else "ADDRESS"
+    return variables
+
+
+def _reached_at(host: InventoryHost) -> str:
+    return host.access.host if host.access else host.address
 
 
 def check_resolves(ensemble: Ensemble, host: InventoryHost) -> None:
+    """Raises `NotHealthyError` if this machine cannot resolve the host's address."""
     if host.tunnel:
         return  # only the far end of the tunnel must resolve its name
     try:
         ensemble.machines.resolve(host.address)
     except (OSError, UnicodeError) as error:
-        what = f"{host.address} does not resolve: {getattr(error, 'strerror', None) or error}"
+        reason = getattr(error, "strerror", None) or error
         remedy = "set its ansible_host or zkprov_address in the inventory, or correct your DNS"
-        raise NotHealthyError(what, place=host.name, remedy=remedy) from None
+        raise NotHealthyError(f"{host.address} does not resolve: {reason}", place=host.name, remedy=remedy) from None

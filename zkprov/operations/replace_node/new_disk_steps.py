@@ -10,7 +10,7 @@ from functools import partial
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
-from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule
+from zkprov.checks.cluster.newcomers import newcomers_in
 from zkprov.checks.cluster.topology import release_of
 from zkprov.checks.gates.own_disk import why_not_new
 from zkprov.checks.health import Health
@@ -31,6 +31,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.steps import preflight
+from zkprov.operations.replace_node.plan import OthersAreNoQuorum, return_blocker
 from zkprov.operations.replace_node.undo import server_state, undo_return
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
@@ -92,17 +93,17 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, meant: Server, 
 def _check_rules(run: ActiveRun, health: Health, step: Step, meant: Server) -> None:
     """Check by the latest survey that the others are a quorum (R4), and that newcomers are not (R2). Raises `GateFailed`."""
     live = live_of(health)
-    here = voters_in_sync(health) - {step.server}
-    if not live.quorums.contains_quorum(here):
-        server_list = ", ".join(member_name(health.topology, i) for i in sorted(here)) or "none"
+    newcomers = {newcomer.id for newcomer in newcomers_in(health.topology, run.plan.options.season_s)}
+    blocker = return_blocker(live, meant, voters_in_sync(health), newcomers)
+    if isinstance(blocker, OthersAreNoQuorum):
+        server_list = ", ".join(member_name(health.topology, i) for i in sorted(blocker.in_sync)) or "none"
         summary = f"without {step.host} too few voters are in sync: {server_list}; {live.quorums.describe()}"
         raise GateFailed(GateResult("R4 spare", Verdict.FAIL, summary, remedy="zkprov status"))
-    young = {n.id for n in newcomers_in(health.topology, run.plan.options.season_s)} | {step.server}
-    if meant.votes and (violated := newcomers_rule(live, young)):
+    if blocker is not None:
         # a heal remains unfinished, and so blocks every other command
         again = "zkprov resume" if run.plan.split is not None else f"zkprov replace-node {step.host} --same-host"
         remedy = f"wait until their newcomer period is over, then: {again}"
-        raise GateFailed(GateResult("R2 newcomers", Verdict.FAIL, str(violated), remedy=remedy))
+        raise GateFailed(GateResult("R2 newcomers", Verdict.FAIL, str(blocker), remedy=remedy))
 
 
 STEPS = {StepKind.RETURN: StepHandler(bring_back, undo_return, hooks="local")}

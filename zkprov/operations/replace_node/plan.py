@@ -9,13 +9,14 @@ a newcomer. Until it is in sync it has no vote: from 3.6 on, `db.autocreate=fals
 
 from __future__ import annotations
 
+from collections.abc import Set
 from typing import ClassVar
 
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_may_be_up
-from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule, newcomers_to_await
+from zkprov.checks.cluster.newcomers import NewMajority, newcomers_in, newcomers_rule, newcomers_to_await
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
@@ -25,8 +26,7 @@ from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.add_node.plan import AddPlanner, AddRequest, joiners_of, plan_add
-from zkprov.operations.add_node.plan import notes_of as notes_of_the_new
+from zkprov.operations.add_node.plan import AddPlanner, AddRequest, joiner_notes, joiners_of, plan_add
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
 from zkprov.operations.remove_node.plan import RemovePlanner, notes_of, why_not_remove
 from zkprov.plan.admission import why_id_not_new, why_other_release
@@ -49,7 +49,7 @@ class ReplaceRequest(AddRequest, frozen=True):
     def command(self) -> str:
         return f"zkprov replace-node {self.old} {self.hosts[0].name}"
 
-    def like(self, health: Health) -> Seat | None:
+    def inherited_seat(self, health: Health) -> Seat | None:
         live = health.topology.live
         old = member_named(health.topology, self.old).id
         return live.seat(old) if live is not None and old is not None else None
@@ -109,7 +109,7 @@ def _out_and_in(health: Health, inventory: Inventory, request: ReplaceRequest) -
     if refusal := walk.add(joiner):
         return refusal
     plan = plan_of(health, live, inventory, request, kind=PlanKind.REPLACE, steps=walk.steps)
-    notes = (*group_notes([joiner], walk.steps), *notes_of_the_new(health, request))
+    notes = (*group_notes([joiner], walk.steps), *joiner_notes(health, request))
     notes += notes_of(health, _without_overrides(request), out.leavers)
     young = tuple(n.id for n in walk.first_newcomers)
     leavers = tuple(out.leavers)
@@ -209,6 +209,25 @@ def _why_not_start(health: Health, inventory: Inventory, server: Server, request
     return why_other_release(host, health)
 
 
+class OthersAreNoQuorum(msgspec.Struct, frozen=True):
+    """The voters in `in_sync` are too few."""
+
+    in_sync: frozenset[int]
+
+
+def return_blocker(
+    live: Members, server: Server, in_sync: Set[int], newcomers: Set[int]
+) -> OthersAreNoQuorum | NewMajority | None:
+    """The first rule that forbids starting a member on a new disk. The planner and the run both ask this."""
+    others = frozenset(in_sync) - {server.id}
+    if not live.quorums.contains_quorum(others):
+        return OthersAreNoQuorum(others)  # R4
+    if server.votes:
+        # its data is new, so it is a newcomer too
+        return newcomers_rule(live, {*newcomers, server.id})  # R2
+    return None
+
+
 def _plan(
     health: Health, live: Members, inventory: Inventory, server: Server, request: NewDiskRequest
 ) -> Plan | Refusal:
@@ -216,18 +235,18 @@ def _plan(
     names = names_in(health.topology)
     evidence: tuple[str, ...]
     ways: tuple[tuple[str, str], ...]
-    if not live.quorums.contains_quorum(here - {server.id}):
-        evidence = (f"{quorum_size(live)}; in sync without {request.name}: {listed(here - {server.id}, names)}",)
+    found = newcomers_in(health.topology, request.options.season_s)
+    blocker = return_blocker(live, server, here, {newcomer.id for newcomer in found})
+    if isinstance(blocker, OthersAreNoQuorum):
+        evidence = (f"{quorum_size(live)}; in sync without {request.name}: {listed(blocker.in_sync, names)}",)
         missing = listed(live.voters - here - {server.id}, names)
         ways = (("", f"bring {missing} back first, then:"), (request.command, ""))
         return Refusal("R4", f"without {request.name}, the others are not a quorum.", evidence, ways)
-    found = newcomers_in(health.topology, request.options.season_s)
-    young = {n.id for n in found} | ({server.id} & live.voters)
-    if server.votes and (violated := newcomers_rule(live, young)):
+    if blocker is not None:
         awaited = newcomers_to_await(live, found, server.id)
         evidence = (
             quorum_size(live),
-            f"{len(violated.unseasoned)} would be newcomers: {listed(violated.unseasoned, names)}",
+            f"{len(blocker.unseasoned)} would be newcomers: {listed(blocker.unseasoned, names)}",
             f"{request.name} counts as one, because its data is new",
         )
         ways = ((request.command, f"again, in {short_duration(awaited[-1].left_s)}"),)

@@ -16,7 +16,7 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
-from zkprov.operations.add_node.request import check_ready, check_resolves, host_to_add, with_preflight
+from zkprov.operations.add_node.request import NewServer, check_ready, check_resolves, host_to_add, with_preflight
 from zkprov.operations.remove_node.request import members_leaving, present_members
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -61,4 +61,4 @@ def request_new_disk(ensemble: Ensemble, server: str, options: Options, made_by:
         return made
     meant = made.restarted[0].server
     render = partial(render_member, ensemble, host, meant, made.base, release_of(health.topology))
-    return check_ready(ensemble, made, health, [(host, meant, render)], request.command)
+    return check_ready(ensemble, made, health, [NewServer(host, meant, render)], request.command)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_vote_must_stay
-from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
@@ -17,8 +16,9 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
 from zkprov.plan.plan import Joiner, Leaver, Plan, Refusal
+from zkprov.plan.promotion import Promotion, newcomers_form_quorum
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.quorum_groups import group_notes, margin, refuse_lone_quorum, seat_for
+from zkprov.plan.quorum_groups import group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
 from zkprov.plan.refusals import refusal_for, why_state_forbids
 from zkprov.plan.server_lines import refuse_id_with_ttl
 from zkprov.plan.step import StepKind
@@ -93,8 +93,14 @@ def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRe
         return refusal
     if refusal := refuse_lone_quorum(after, voter.id, request.name):
         return refusal
-    young = {n.id for n in health.newcomers} | {voter.id}
-    if violated := newcomers_rule(after, young):
+    promotion = Promotion(
+        server_id=voter.id,
+        before=live,
+        after=after,
+        in_sync=serving_voters(health.topology),
+        newcomers={newcomer.id for newcomer in health.newcomers},
+    )
+    if violated := newcomers_form_quorum(promotion):
         evidence = (
             f"with {request.name} {quorum_size(after)}",
             f"{len(violated.unseasoned)} of them are newcomers: {listed(violated.unseasoned, names)}",
@@ -102,7 +108,7 @@ def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRe
         waits = ("zkprov status", "shows how long they remain newcomers")
         again = (request.command, "again, after that")
         return Refusal("R2", "the newest voters could elect a leader on their own.", evidence, (waits, again))
-    return margin(live, joiner, serving_voters(health.topology), request.options, names, request.command)
+    return refuse_early_vote(promotion, request.options, {**names, voter.id: joiner.host}, request.command)
 
 
 def _vote_less(health: Health, live: Members, observer: Server, request: SetRoleRequest) -> Refusal | None:

@@ -32,7 +32,8 @@ from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.admission import free_id
 from zkprov.plan.options import check_options, least_season_s
 from zkprov.plan.plan import Joiner, Options, Plan, Refusal
-from zkprov.plan.quorum_groups import margin
+from zkprov.plan.promotion import Promotion
+from zkprov.plan.quorum_groups import refuse_early_vote
 from zkprov.plan.step import StepKind
 
 
@@ -169,7 +170,10 @@ def test_the_margin_of_each_promotion(count: int, down: set[int]) -> None:
     before = members(range(1, count + 1))
     up = set(before.voters) - down
     joiner = Joiner("zk10", members((10,)).servers[0])
-    refusal = margin(before, joiner, up, Options())
+    after = before.with_server(joiner.server, joiner.seat)
+    promotion = Promotion(server_id=joiner.server.id, before=before, after=after, in_sync=up, newcomers=set())
+    names = {joiner.server.id: joiner.host}
+    refusal = refuse_early_vote(promotion, Options(), names, "zkprov status")
     after = before.with_server(joiner.server).voters
     assert (refusal is None) == majority(after, up)
     if refusal is None:
@@ -177,7 +181,7 @@ def test_the_margin_of_each_promotion(count: int, down: set[int]) -> None:
     else:
         assert "in sync: " in "\n".join(refusal.evidence)
     # an override lets a joiner complete the quorum, and never makes do without one
-    forced = margin(before, joiner, up, Options(overrides={"R4": "because"}))
+    forced = refuse_early_vote(promotion, Options(overrides={"R4": "because"}), names, "zkprov status")
     assert (forced is None) == majority(after, {*up, 10})
 
 

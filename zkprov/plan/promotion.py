@@ -1,0 +1,111 @@
+"""The rules for giving a server a vote (R2, R4).
+
+A planner applies them to the states that it expects. The run applies them again to its last survey before the `reconfig`.
+Each words its own message for a violation. R1 holds for every change, and has its own proof (`checks/gates/one_quorum.py`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from math import ceil
+
+import msgspec
+
+from zkprov.checks.cluster.newcomers import SEASON_S, NewMajority, least_season_of, newcomers_rule, why_season_too_short
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.joiner import joins_too_early
+from zkprov.checks.health import Health
+from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
+from zkprov.plan.plan import Options
+
+
+class Promotion(msgspec.Struct, frozen=True, kw_only=True):
+    """The change from `before` to `after`, which gives one server a vote."""
+
+    server_id: int
+    before: Members
+    after: Members
+    in_sync: Set[int]
+    """The voters that are in sync, without that server."""
+    newcomers: Set[int]
+
+
+class PromotionPolicy(msgspec.Struct, frozen=True, kw_only=True):
+    """What the operator has chosen."""
+
+    season_s: float
+    """The newcomer period."""
+    is_lab: bool
+    """A lab may have any newcomer period."""
+    needs_spare_voter: bool
+    """False if R4 is overridden."""
+
+    @classmethod
+    def of(cls, options: Options, inventory: Inventory) -> PromotionPolicy:
+        return cls(
+            season_s=options.season_s,
+            is_lab=bool(inventory.lab),
+            needs_spare_voter=Rule.SPARE_VOTER not in options.overrides,
+        )
+
+
+class PeriodTooShort(msgspec.Struct, frozen=True):
+    """The newcomer period is shorter than the members' settings allow. `least_s`: the shortest that they allow."""
+
+    why: str
+    least_s: int
+
+
+class DigestsNotEqual(msgspec.Struct, frozen=True):
+    """The newcomer period is shorter than the default, but the gate `digests` has not passed."""
+
+    digests: GateResult
+
+
+class TooFewInSync(msgspec.Struct, frozen=True):
+    """The ensemble would depend on the new voter, or tolerate no failure any more."""
+
+    why: str
+
+
+PromotionBlocker = NewMajority | PeriodTooShort | DigestsNotEqual | TooFewInSync
+
+
+def promotion_blocker(health: Health, promotion: Promotion, policy: PromotionPolicy) -> PromotionBlocker | None:
+    """The first rule that forbids the promotion."""
+    return (
+        newcomers_form_quorum(promotion)  # R2
+        or period_too_short(health, policy)  # R2
+        or short_period_without_digests(health, policy)  # R2
+        or (too_few_in_sync(promotion) if policy.needs_spare_voter else None)  # R4
+    )
+
+
+def newcomers_form_quorum(promotion: Promotion) -> NewMajority | None:
+    """The newcomers and the new voter must not be a quorum. Cut off from the others, they would become a second ensemble."""
+    return newcomers_rule(promotion.after, {*promotion.newcomers, promotion.server_id})
+
+
+def period_too_short(health: Health, policy: PromotionPolicy) -> PeriodTooShort | None:
+    """The newcomer period must be as long as a member may need to join its leader."""
+    why = why_season_too_short(health.topology, policy.season_s)
+    if policy.is_lab or not why:
+        return None
+    return PeriodTooShort(why, least_s=ceil(least_season_of(health.topology)))
+
+
+def short_period_without_digests(health: Health, policy: PromotionPolicy) -> DigestsNotEqual | None:
+    """A newcomer period below the default needs evidence that all members have the same data."""
+    digests = health.gate(Gate.DIGESTS)
+    if policy.is_lab or policy.season_s >= SEASON_S or digests.verdict is Verdict.PASS:
+        return None
+    return DigestsNotEqual(digests)
+
+
+def too_few_in_sync(promotion: Promotion) -> TooFewInSync | None:
+    """The voters in sync must be a quorum of the new configuration without the new voter."""
+    why = joins_too_early(promotion.before, promotion.after, promotion.in_sync, promotion.server_id)
+    return TooFewInSync(why) if why else None

@@ -99,7 +99,7 @@ def misfits(lab: Lab, shape: Shape) -> Iterator[str]:
     yield from _setting_misfits(lab.hosts[0], needs)
 
     others = [host for host in lab.hosts if host not in lab.founders]
-    spares = [host for host in others if not LocalHost(host).exists()]
+    spares = [host for host in others if not LocalHost(host).data.has_folders()]
     if len(spares) < needs.spares:
         yield f"it has {len(spares)} spare servers, not {needs.spares}"
     if spares != others:

@@ -71,7 +71,7 @@ def exercise_and_stop(trainee: InventoryHost, *, ensemble: str) -> None:
     # A server needs longest for the first question of each kind. Each survey asks them all, over a new session.
     for _ in range(_SURVEYS):
         take_survey([target], ensemble=ensemble, discover=False)
-    LocalHost(trainee).stop(_WRITTEN_AFTER_S)
+    LocalHost(trainee).service.stop(_WRITTEN_AFTER_S)
 
 
 def _install(recording: Path, cache: Path) -> None:

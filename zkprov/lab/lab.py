@@ -18,6 +18,7 @@ import msgspec
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, end, running_servers
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import certificates, faststart, founding, ports, sasl
 from zkprov.lab import names as name_servers
 from zkprov.lab.busy.sizes import with_heap
@@ -37,7 +38,7 @@ from zkprov.system.file_locks import try_lock
 from zkprov.system.waiting import Deadline, attempts
 
 FIRST_ZNODE = "/lab"
-_RUN = "lab"  # the run name in the fences that the lab itself takes for a moment
+_HOLDER = FenceHolder("lab")  # of the fences that the lab itself takes for a moment
 
 
 class Lab:
@@ -217,7 +218,7 @@ class Lab:
     @property
     def connect(self) -> str:
         """`127.0.0.1:PORT,…` of the servers that have files, or of the first servers if none has."""
-        hosts = [host for host in self.hosts if LocalHost(host).exists()] or list(self.founders)
+        hosts = [host for host in self.hosts if LocalHost(host).data.has_folders()] or list(self.founders)
         return ",".join(str(host.client) for host in hosts)
 
     def up(self, timeout_s: float = 60.0) -> bool:
@@ -228,12 +229,12 @@ class Lab:
         """
         with self._locked():
             state = self._state()
-            if not state.founded and not all(LocalHost(host).is_active() for host in self.founders):
+            if not state.founded and not all(LocalHost(host).service.is_active() for host in self.founders):
                 self._create_founders(state)
-            hosts = [host for host in state.hosts if LocalHost(host).exists()]
-            down = [host for host in hosts if not LocalHost(host).is_active()]
+            hosts = [host for host in state.hosts if LocalHost(host).data.has_folders()]
+            down = [host for host in hosts if not LocalHost(host).service.is_active()]
             for host in down:
-                LocalHost(host).start()
+                LocalHost(host).service.start()
             if state.founded and not down:
                 return False
             remedy = [Suggestion(self.status_command), Suggestion(f"zkprov lab up --name {self.name}", "waits again")]
@@ -267,7 +268,7 @@ class Lab:
             shutil.rmtree(Path(host.config_dir).parent, ignore_errors=True)
         files_of = founding.static_files if state.static else founding.founders_files
         for host in founders:
-            LocalHost(host).install()
+            LocalHost(host).new_server.install()
             write_files(host, files_of(host, founders))
 
     def down(self) -> None:
@@ -292,7 +293,7 @@ class Lab:
 
         pid_of_zoo_cfg = {process.zoo_cfg: process.pid for process in self.processes()}
         servers = tuple(ServerStatus.of(host, pid_of_zoo_cfg.get(f"{host.config_dir}/zoo.cfg")) for host in self.hosts)
-        releases = [LocalHost(host).current() for host in self.hosts if LocalHost(host).exists()]
+        releases = [LocalHost(host).releases.current() for host in self.hosts if LocalHost(host).data.has_folders()]
         return LabStatus(
             name=self.name,
             release=", ".join(dict.fromkeys(releases)) or self.release,
@@ -358,9 +359,9 @@ class Lab:
 
 def write_files(host: InventoryHost, files: Mapping[str, str]) -> None:
     local = LocalHost(host)
-    local.fence(_RUN)
-    local.configure(files, _RUN)
-    local.unfence(_RUN)
+    local.fence.take(_HOLDER)
+    local.new_server.configure(files, _HOLDER)
+    local.fence.release(_HOLDER)
 
 
 def fast_start_flags(software: Software, flags: Sequence[str], folder: Path) -> tuple[str, ...]:

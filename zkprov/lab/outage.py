@@ -37,8 +37,8 @@ def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
 
     Raises `BadInput` if there are fewer than two spares.
     """
-    old = [host for host in lab.hosts if LocalHost(host).is_active()]
-    spares = [host for host in lab.hosts if not LocalHost(host).exists()]
+    old = [host for host in lab.hosts if LocalHost(host).service.is_active()]
+    spares = [host for host in lab.hosts if not LocalHost(host).data.has_folders()]
     new = tuple(spares[: len(old) + 1])
     if len(new) < 2 or not old:
         raise BadInput(
@@ -59,7 +59,7 @@ def make_outage(lab: Lab, timeout_s: float = 60.0) -> tuple[InventoryHost, ...]:
         for server_id in paused:
             freeze(lab, server_id)
         for host in new:
-            LocalHost(host).start()
+            LocalHost(host).service.start()
         await_modes(new, all_serve, timeout_s, late=f"no second leader within {timeout_s:.0f} s")
     finally:
         for server_id in paused:

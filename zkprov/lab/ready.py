@@ -80,7 +80,7 @@ def _ask(port: int, request: bytes, enough: int, tls: ssl.SSLContext | None) -> 
 
 def check_runs(host: InventoryHost) -> None:
     """Raises `NotHealthyError` with the last error in its log if the server has ended."""
-    if not LocalHost(host).is_active():
+    if not LocalHost(host).service.is_active():
         problem = f"the server ended: {_last_error(host)}"
         raise NotHealthyError(problem, place=host.name, remedy=f"see {host.log_dir}")
 

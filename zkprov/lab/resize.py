@@ -37,7 +37,7 @@ def resize(lab: Lab, data: Data) -> None:
     hosts = [_resized(host, data) for host in lab.hosts]
     limits = {limit: hosts[0].settings[limit] for limit in data.limits(_tick_ms(hosts[0]))}
     for host in sorted(hosts, key=_leads):
-        if LocalHost(host).exists():
+        if LocalHost(host).data.has_folders():
             _change_server(host, data, limits)
 
     # Only these values are replaced, because the operator may have edited the inventory.
@@ -68,16 +68,16 @@ def _leads(host: InventoryHost) -> bool:
 
 def _change_server(host: InventoryHost, data: Data, limits: Mapping[str, str]) -> None:
     local = LocalHost(host)
-    was_running = local.is_active()
+    was_running = local.service.is_active()
     # a running server may rewrite its zoo.cfg
-    local.stop(_STOP_S)
+    local.service.stop(_STOP_S)
     zoo_cfg = Path(host.zoo_cfg)
     zoo_cfg.write_bytes(with_settings(read_bytes(zoo_cfg, STATE_FILE), limits, host.zoo_cfg))
     flags = Path(host.config_dir) / "jvm_flags"
     if flags.exists():
         flags.write_text(_with_heap_text(read_text(flags, STATE_FILE), data))
     if was_running:
-        local.start()
+        local.service.start()
         late = "the server does not serve after its restart with a larger heap"
         await_modes([host], lambda modes: all(modes.values()), 3 * data.sync_s, late=late)
 

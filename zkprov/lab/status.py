@@ -29,7 +29,7 @@ def _summary_of(lab: Lab) -> LabSummary:
         if not lab.inventory_path.is_file():
             return msgspec.structs.replace(summary, problem="its inventory is missing")
         status = lab.status()
-        servers = sum(LocalHost(host).exists() for host in lab.hosts) or len(lab.founders)
+        servers = sum(LocalHost(host).data.has_folders() for host in lab.hosts) or len(lab.founders)
     except (ZkprovError, OSError, msgspec.MsgspecError) as error:
         return msgspec.structs.replace(summary, problem=str(error))
     return msgspec.structs.replace(

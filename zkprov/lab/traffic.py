@@ -21,7 +21,7 @@ from zkprov.model.suggestion import Suggestion
 def access_to(lab: Lab) -> Access:
     """Raises `NotHealthyError` if no server of the lab runs."""
     hosts = {host.id: host for host in lab.hosts if host.id is not None}
-    running = tuple(server for server, host in hosts.items() if LocalHost(host).is_active())
+    running = tuple(server for server, host in hosts.items() if LocalHost(host).service.is_active())
     if not running:
         raise NotHealthyError(f"no server of the lab {lab.name!r} runs", remedy=f"zkprov lab up --name {lab.name}")
     first = hosts[running[0]]

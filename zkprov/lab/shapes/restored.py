@@ -57,7 +57,7 @@ def _replace_all(scene: Scene, new: Sequence[InventoryHost]) -> None:
     scene.write("members", new)
     scene.kill(*scene.old)
     for host in scene.old:
-        LocalHost(host).set_aside("removed")
+        LocalHost(host).data.set_aside("removed")
 
 
 def _reconfigure(

@@ -54,7 +54,7 @@ class Scene:
 
     def spares(self, number: int) -> tuple[InventoryHost, ...]:
         """That many hosts without files. There are enough, which was checked before."""
-        return tuple(host for host in self.lab.hosts if not LocalHost(host).exists())[:number]
+        return tuple(host for host in self.lab.hosts if not LocalHost(host).data.has_folders())[:number]
 
     def leader(self) -> InventoryHost:
         return next(host for host in self.old if mode(host.client_port) in LEADS)
@@ -71,7 +71,7 @@ class Scene:
 
     def start(self, *hosts: InventoryHost) -> None:
         for host in hosts:
-            LocalHost(host).start()
+            LocalHost(host).service.start()
 
     def start_ensemble(self, new: Sequence[InventoryHost], members: Sequence[InventoryHost]) -> None:
         """Start new servers with a dynamic configuration of `members`, and wait until one of them leads."""

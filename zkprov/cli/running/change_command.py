@@ -137,7 +137,7 @@ def plan_only(args: PlanArguments, planner: Planner) -> NoReturn:
 
 def plan_and_run(args: ChangeArguments, planner: Planner) -> NoReturn:
     """Make the plan, show it, ask for confirmation, run it, and end the command."""
-    from zkprov.plan.plan import PlanKind
+    from zkprov.plan.kinds import PlanKind
 
     args.run.check_one_stdout()
     waiting_planner = WaitingPlanner(planner, args.run.lock_timeout_s)

@@ -10,7 +10,7 @@ from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.survey.facts import Outcome
-from zkprov.plan.plan import PlanKind
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS
 from zkprov.reports.repair_advice import UnfinishedRepair

@@ -125,7 +125,7 @@ def _has_fenced(ensemble: Ensemble, run: OpenRun, plan: Plan) -> bool:
     """Whether `run` keeps the plan from one of its hosts."""
     from zkprov.engine.admission.open_run import idle_run_on
     from zkprov.operations.registry import HANDLERS
-    from zkprov.plan.plan import PlanKind
+    from zkprov.plan.kinds import PlanKind
 
     for name in plan.hosts:
         # the run reports a host or a journal that cannot be read

@@ -112,7 +112,7 @@ def _report_png(page: Path) -> bytes:
     """The summary and the timeline, which end at the first heading."""
     with browser(page.parent) as window:
         window.open(page)
-        whole = window.topology(page.with_suffix(".png"))
+        whole = window.screenshot(page.with_suffix(".png"))
         bottom = window.one_of("h2").location["y"] - MARGIN
     file = io.BytesIO()
     whole.crop((0, 0, whole.width, bottom)).save(file, "PNG", optimize=True)

@@ -90,7 +90,7 @@ class Browser:
         told = [json.loads(line["message"])["message"] for line in self._driver.get_log("performance")]
         return {m["params"]["request"]["url"] for m in told if m["method"] == "Network.requestWillBeSent"}
 
-    def topology(self, path: Path) -> Image.Image:
+    def screenshot(self, path: Path) -> Image.Image:
         """The whole page as it is shown, kept at `path`."""
         shot = self._do("Page.captureScreenshot", format="png", captureBeyondViewport=True)
         path.write_bytes(base64.b64decode(shot["data"]))
@@ -103,7 +103,7 @@ class Browser:
 
 @contextmanager
 def browser(folder: Path) -> Iterator[Browser]:
-    """With a profile of its own in `folder`. Raises `AdoptionGaps` where there is none, and none can be installed."""
+    """With a profile of its own in `folder`. Raises `Missing` where there is none, and none can be installed."""
     install(TOOLS, "tests of pages")
     options = Options()
     for argument in (*QUIET, f"--user-data-dir={folder / 'profile'}"):

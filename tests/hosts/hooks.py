@@ -14,21 +14,21 @@ class Waiting:
 
     def __init__(self, folder: Path, name: str) -> None:
         # beside the folder: a plan is bound to all that lies within
-        self._ask_callers = folder.with_name("called")
+        self._calls_file = folder.with_name("called")
         self._may_end = folder.with_name("may-end")
         folder.mkdir(exist_ok=True)
         waits = f"while [ ! -e '{self._may_end}' ]; do sleep 0.05; done"
-        (folder / name).write_text(f"#!/bin/sh\necho >>'{self._ask_callers}'\n{waits}\n")
+        (folder / name).write_text(f"#!/bin/sh\necho >>'{self._calls_file}'\n{waits}\n")
         (folder / name).chmod(0o755)
         self.options = ("--playbooks", str(folder))
 
     @property
     def calls(self) -> int:
-        return len(self._ask_callers.read_text().splitlines())
+        return len(self._calls_file.read_text().splitlines())
 
     @contextmanager
     def held(self, running: Running) -> Iterator[None]:
         """From the moment in which it is called, for as long as this lasts. From then on it does not wait any more."""
-        wait_for(lambda: self._ask_callers.exists() or running.process.poll() is not None, 120, "the hook")
+        wait_for(lambda: self._calls_file.exists() or running.process.poll() is not None, 120, "the hook")
         yield
         self._may_end.touch()

@@ -166,7 +166,7 @@ def _seconds(time: str) -> float:
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_in_light_and_in_dark(story: Story, window: Browser, tmp_path: Path, scheme: str) -> None:
     window.open(story.page, dark=scheme == "dark")
-    picture = window.topology(tmp_path / f"{scheme}.png")
+    picture = window.screenshot(tmp_path / f"{scheme}.png")
     assert picture.width == 1280 and picture.height > 1500 and picture.getpixel((2, 2)) == PAPER[scheme]
     assert window.asked_for == {story.page.as_uri()}, "nothing but the page itself"
     ink = sum(picture.getpixel((2, 2)))

@@ -18,7 +18,7 @@ class Faults:
     """Injects faults into a lab. `killed` and `wiped`: ids of servers that were ended, or whose disk was emptied."""
 
     def __init__(self, world: World, network: Network) -> None:
-        self.ensemble = world
+        self.world = world
         self.network = network
         self.killed: set[int] = set()
         self.wiped: set[int] = set()
@@ -26,8 +26,8 @@ class Faults:
 
     def inject(self, fault: Fault) -> str:
         """Returns what was done, for the record of the round."""
-        world = self.ensemble
-        lab = self.ensemble.lab
+        world = self.world
+        lab = self.world.lab
         servers = [host.id for host in world.running() if host.id is not None]
         if not servers:
             return "nothing runs"
@@ -68,7 +68,7 @@ class Faults:
             _send(process, signal.SIGCONT)
 
     def _kill(self, server: int) -> None:
-        if process := self.ensemble.process(server):
+        if process := self.world.process(server):
             self.killed.add(server)
             _send(process, signal.SIGKILL)
 

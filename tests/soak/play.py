@@ -63,7 +63,7 @@ class Play:
             else:
                 lab.up()
             with World(lab) as world, Network(lab) as network:
-                self.ensemble, self.faults = world, Faults(world, network)
+                self.world, self.faults = world, Faults(world, network)
                 for number, action in enumerate(self.round.actions):
                     self._act(number, action)
                 self.written = len(world.load.acknowledged) + world.background_writes()
@@ -77,21 +77,21 @@ class Play:
     def _act(self, number: int, action: Action) -> None:
         self.tell(f"  {number}: {action}")
         try:
-            before = self.ensemble.members()
+            before = self.world.members()
             asked = self._asked(action, before)
             ended = self._run(action, asked)
             self.faults.lift()
             later = self._settle(ended)
-            self.ensemble.judge(possible(before, ended, later))
+            self.world.judge(possible(before, ended, later))
             if action.command == "restart-config" and ended[0].code == 0:
-                told = self.ensemble.settings("maxClientCnxns")
+                told = self.world.settings("maxClientCnxns")
                 assert set(told.values()) == {str(self._settings)}, f"exit 0, but maxClientCnxns is {told}"
         except Exception as problem:
             raise Failed(number, f"{type(problem).__name__}: {problem}") from problem
 
     def _asked(self, action: Action, members: Members) -> tuple[str, ...]:
         """The command line."""
-        lab = self.ensemble.lab
+        lab = self.world.lab
         seated = dict(members)
         ids = sorted(seated)
         spares = [host.id for host in lab.hosts if host.id and host.id not in seated]
@@ -182,7 +182,7 @@ class Play:
             useful = [c for c in suggested(last.text) if c[0] not in LOOKS and typed[c] < 2] if last.code else []
             if not useful:
                 last = self._ended(self._start(("check",)))
-                if last.code == 0 and not self.ensemble.unfinished():
+                if last.code == 0 and not self.world.unfinished():
                     self.faults.wiped.clear()
                     return done
                 useful = [c for c in suggested(last.text) if c[0] not in LOOKS and typed[c] < 2] or self._own_idea()
@@ -197,7 +197,7 @@ class Play:
     def _start_killed(self) -> None:
         """As `systemctl start` does on the host."""
         for server in sorted(self.faults.killed - self.faults.wiped):
-            local = LocalHost(self.ensemble.lab.host(server))
+            local = LocalHost(self.world.lab.host(server))
             if local.exists() and not local.is_active():
                 self.tell(f"     the operator starts zk{server}")
                 local.start()
@@ -205,7 +205,7 @@ class Play:
 
     def _own_idea(self) -> list[tuple[str, ...]]:
         """What an operator does without being told: start what is down, rebuild what lost its disk."""
-        world = self.ensemble
+        world = self.world
         if not world.has_quorum():
             self._start_killed()
             return []

@@ -1,4 +1,4 @@
-# Everything sets itself up: python3, make and git are all that must be there.
+# Each target installs what it needs. Only python3, make and git are required.
 VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
@@ -18,19 +18,20 @@ demo: $(STAMP)
 check: $(STAMP)
 	@.ci/check
 
-# The same sample of all suites every time; ZKPROV_SEED=7 make test takes another one.
+# Runs the same sample of all suites every time. For another sample: ZKPROV_SEED=7 make test.
 test: $(STAMP)
 	@.ci/test
 
-# Every test, with the whole of each matrix: hours.
+# Runs every test with all of its parameters. This takes hours.
 test-all: $(STAMP)
 	@.ci/test --whole
 
-# Every failure of every kind of change, in the simulation: SCENARIOS=2000 SEED=7 make explore plays a sample.
+# Simulates every failure of every kind of change. For a sample: SCENARIOS=2000 SEED=7 make explore.
 explore: $(STAMP)
 	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
 
-# How many wrong changes of the safety core the fast tests catch: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.
+# Mutation testing: counts the defects in the safety core that the fast tests catch.
+# For a part: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.
 mutants: $(STAMP) $(VENV)/.mutants-installed
 	@$(PY) -m tests.mutants $(FILES) $(if $(SAMPLE),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(EFFORT),--effort $(EFFORT))
@@ -48,14 +49,14 @@ series: $(STAMP)
 	@$(PY) -m tests.soak.series $(if $(CHANGES),--changes $(CHANGES)) $(if $(ZNODES),--znodes $(ZNODES)) \
 	  $(if $(RELEASE),--release $(RELEASE))
 
-# Every known way to a second ensemble, broken, seen and healed: the table of docs/incidents.md.
+# Creates, detects and heals each known kind of second ensemble, and writes the table in docs/incidents.md.
 outcomes: $(STAMP)
 	@rm -f .outcomes
 	@ZKPROV_OUTCOMES=.outcomes CI=true $(PY) -m pytest tests/incidents/test_ways_out.py tests/incidents/test_no_other_side.py --whole -n 2 -q
 	@$(PY) -m tests.incidents.outcomes .outcomes docs/incidents.md
 	@rm -f .outcomes
 
-# The screens in README.md and docs/, copied from real runs: some minutes. PAGES=docs/first.md for one page.
+# Copies the screens in README.md and docs/ from real runs, in a few minutes. For one page: PAGES=docs/first.md.
 screens: $(STAMP)
 	@$(PY) -m manual.screens $(PAGES)
 
@@ -84,7 +85,7 @@ dist: $(STAMP)
 bench: $(STAMP)
 	@$(PY) -m bench
 
-# After a change of dependencies: what is locked stays as it is, unless it must change.
+# Run this after a change of dependencies. Locked versions are kept where possible.
 lock: $(STAMP)
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
 	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kafka --extra report --group dev pyproject.toml -o requirements.lock

@@ -9,5 +9,6 @@
         argv: [zkprov, check, -i, "{{ playbook_dir }}/inventory", --limit, "{{ site }}", --output, json]
       register: fleet
       changed_when: false
-      # 4: try later, it is looked at again in ten minutes. 3 is for a person, at once; so is a lost quorum, which is 4 too
+      # Exit 4 can wait for the next check in ten minutes. Exit 3 needs an operator at once.
+      # So does a lost quorum, which exits with 4 and has the severity `critical`.
       failed_when: fleet.rc not in [0, 4] or 'critical' in (fleet.stdout | from_json).ensembles | map(attribute='severity')

@@ -9,7 +9,7 @@ on:
         description: "What follows zkprov plan: upgrade --to 3.9.5, add-node zk4, … For an unfinished run: resume or abort"
         required: true
 
-# one change at a time; one that is under way is never cancelled for a newer one
+# one change at a time; a running change is never cancelled for a newer one
 concurrency:
   group: zookeeper
   cancel-in-progress: false
@@ -92,7 +92,7 @@ jobs:
 
   resume:
     needs: apply
-    # a person looks first: the environment asks for approval once more
+    # an operator checks the state first: the environment asks for approval again
     if: ${{ !cancelled() && needs.apply.outputs.code == '7' }}
     runs-on: [self-hosted, zookeeper]
     environment: zookeeper

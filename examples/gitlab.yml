@@ -54,7 +54,7 @@ resume:
   stage: resume
   # a job that needs a failed apply would be skipped
   needs: []
-  # after exit 7 of apply: a person looks first, and afterwards retries apply
+  # after exit 7 of apply: an operator checks the state, starts this job, and then retries apply
   when: manual
   # otherwise every pipeline would wait for this job; apply decides whether it passes
   allow_failure: true

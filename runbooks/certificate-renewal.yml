@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/schema/runbook.json
-# New certificates are laid by a program of yours; each member then reads them at its restart.
+# Your own program installs new certificates. Each member then reads them when it restarts.
 format: 1
 runbook: certificate-renewal
 window:

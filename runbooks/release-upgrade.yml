@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/schema/runbook.json
-# To another release over several nights: what is not done when a window closes goes on in the next one.
-# The archive and its checksum are the inventory's (zkprov_releases).
+# Upgrades over several nights. If a window closes before the upgrade is done, it continues in the next window.
+# The inventory names the archive and its checksum (zkprov_releases).
 format: 1
 runbook: release-upgrade
 parameters:

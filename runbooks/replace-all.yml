@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/schema/runbook.json
-# Three members replaced by three new machines, one at a time. Each newcomer is seasoned before the next comes in (R2).
+# Replaces three members, one at a time. Before each further replacement, it waits for the newcomer period to end (R2).
 format: 1
 runbook: replace-all
 parameters:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/schema/runbook.json
-# Every Saturday night: each member restarted once, one at a time, the leader last.
+# Restarts each member every Saturday night, one at a time, the leader last.
 format: 1
 runbook: weekly-restart
 parameters:

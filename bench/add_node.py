@@ -24,6 +24,8 @@ from typing import NamedTuple
 
 from kazoo.client import KazooClient
 
+from zkprov.hosts.transport import FenceHolder
+
 SAMPLES = 3
 INTERVAL_S = 0.5
 SAMPLING_S = (SAMPLES - 1) * INTERVAL_S
@@ -111,15 +113,17 @@ def script(made) -> tuple[float, float, float, float]:
     live = parse_members(client.get("/zookeeper/config")[0].decode(), "bench")
     server = server_of(inventory_host)
     wish = joiner_list(live, server)
-    local.fence("bench")
-    local.configure(render_host(inventory_host, wish, release=Release.parse(made.release), server_id=4), "bench")
-    local.start()
+    local.fence.take(FenceHolder("bench"))
+    local.new_server.configure(
+        render_host(inventory_host, wish, release=Release.parse(made.release), server_id=4), FenceHolder("bench")
+    )
+    local.service.start()
     await_mode(inventory_host.client_port, b"Mode: follower")
     client.reconfig(wish.get(4).line, None, None)
     client.reconfig(server.line, None, None)
     await_voters(made, 4)
     took = time.monotonic() - began
-    local.unfence("bench")
+    local.fence.release(FenceHolder("bench"))
     client.stop()
     client.close()
     return took, took, 0.0, 0.0

@@ -43,9 +43,9 @@ class Figures(NamedTuple):
 
 
 def plain(leader: InventoryHost, client: KazooClient) -> None:
-    LocalHost(leader).stop(STOP_S)
+    LocalHost(leader).service.stop(STOP_S)
     await_write(client)
-    LocalHost(leader).start()
+    LocalHost(leader).service.start()
 
 
 def await_write(client: KazooClient) -> None:
@@ -67,9 +67,9 @@ def handover(leader: InventoryHost, client: KazooClient) -> None:
         client.reconfig(voter.with_role(Role.OBSERVER).line, None, None)
     with ThreadPoolExecutor(1) as beside:
         voting = beside.submit(reconfig_when_allowed, client, voter.line)
-        LocalHost(leader).stop(STOP_S)
+        LocalHost(leader).service.stop(STOP_S)
         voting.result()
-    LocalHost(leader).start()
+    LocalHost(leader).service.start()
 
 
 def reconfig_when_allowed(client: KazooClient, joining: str | None, leaving: str | None = None) -> None:

@@ -53,8 +53,8 @@ def script(made, only=None) -> tuple[float, float]:
     leader = leader_of(made)
     for host in [only] if only else [*(h for h in made.founders if h != leader), leader]:
         local = LocalHost(host)
-        local.stop(10)
-        local.start()
+        local.service.stop(10)
+        local.service.start()
         while b"Mode: " not in word(host.client_port, b"srvr"):
             time.sleep(0.01)
     took = time.monotonic() - began

@@ -16,6 +16,7 @@ import time
 from bench.add_node import INTERVAL_S, SAMPLES, Load, epoch, spread, word
 from bench.leaving import AT_ONCE
 from bench.restart import ANY, TIME, carried_out, lab, leader_of
+from zkprov.hosts.transport import FenceHolder
 
 
 def script(made, new: str) -> tuple[float, float]:
@@ -28,11 +29,11 @@ def script(made, new: str) -> tuple[float, float]:
     leader = leader_of(made)
     for host in [*(h for h in made.founders if h != leader), leader]:
         local = LocalHost(host)
-        local.stop(10)
-        local.fence("bench")
-        local.switch(new, "bench")
-        local.start()
-        local.unfence("bench")
+        local.service.stop(10)
+        local.fence.take(FenceHolder("bench"))
+        local.releases.switch(new, FenceHolder("bench"))
+        local.service.start()
+        local.fence.release(FenceHolder("bench"))
         while b"Mode: " not in word(host.client_port, b"srvr"):
             time.sleep(0.01)
     took = time.monotonic() - began

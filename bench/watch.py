@@ -15,6 +15,8 @@ import threading
 import time
 from pathlib import Path
 
+from zkprov.hosts.transport import FenceHolder
+
 SEEN_S = 2.0
 
 
@@ -69,17 +71,17 @@ def measured(rounds: int, folder: Path) -> tuple[list[float], list[float], int]:
         host = lab.host(4)
         local = LocalHost(host)
         for number in range(rounds):
-            local.fence("bench")
-            local.configure(founding.founders_files(host, [host]), "bench")
-            local.unfence("bench")
+            local.fence.take(FenceHolder("bench"))
+            local.new_server.configure(founding.founders_files(host, [host]), FenceHolder("bench"))
+            local.fence.release(FenceHolder("bench"))
             before = len(watch.looks)
-            local.start()
+            local.service.start()
             while mode(host.client_port) != "leader":
                 time.sleep(0.005)
             served = time.monotonic()
             seen.append(max(0.0, watch.first("unsafe", before) - served))
-            local.stop(0)
-            local.set_aside(f"round-{number}")
+            local.service.stop(0)
+            local.data.set_aside(f"round-{number}")
             watch.first("safe", len(watch.looks))
         watch.process.terminate()
         watch.process.wait(10)

@@ -242,7 +242,7 @@ def _kill_leader(lab: Lab) -> None:
 def _restart_each(lab: Lab, rng: random.Random) -> None:
     for host in rng.sample(lab.founders, len(lab.founders)):
         _say(f"restart {host.name}")
-        LocalHost(host).stop(30)
+        LocalHost(host).service.stop(30)
         lab.up(PATIENCE_S)
 
 
@@ -250,7 +250,7 @@ def _lose_quorum(lab: Lab, rng: random.Random, outage_s: float) -> None:
     most: Sequence[InventoryHost] = rng.sample(lab.founders, len(lab.founders) // 2 + 1)
     _say(f"stop {', '.join(h.name for h in most)} for {outage_s:g} s: no quorum")
     for host in most:
-        LocalHost(host).stop(30)
+        LocalHost(host).service.stop(30)
     time.sleep(outage_s)
 
 

@@ -112,7 +112,7 @@ def test_a_wiped_member_is_a_newcomer_again(scene: Scene, what: str) -> None:
         outage.kill(scene.lab, wiped)
         for folder in {scene.lab.host(wiped).data_dir, scene.lab.host(wiped).data_log_dir}:
             shutil.rmtree(Path(folder) / "version-2")
-    LocalHost(scene.lab.host(wiped)).start()
+    LocalHost(scene.lab.host(wiped)).service.start()
     wait_for(lambda: scene.zkprov("check").code == 0, what="a healthy ensemble")
     # {wiped, 4, 5} would be a quorum of five; without the wipe {4, 5} would not
     scene.zkprov("add-node", "zk5", *QUICK).expect(3, "R2", str(wiped))

@@ -52,7 +52,7 @@ def test_a_joiner_that_votes_is_not_taken_back(scene: Scene) -> None:
     scene.zkprov("add-node", "zk5", "--yes").expect(4)  # a member is missing
     from zkprov.hosts.local.host import LocalHost
 
-    LocalHost(scene.new).start()
+    LocalHost(scene.new).service.start()
     wait_for(lambda: scene.zkprov("check").code == 0, what="a healthy ensemble")
     scene.zkprov("add-node", "zk5", "--yes").expect(5, "unfinished", "zkprov resume")
     scene.zkprov("abort").expect(0, "remains a member")
@@ -100,7 +100,7 @@ def back(scene: Scene, server_id: int, how: signal.Signals) -> None:
     else:
         from zkprov.hosts.local.host import LocalHost
 
-        LocalHost(scene.lab.host(server_id)).start()
+        LocalHost(scene.lab.host(server_id)).service.start()
 
 
 @pytest.mark.real

@@ -123,7 +123,7 @@ def test_another_member_fails(scene: Departure, instant: Instant) -> None:
     scene.reach(running, instant)
     scene.signal(signal.SIGKILL, other.id)
     done = running.wait(120)
-    LocalHost(other).start()
+    LocalHost(other).service.start()
     scene.elected()
     wait_for(lambda: scene.zkprov("check").code == 0, 60, "health")
     assert done.code in (0, 4, 7), done

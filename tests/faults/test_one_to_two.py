@@ -67,7 +67,7 @@ def test_the_second_is_lost_as_it_is_promoted(one: Lab, tmp_path: Path, how: str
     zkprov("abort").expect(4, "zkprov resume")
     if how == "started meanwhile":
         # as a unit does when its host is back
-        LocalHost(second).start()
+        LocalHost(second).service.start()
     if how == "by hand":
         elsewhere = Zkprov(one, tmp_path / "another machine")
         elsewhere("resume").expect(4, "no member of the ensemble could be read")
@@ -79,7 +79,7 @@ def test_the_second_is_lost_as_it_is_promoted(one: Lab, tmp_path: Path, how: str
     )
     zkprov("check").expect(0, "SAFE")
     assert sorted((mode(first), mode(second))) == ["follower", "leader"]
-    assert LocalHost(second).fenced_by() is None
+    assert LocalHost(second).fence.held_by() is None
     with client(second, lab=one) as session:
         assert session.get("/precious")[0] == b"data"
 
@@ -93,7 +93,7 @@ def by_hand(lab: Lab) -> None:
     assert "server.2=" in waiting and "server.2=" not in second.read_text()
     servers = [line for line in waiting.splitlines() if line.startswith("server.")]
     second.write_text("\n".join([*servers, ""]))
-    LocalHost(lab.host(2)).start()
+    LocalHost(lab.host(2)).service.start()
     wait_for(lambda: mode(lab.host(1)) == "leader" and mode(lab.host(2)) == "follower", 60, "a quorum of both")
 
 
@@ -109,7 +109,7 @@ def test_a_host_that_is_not_the_runs_any_more_is_left_alone(one: Lab, tmp_path: 
     zkprov("resume").expect(4, f"zk2 has no fence of run {run.split()[0]}", "One server became two")
     fence.write_text(f"{run.split()[0]} 9")
     zkprov("resume").expect(7, "was taken over")
-    assert list_file(second).read_text() == before and not LocalHost(second).is_active()
+    assert list_file(second).read_text() == before and not LocalHost(second).service.is_active()
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")

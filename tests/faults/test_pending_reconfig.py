@@ -97,7 +97,7 @@ def test_a_voter_stands_still_as_the_promotion_is_asked_for(quick: Scene, how: s
 
 
 def nobody_is_held(scene: Scene) -> None:
-    assert all(LocalHost(h).fenced_by() is None for h in (*scene.lab.founders, scene.new))
+    assert all(LocalHost(h).fence.held_by() is None for h in (*scene.lab.founders, scene.new))
     scene.planned()
 
 
@@ -142,7 +142,7 @@ def test_the_voter_is_gone_for_good(quick: Scene) -> None:
     wait_for(lambda: sorted(mode(h) for h in left) == ["follower", "follower", "leader"], 60, "they elect without it")
     with client(*left) as session:
         session.create("/written")
-    LocalHost(quick.lab.host(still)).start()
+    LocalHost(quick.lab.host(still)).service.start()
     done = running.wait(120)
     if done.code == 7:
         done = quick.zkprov("resume")

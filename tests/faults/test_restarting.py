@@ -115,11 +115,11 @@ def test_a_server_is_killed(scene: Rolling, instant: Instant, ended: str) -> Non
     }[ended]
     scene.signal(signal.SIGKILL, target)
     if target != own:
-        LocalHost(scene.lab.host(target)).start()
+        LocalHost(scene.lab.host(target)).service.start()
     done = running.wait(120)
     assert done.code in (0, 4, 7), done
     if target == own and not LocalHost(scene.lab.host(own)).processes():
-        LocalHost(scene.lab.host(own)).start()
+        LocalHost(scene.lab.host(own)).service.start()
     if done.code == 7:
         wait_for(lambda: scene.zkprov("resume").code in (0, 4), 60, "a run that can be taken up")
     scene.everybody_votes()
@@ -168,7 +168,7 @@ def test_another_dies_while_one_is_stopped(scene: Rolling) -> None:
     assert done.code in (4, 7), done
     assert scene.servers(first), "the one that was stopped runs again"
     wait_for(scene.leader, what="a leader, by the two that are left")
-    LocalHost(scene.lab.host(other)).start()
+    LocalHost(scene.lab.host(other)).service.start()
     wait_for(lambda: scene.zkprov("resume").code in (0, 4), 60, "a run that can be taken up")
     scene.everybody_votes()
 
@@ -200,7 +200,7 @@ def test_nobody_serves_since_zkprov_was_killed_with_one_stopped(scene: Rolling, 
     running.process.wait()
     said = scene.zkprov(taken_up)
     assert scene.servers(first), (said, "the one that was stopped runs again")
-    LocalHost(scene.lab.host(other)).start()
+    LocalHost(scene.lab.host(other)).service.start()
     wait_for(lambda: scene.zkprov("resume").code in (0, 4), 60, "a run that can be taken up")
     scene.everybody_votes()
 

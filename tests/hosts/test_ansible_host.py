@@ -53,12 +53,12 @@ def misleads_nobody(machine: Machine, host: Host) -> None:
     claim = f"sh -c 'sleep 600; :' sh {MAIN_CLASS} /etc/zookeeper/zoo.cfg"
     machine.shell(f"systemd-run --quiet --unit=claim --uid=nobody {claim}")
     assert machine.shell(f"pgrep -u nobody -f {MAIN_CLASS}").strip()
-    assert not host.is_active()
+    assert not host.service.is_active()
     machine.shell("systemctl stop claim")
     mark = "/var/lib/zookeeper/.zkprov-disk"
     machine.shell(f"mv {mark} {mark}.kept; ln -s /etc/shadow {mark}; chown -h zookeeper {mark}")
     with pytest.raises(NotHealthyError, match=f"{mark}: it is a link that root did not make"):
-        host.mark_disk()
+        host.data.mark_disk()
     machine.shell(f"mv {mark}.kept {mark}")
 
 
@@ -75,69 +75,74 @@ def test_the_way_of_a_joiner(
     (hooks / "after-start").write_text(f'#!/bin/sh\necho "$ZKPROV_HOST $ZKPROV_PHASE $ZKPROV_RUN" >>{tmp_path}/told\n')
     (hooks / "after-start").chmod(0o755)
     host: Host = over_ssh(entry, connections, tmp_path, hooks)
-    assert (host.name, host.fenced_by(), host.exists(), host.is_active()) == ("zk1", None, False, False)
-    assert host.fence("r1", 1) is False
-    host.install()
-    assert not host.exists(), "folders without anything are not a server's leavings"
+    assert (host.name, host.fence.held_by(), host.data.has_folders(), host.service.is_active()) == (
+        "zk1",
+        None,
+        False,
+        False,
+    )
+    assert host.fence.take(FenceHolder("r1", 1)) is False
+    host.new_server.install()
+    assert not host.data.has_folders(), "folders without anything are not a server's leavings"
     files = a_lone_server(machine)
     other = over_ssh(entry, connections, tmp_path)
     with pytest.raises(BusyError, match="run r1 is unfinished"):
-        other.configure(files, "r2")
+        other.new_server.configure(files, FenceHolder("r2"))
     with pytest.raises(InterruptedRun, match="taken over"):
-        other.configure(files, "r1", 0)
-    assert not host.exists()
-    host.configure(files, "r1", 1)
-    mark = host.mark_disk()
-    host.start()
-    host.start()
-    assert host.is_active() and host.exists()
+        other.new_server.configure(files, FenceHolder("r1", 0))
+    assert not host.data.has_folders()
+    host.new_server.configure(files, FenceHolder("r1", 1))
+    mark = host.data.mark_disk()
+    host.service.start()
+    host.service.start()
+    assert host.service.is_active() and host.data.has_folders()
     assert (tmp_path / "told").read_text() == "zk1 start r1\n" * 2
     until(lambda: serves(machine), "it serves")
-    until(host.has_data, "it has data")
-    assert host.mark_disk() == mark
+    until(host.data.has_content, "it has data")
+    assert host.data.mark_disk() == mark
     assert machine.shell("stat -c %U /var/lib/zookeeper/version-2/zkprov-disk") == "zookeeper\n"
-    for attempt in (host.configure, other.configure):
+    for attempt in (host.new_server.configure, other.new_server.configure):
         with pytest.raises((NotHealthyError, InterruptedRun)):
-            attempt(files, "r1", 1)
+            attempt(files, FenceHolder("r1", 1))
     with pytest.raises(NotHealthyError, match="a server is running here"):
-        host.set_aside("x")
+        host.data.set_aside("x")
 
     # systemd would refuse the sixth start within ten minutes
     for _ in range(6):
-        host.stop(5)
-        host.start()
+        host.service.stop(5)
+        host.service.start()
     until(lambda: serves(machine), "it serves after each start")
 
     # a server that takes no notice is ended by force
     pid = machine.shell("systemctl show --value -p MainPID zookeeper").strip()
     machine.shell(f"kill -STOP {pid}; systemctl kill -s STOP zookeeper")
     began = time.monotonic()
-    host.stop(0)
-    assert in_time(time.monotonic() - began, 20) and not host.is_active()
+    host.service.stop(0)
+    assert in_time(time.monotonic() - began, 20) and not host.service.is_active()
     # it was told to end: no failed unit is left for whoever watches them
     assert machine.shell("systemctl show --value -p ActiveState zookeeper").strip() == "inactive"
-    host.stop(5)
+    host.service.stop(5)
     misleads_nobody(machine, host)
     with pytest.raises(NotHealthyError, match="is not empty: a new server must have no data"):
-        host.configure({**files, "myid": "2\n"}, "r1", 1)
-    host.disable()
-    assert host.set_aside("gone") == "/var/lib/zookeeper.gone"
+        host.new_server.configure({**files, "myid": "2\n"}, FenceHolder("r1", 1))
+    host.service.disable()
+    assert host.data.set_aside("gone") == "/var/lib/zookeeper.gone"
     with pytest.raises(NotHealthyError, match="disabled when it was removed"):
-        host.start()
-    host.enable()
-    assert not host.exists()
+        host.service.start()
+    host.service.enable()
+    assert not host.data.has_folders()
     # the folders are made anew
-    host.configure(files, "r1", 1)
-    host.start()
+    host.new_server.configure(files, FenceHolder("r1", 1))
+    host.service.start()
     until(lambda: serves(machine), "it serves once more")
-    host.fence("r1", 2)
+    host.fence.take(FenceHolder("r1", 2))
     with pytest.raises(InterruptedRun, match="taken over"):
         lost = over_ssh(entry, connections, tmp_path)
         lost.fence.holder = FenceHolder("r1", 1)
-        lost.start()
-    host.unfence("r1", 2)
-    host.unfence("r1", 2)
-    assert host.fenced_by() is None
+        lost.service.start()
+    host.fence.release(FenceHolder("r1", 2))
+    host.fence.release(FenceHolder("r1", 2))
+    assert host.fence.held_by() is None
 
 
 ALARMED_UNIT = """\
@@ -161,14 +166,14 @@ def test_a_stopped_unit_raises_no_alarm(
         (machine.root / f"etc/systemd/system/{name}.service").write_text(text)
     try:
         machine.shell(f"systemctl daemon-reload; systemctl start {unit}")
-        host.stop(0.1)
+        host.service.stop(0.1)
         shown = machine.shell(f"systemctl show --value -p ActiveState -p Result -p NeedDaemonReload {unit}").split()
         assert sorted(shown) == ["inactive", "no", "success"]
         machine.shell(f"test ! -e /run/alarm; test ! -e /run/systemd/system/{unit}.service.d")
         # one that has failed before is stopped on purpose now
         machine.shell(f"systemctl start {unit}; systemctl kill -s KILL {unit}")
         until(lambda: "failed" in machine.shell(f"systemctl is-active {unit} || true"), "it has failed")
-        host.stop(0.1)
+        host.service.stop(0.1)
         assert machine.shell(f"systemctl is-active {unit} || true") == "inactive\n"
     finally:
         machine.shell(f"systemctl stop alarm {unit}; rm -f /run/alarm /etc/systemd/system/{unit}.service")
@@ -184,10 +189,10 @@ def test_one_of_many_gets_the_host(make_machines: MakeMachines, tmp_path: Path) 
     def reach(run: str) -> None:
         with Connections() as own:
             host = over_ssh(entry, own, tmp_path)
-            host.fenced_by()
+            host.fence.held_by()
             gate.wait()
             with contextlib.suppress(BusyError):
-                host.fence(run)
+                host.fence.take(FenceHolder(run))
                 won.append(run)
 
     threads = [threading.Thread(target=reach, args=(f"r{n}",)) for n in range(4)]
@@ -226,25 +231,25 @@ def test_a_server_of_somebody_else_s_making(
         zkprov_install_dir="/srv/zk/releases",
     )
     host = over_ssh(entry, connections, tmp_path)
-    host.fence("r1")
-    host.install()
+    host.fence.take(FenceHolder("r1"))
+    host.new_server.install()
     assert (machine.root / "etc/systemd/system/zk-main.service").read_text() == text
     files = {
         name: content.replace("/etc/zookeeper", "/srv/zk/conf").replace("/var/lib/zookeeper", "/srv/zk/data")
         for name, content in a_lone_server(machine).items()
         if isinstance(content, str)
     }
-    host.configure({**files, "initialize": b""}, "r1")
-    host.start()
+    host.new_server.configure({**files, "initialize": b""}, FenceHolder("r1"))
+    host.service.start()
     until(lambda: serves(machine), "it serves")
-    host.disable()
+    host.service.disable()
     machine.reboot()
     until(lambda: "running" in machine.shell("systemctl is-system-running || true"), "it is up")
     machine.shell("systemctl start zk-main")
-    assert not host.is_active()
-    host.enable()
-    host.start()
-    assert host.is_active()
+    assert not host.service.is_active()
+    host.service.enable()
+    host.service.start()
+    assert host.service.is_active()
 
 
 @pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
@@ -256,17 +261,17 @@ def test_a_server_by_commands(make_machines: MakeMachines, connections: Connecti
         "zkprov_is_active_command": "test -e '/run/a server; with blanks'",
     }
     host = over_ssh(inventory_host(machines, tmp_path, **commands), connections, tmp_path)
-    host.install()
-    assert not host.is_active()
-    host.start()
-    assert host.is_active()
+    host.new_server.install()
+    assert not host.service.is_active()
+    host.service.start()
+    assert host.service.is_active()
     with pytest.raises(NotHealthyError, match="a server is running here"):
-        host.set_aside("x")
-    host.stop(5)
-    assert not host.is_active()
-    host.disable()
+        host.data.set_aside("x")
+    host.service.stop(5)
+    assert not host.service.is_active()
+    host.service.disable()
     with pytest.raises(NotHealthyError, match="disabled when it was removed"):
-        host.start()
+        host.service.start()
 
 
 @pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
@@ -279,7 +284,7 @@ def test_ways_that_are_barred(make_machines: MakeMachines, tmp_path: Path) -> No
         entry = inventory_host(machines, tmp_path, user=user)
         with Connections(timeout_s=5) as own:
             host = over_ssh(entry, own, tmp_path)
-            for act in (host.fenced_by, lambda: host.configure(files, "r1")):
+            for act in (host.fence.held_by, lambda: host.new_server.configure(files, FenceHolder("r1"))):
                 began = time.monotonic()
                 with pytest.raises(NotHealthyError) as failed:
                     act()
@@ -326,10 +331,10 @@ def test_a_host_that_goes_in_the_middle_of_a_play(
     thread = threading.Thread(target=cut)
     thread.start()
     with pytest.raises(NotHealthyError, match="task `Goes on`"):
-        host.start()
+        host.service.start()
     thread.join()
     with pytest.raises(UnreachableError):
-        host.is_active()
+        host.service.is_active()
 
 
 def test_units_that_depend_on_the_server_run_after_its_restart(make_machines, connections, tmp_path):
@@ -346,7 +351,7 @@ def test_units_that_depend_on_the_server_run_after_its_restart(make_machines, co
         return {name: int(machine.shell(f"systemctl show --value -p MainPID {name}")) for name in units}
 
     host = over_ssh(inventory_host(machines, tmp_path), connections, tmp_path)
-    for restart in (lambda: host.restart(5), lambda: (host.stop(5), host.start())):
+    for restart in (lambda: host.service.restart(5), lambda: (host.service.stop(5), host.service.start())):
         before = pids()
         restart()
         until(lambda: pids()["bound"], "the bound unit runs again")

@@ -53,7 +53,7 @@ class Told:
         command = self.step("pkill -f ").partition("pkill -f ")[2]
         host = next(h for h in lab.hosts if command == f"{h.config_dir}/zoo.cfg")
         subprocess.run(["pkill", "-f", command], check=True)
-        wait_for(lambda: not LocalHost(host).is_active(), what=f"{host.name} has ended")
+        wait_for(lambda: not LocalHost(host).service.is_active(), what=f"{host.name} has ended")
         return host
 
 
@@ -83,9 +83,9 @@ def test_a_full_disk(broken: Broken, tmp_path: Path) -> None:
     place = told.step("disk space on ")
     host = next(h for h in lab.founders if f"on {h.name} (df -h " in place)
     assert f"(df -h {host.data_log_dir})" in place or f"(df -h {host.data_dir})" in place
-    if LocalHost(host).is_active():
+    if LocalHost(host).service.is_active():
         make_room(host)
-    if not LocalHost(host).is_active():
+    if not LocalHost(host).service.is_active():
         told.restart(zkprov)
     well, writes = well_again(lab, zkprov)
     outcomes.keep(shape="full-disk-leader", named="full-disk", seen_s=told.seen_s, healed_s=well - began, **writes)
@@ -126,7 +126,7 @@ def test_a_promotion_that_nobody_can_acknowledge(broken: Broken, tmp_path: Path)
     zkprov("resume").expect(4, "no server opened a session")
     promoted = told.stop(lab)
     assert promoted == lab.host(4)
-    LocalHost(promoted).start()  # "as it is started there"
+    LocalHost(promoted).service.start()  # "as it is started there"
     well, writes = well_again(lab, zkprov)
     assert mode(lab.host(4)) in ("follower", "leader"), "it votes"
     outcomes.keep(shape="pending-promotion", named="cannot-commit", seen_s=told.seen_s, healed_s=well - began, **writes)

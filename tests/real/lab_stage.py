@@ -36,8 +36,8 @@ ELECTIONS = 5
 
 def _start(lab: Lab, server_id: int) -> None:
     host = LocalHost(lab.host(server_id))
-    if not host.is_active():
-        host.start()
+    if not host.service.is_active():
+        host.service.start()
 
 
 def _bounce(lab: Lab, server_id: int) -> None:
@@ -47,7 +47,7 @@ def _bounce(lab: Lab, server_id: int) -> None:
 
 def _wipe(lab: Lab, server_id: int) -> None:
     """As in the simulation, a server that was running is started again."""
-    was_running = LocalHost(lab.host(server_id)).is_active()
+    was_running = LocalHost(lab.host(server_id)).service.is_active()
     outage.wipe(lab, server_id)
     if was_running:
         _start(lab, server_id)

@@ -150,7 +150,7 @@ def test_the_ledger_knows_the_ensemble_and_its_newcomers(grown: Grown) -> None:
     # Readable by all, written by who may reconfig.
     assert {(a.id.scheme, a.perms) for a in acl} == {("world", 1), ("digest", 31)}
     for i in (4, 5):
-        assert LocalHost(grown.lab.host(i)).fenced_by() is None
+        assert LocalHost(grown.lab.host(i)).fence.held_by() is None
 
 
 def test_status_and_check_agree_and_history_remembers(grown: Grown) -> None:

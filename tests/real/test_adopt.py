@@ -71,7 +71,7 @@ def listening_everywhere(lab: Lab) -> None:
         kill(lab, host.id or 0)
         path = Path(host.config_dir) / "zoo.cfg"
         path.write_text(re.sub(rf"(?m)^(server\.{host.id}=)[^:]+", r"\g<1>0.0.0.0", path.read_text()))
-        LocalHost(host).start()
+        LocalHost(host).service.start()
         wait_for(lambda host=host: mode(host), what="it serves again")
 
 
@@ -163,7 +163,7 @@ def test_given_up(make_lab: Any, tmp_path: Path) -> None:
     # somebody else's restart meanwhile: that one has read what was written, and keeps it in memory
     other = next(h for h in lab.founders if mode(h) == "follower")
     kill(lab, other.id or 0)
-    LocalHost(other).start()
+    LocalHost(other).service.start()
     wait_for(lambda: mode(other), what="it serves again")
     said = (
         zkprov("abort").expect(4, "former zoo.cfg again", f"{other.name} was restarted meanwhile, not by zkprov").said
@@ -228,14 +228,14 @@ def test_what_is_refused(make_lab: Any, tmp_path: Path) -> None:
     assert (pids(lab), zoo_cfgs(lab)) == (before, files)
     # one that is down is restarted first; it is known by its disk alone
     follower = next(h for h in lab.founders if mode(h) == "follower")
-    LocalHost(follower).stop(5)
+    LocalHost(follower).service.stop(5)
     planned = (
         zkprov("plan", "adopt", "--detailed-exitcode")
         .expect(10, f"not running when this was planned: {follower.name}")
         .said
     )
     assert re.findall(r"restart (\w+) with new zoo.cfg", planned)[0] == follower.name
-    LocalHost(follower).start()
+    LocalHost(follower).service.start()
 
 
 INSTANTS = {
@@ -327,8 +327,8 @@ def test_a_configuration_manager_that_goes_on(make_lab: Any, tmp_path: Path) -> 
     bare("adopt", *QUICK).expect(3, "Refused (R10)", "zkprov_foreign_config_manager: stopped")
     # its clients' port stands nowhere in that list: it takes the ensemble's for another one, and waits for ever
     server = LocalHost(follower)
-    server.stop(5)
-    server.start()
+    server.service.stop(5)
+    server.service.start()
     wait_for(lambda: "not currently serving" in word(follower), what="one that finds no way back")
     bare("check").expect(4, *lost)
     zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))

@@ -15,6 +15,7 @@ import pytest
 
 from tests.real.driver import Touched, Zkprov, client, edited_inventory, live_config, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 
@@ -80,17 +81,17 @@ def test_a_server_that_runs_there(calm: Zkprov) -> None:
     local = LocalHost(host)
     files = founding.founders_files(host, [*calm.lab.founders, host])
     del files["initialize"]
-    local.fence("script")
-    local.configure(files, "script")
-    local.unfence("script")
-    local.start()
+    local.fence.take(FenceHolder("script"))
+    local.new_server.configure(files, FenceHolder("script"))
+    local.fence.release(FenceHolder("script"))
+    local.service.start()
     try:
         wait_for(lambda: mode(host) == "follower")
         calm.add("zk4").expect(3, "Refused (R5): a server already runs on zk4", "aside on zk4")
         assert mode(host) == "follower", "it is left alone"
     finally:
-        local.stop(0)
-        local.set_aside("script")
+        local.service.stop(0)
+        local.data.set_aside("script")
 
 
 @contextlib.contextmanager
@@ -225,7 +226,7 @@ def test_an_election_port_that_is_taken(calm: Zkprov) -> None:
     for port, variable in ((host.election_port, "zkprov_election_port"), (host.quorum_port, "zkprov_quorum_port")):
         with listening(port):
             calm.add("zk5").expect(4, f"zk5: port {port} ({variable}) is taken", "undone")
-        assert not LocalHost(host).exists() and LocalHost(host).fenced_by() is None
+        assert not LocalHost(host).data.has_folders() and LocalHost(host).fence.held_by() is None
     assert "server.5=" not in live_config(*calm.lab.founders)
 
 

@@ -53,7 +53,7 @@ def test_three_bare_hosts_become_an_ensemble_and_then_its_founding_is_over(bare:
     with Ensemble(read_inventory(str(bare.lab.inventory_path))) as ensemble:
         ledgers = [f.ledger.value for f in ensemble.survey().servers]
     assert all(x and not x.founding and {m.seasoned for m in x.members.values()} == {True} for x in ledgers)
-    assert all(LocalHost(bare.lab.host(n)).fenced_by() is None for n in (1, 2, 3))
+    assert all(LocalHost(bare.lab.host(n)).fence.held_by() is None for n in (1, 2, 3))
 
 
 def test_nothing_is_done_for_a_look(bare: Zkprov) -> None:
@@ -130,12 +130,12 @@ def test_a_founder_that_holds_data_is_started_again_and_never_laid_anew(bare: Zk
     started(running, "zk1: start the first server")
     running.process.kill()
     running.process.wait()
-    first.start()
+    first.service.start()
     wait_for(lambda: mode(first.host) == "leader", what="the founder leads")
     with client(first.host) as session:
         session.create("/app", b"mine")
-    first.stop(5)
-    assert first.fenced_by() == "bootstrap-zk1" and first.has_data()
+    first.service.stop(5)
+    assert first.fence.held_by() == "bootstrap-zk1" and first.data.has_content()
     bare("bootstrap", "--dry-run").expect(0, "again, because it has stopped")
     running = bare.start("bootstrap", *QUICK)
     wait_for(lambda: mode(first.host) == "leader", what="the founder leads again")

@@ -75,7 +75,7 @@ def test_fifteen_seconds_without_a_quorum_lose_nothing(three: Zkprov) -> None:
     lost = subprocess.Popen(["sleep", "15"])  # as long as the issue asks, whatever the machine
     lost.wait()
     for host in dead:
-        LocalHost(host).start()
+        LocalHost(host).service.start()
     wait_for(lambda: all(mode(h) for h in lab.founders), 60, what="the quorum")
     writes = ended(running, 0)
     assert (writes["verdict"], writes["lost"], writes["duplicated"]) == ("pass", 0, 0), writes
@@ -209,7 +209,7 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
     for folder in folders:
         shutil.copytree(folder, folder.with_name(f"{folder.name}.older"))
     for host in lab.founders:
-        LocalHost(host).start()
+        LocalHost(host).service.start()
     before = set(wait_for(lambda: all(mode(h) for h in lab.founders) and numbers(*lab.founders)))
     wait_for(lambda: len(set(numbers(*lab.founders)) - before) > 6, what="more writes")
     for host in lab.founders:
@@ -218,7 +218,7 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
         shutil.rmtree(folder)
         folder.with_name(f"{folder.name}.older").rename(folder)
     for host in lab.founders:
-        LocalHost(host).start()
+        LocalHost(host).service.start()
     wait_for(lambda: all(mode(h) for h in lab.founders))
     restored = set(numbers(*lab.founders))
     # the canary reads after each write, so more writes than members prove a read

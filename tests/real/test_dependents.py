@@ -116,7 +116,7 @@ def test_a_removed_server_that_keeps_its_clients_stops_a_run(make_lab, tmp_path)
         stopped.expect(
             7, "before the first step", "is no member, but k1:9092 (/kafka/brokers/ids/1) is connected to it"
         )
-        LocalHost(host).stop(5)
+        LocalHost(host).service.stop(5)
         wait_for(lambda: broker.client.connected, what="another server")
         zkprov("resume").expect(0)
     finally:

@@ -36,11 +36,11 @@ def damage_a_follower(lab, more_settings=""):
         session.create("/app", b"the right data")
     logs = Path(follower.data_log_dir) / "version-2"
     wait_for(lambda: any(b"the right data" in log.read_bytes() for log in logs.glob("log.*")), what="the logged write")
-    LocalHost(follower).stop(5)
+    LocalHost(follower).service.stop(5)
     change_logged_data(follower, b"the right data", b"the wrong data")
     with Path(follower.zoo_cfg).open("a") as zoo_cfg:
         zoo_cfg.write(more_settings)
-    LocalHost(follower).start()
+    LocalHost(follower).service.start()
     wait_for(lambda: mode(follower) == "follower", 90, what="its return")
     return follower
 

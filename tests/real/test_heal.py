@@ -12,6 +12,7 @@ import pytest
 from tests.real.driver import Done, Load, Sampler, Zkprov, client, edited_inventory, epoch, events_in, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import end
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.outage import make_outage
 from zkprov.model.inventory.hosts import InventoryHost
@@ -173,7 +174,7 @@ def relisted(host: InventoryHost, listed: list[InventoryHost]) -> None:
     end(local.processes(), 0)
     wait_for(lambda: not local.processes())
     (Path(host.config_dir) / "zoo.cfg").write_text(founding.static_files(host, listed)["zoo.cfg"])
-    local.start()
+    local.service.start()
 
 
 def leading(hosts: list[InventoryHost]) -> InventoryHost:
@@ -277,10 +278,10 @@ def test_a_merge_is_found_by_digests_and_rebuilt_from_the_majority(make_lab: Any
     end(LocalHost(first).processes(), 0)
     leading(stay)
     for host in new:
-        LocalHost(host).fence("by-hand")
-        LocalHost(host).configure(founding.static_files(host, listed), "by-hand")
-        LocalHost(host).unfence("by-hand")
-        LocalHost(host).start()
+        LocalHost(host).fence.take(FenceHolder("by-hand"))
+        LocalHost(host).new_server.configure(founding.static_files(host, listed), FenceHolder("by-hand"))
+        LocalHost(host).fence.release(FenceHolder("by-hand"))
+        LocalHost(host).service.start()
     relisted(first, listed)
     wait_for(lambda: all(mode(h) for h in (first, *new)) and all(mode(h) for h in stay))
     for name, side in (("ours", stay), ("theirs", [first, *new])):

@@ -189,7 +189,7 @@ def test_brokers_stay_registered_while_all_members_are_replaced(cluster, tmp_pat
             last.reconfig(joining=None, leaving="4,5", new_members=None)
         wait_for(lambda: b"server.4" not in read(last.get, "/zookeeper/config")[0], what="the removal")
         for number in (4, 5):
-            LocalHost(lab.host(number)).stop(5)
+            LocalHost(lab.host(number)).service.stop(5)
         wait_for(lambda: not read(last.get_children, "/kafka/brokers/ids"), what="the loss of all brokers")
         assert all(broker.process.poll() is None for broker in brokers), "they still run"
     finally:

@@ -123,7 +123,7 @@ def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
     lab = make_lab(3)
     kill(lab, 2)
     assert mode(lab.host(2).client_port) == ""
-    assert not LocalHost(lab.host(2)).is_active()
+    assert not LocalHost(lab.host(2)).service.is_active()
     assert lab.up() is True
     assert "" not in modes(lab, 1, 2, 3)
 
@@ -132,12 +132,12 @@ def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
 def test_frozen_and_thawed_and_wiped(make_lab) -> None:
     lab = make_lab(3)
     freeze(lab, 1)
-    assert LocalHost(lab.host(1)).is_active(), "a frozen server is a running one"
+    assert LocalHost(lab.host(1)).service.is_active(), "a frozen server is a running one"
     assert mode(lab.host(1).client_port) == ""
     thaw(lab, 1)
     wait_for(lambda: bool(mode(lab.host(1).client_port)))
     wipe(lab, 1)
-    assert not LocalHost(lab.host(1)).has_data()
+    assert not LocalHost(lab.host(1)).data.has_content()
     assert (Path(lab.host(1).data_dir) / "myid").exists()
     with pytest.raises(NotHealthyError, match="not running"):
         freeze(lab, 1)

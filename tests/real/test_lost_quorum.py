@@ -49,7 +49,7 @@ def test_members_are_started_with_the_newest_data_first(make_lab: MakeLab, tmp_p
     zkprov("restart", *QUICK).expect(4, "has no quorum", "zkprov restart --only zk1,zk2,zk3")
     start = advised(zkprov, "restart")
     failed = zkprov(*start, *QUICK).expect(4, "zk3: the server exited", "transaction log without content", str(torn))
-    assert not any(LocalHost(host).is_active() for host in hosts)
+    assert not any(LocalHost(host).service.is_active() for host in hosts)
     (move,) = re.findall(r"mv \S+ \S+", failed.said)
     subprocess.run(shlex.split(move), check=True)
 
@@ -57,7 +57,7 @@ def test_members_are_started_with_the_newest_data_first(make_lab: MakeLab, tmp_p
     zkprov(*start, *QUICK).expect(0, "3 of 3 members serve; zk3 leads")
     with client(hosts[0]) as session:
         assert session.exists("/acknowledged")
-    assert all(LocalHost(host).fenced_by() is None for host in hosts)
+    assert all(LocalHost(host).fence.held_by() is None for host in hosts)
     zkprov("history", "--kind", "restart").expect(0, "start", "done", "aborted")
 
 
@@ -68,7 +68,7 @@ def test_two_empty_disks_lead_to_recover(make_lab: MakeLab, tmp_path: Path) -> N
     zkprov = Zkprov(lab, tmp_path / "runs")
     wipe(lab, 2)
     wipe(lab, 3)
-    LocalHost(lab.host(2)).start()
+    LocalHost(lab.host(2)).service.start()
     wait_for(lambda: word(lab.host(2)) and not mode(lab.host(1)), what="zk2 runs, and the quorum is lost")
 
     zkprov("restart", "--only", "zk3", *QUICK).expect(3, "zk3 is down and has no data", "zkprov recover")
@@ -81,7 +81,7 @@ def test_two_empty_disks_lead_to_recover(make_lab: MakeLab, tmp_path: Path) -> N
     zkprov(*recover)
     zkprov("restart", "--only", "zk1", *QUICK).expect(5, "its recovery is unfinished", "zkprov abort")
     zkprov("abort").expect(0, "Aborted recovery")
-    assert all(LocalHost(host).fenced_by() is None for host in lab.founders)
+    assert all(LocalHost(host).fence.held_by() is None for host in lab.founders)
     in_the_way.unlink()
 
     done = zkprov(*recover)

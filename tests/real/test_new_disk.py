@@ -106,7 +106,7 @@ def test_killed_and_taken_up_or_given_up(make_lab: Any, tmp_path: Path) -> None:
     # what has data is no new disk, also where it came after the plan
     plan = str(tmp_path / "plan.json")
     kept = tmp_path / "kept"
-    LocalHost(host).stop(5)
+    LocalHost(host).service.stop(5)
     zkprov("replace-node", host.name, "--same-host", *QUICK).expect(
         3, "it has data, so it is not a new disk", "restart"
     )

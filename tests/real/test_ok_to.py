@@ -27,7 +27,7 @@ def five(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Z
     lab = Lab.create("okto", 5, home=home)
     try:
         lab.up()
-        LocalHost(lab.host(DOWN)).stop(5)
+        LocalHost(lab.host(DOWN)).service.stop(5)
         up(lab)
         yield Zkprov(lab, home / "runs")
     finally:
@@ -43,7 +43,7 @@ def up(lab: Lab) -> list[InventoryHost]:
 
 def each(hosts: list[InventoryHost], act: str, *arguments: float) -> None:
     with ThreadPoolExecutor(len(hosts) or 1) as pool:
-        list(pool.map(lambda h: getattr(LocalHost(h), act)(*arguments), hosts))
+        list(pool.map(lambda h: getattr(LocalHost(h).service, act)(*arguments), hosts))
 
 
 def writes(host: InventoryHost) -> bool:

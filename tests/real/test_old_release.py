@@ -76,7 +76,7 @@ def old(software: None, tmp_path: Path) -> Iterator[tuple[Zkprov, tuple[Inventor
     hosts = read_inventory(str(path)).hosts
     try:
         for host in hosts:
-            LocalHost(host).start()
+            LocalHost(host).service.start()
         wait_for(lambda: all(mode(h) for h in hosts), what="an ensemble")
         yield Zkprov(cast(Lab, None), tmp_path / "runs", path, ()), hosts
     finally:

@@ -24,7 +24,7 @@ def test_a_leader_that_accepts_no_clients(make_lab: Any, tmp_path: Path) -> None
         with (Path(host.config_dir) / "zoo.cfg").open("a") as file:
             file.write("leaderServes=no\n")
         kill(lab, host.id or 0)
-        LocalHost(host).start()
+        LocalHost(host).service.start()
     zkprov = Zkprov(lab, tmp_path / "runs")
     wait_for(lambda: zkprov("check").code == 0, 60, "a healthy ensemble")
     assert sum("not currently serving" in word(h) for h in lab.founders) == 1, "the leader accepts clients"

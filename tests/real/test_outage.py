@@ -16,6 +16,7 @@ import pytest
 from tests.pace import in_time, patient
 from tests.real.driver import Touched, Zkprov, client, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import freeze, make_outage, thaw
@@ -206,17 +207,17 @@ def lone_server(lab: Lab, server_id: int) -> Iterator[None]:
     """A server at a spare's address, with an ensemble and data of its own."""
     host = lab.host(server_id)
     local = LocalHost(host)
-    local.fence("other")
-    local.configure(founding.founders_files(host, [host]), "other")
-    local.unfence("other")
-    local.start()
+    local.fence.take(FenceHolder("other"))
+    local.new_server.configure(founding.founders_files(host, [host]), FenceHolder("other"))
+    local.fence.release(FenceHolder("other"))
+    local.service.start()
     try:
         wait_for(lambda: mode(host) == "leader")
         with client(host) as session:
             session.create("/theirs", b"")
         yield
     finally:
-        local.stop(0)
+        local.service.stop(0)
 
 
 def test_another_ensemble_at_a_retired_address_is_a_stranger(make_lab, tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from tests.real.driver import Touched, Zkprov, client, edited_inventory, live_config
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("plan_apply")]
@@ -105,7 +106,7 @@ def test_a_template_that_cannot_be_used_is_refused_before_the_run_begins(three: 
         mine.write_text(text)
         three("add-node", "zk4", "--yes", *FAST, "--templates", str(templates)).expect(2, "zoo.cfg", said)
     touched.nothing()
-    assert LocalHost(three.lab.host(4)).fenced_by() is None
+    assert LocalHost(three.lab.host(4)).fence.held_by() is None
     three("resume").expect(0, "nothing to resume")
 
 
@@ -131,7 +132,7 @@ def test_data_that_came_since_is_left_alone(three: Zkprov, tmp_path: Path) -> No
     touched = Touched(three.lab, "zk4")
     three("apply", str(plan), "--yes").expect(4, "R5", "zk4")
     touched.nothing()
-    assert data.read_text() == "somebody's" and LocalHost(three.lab.host(4)).fenced_by() is None
+    assert data.read_text() == "somebody's" and LocalHost(three.lab.host(4)).fence.held_by() is None
     data.unlink()
     data.parent.rmdir()
 
@@ -146,20 +147,20 @@ def test_another_history(three: Zkprov, make_lab, tmp_path: Path) -> None:
     plan = saved(zkprov, tmp_path / "plan.json", "zk2")
     host = lab.host(1)
     local = LocalHost(host)
-    local.stop(0)
-    local.set_aside("first")
+    local.service.stop(0)
+    local.data.set_aside("first")
     from zkprov.lab import founding
 
-    local.fence("again")
-    local.configure(founding.founders_files(host, [host]), "again")
-    local.unfence("again")
+    local.fence.take(FenceHolder("again"))
+    local.new_server.configure(founding.founders_files(host, [host]), FenceHolder("again"))
+    local.fence.release(FenceHolder("again"))
     lab.up()
     with client(host) as session:
         session.create("/app", b"")
         version = session.get("/zookeeper/config")[0].decode()
     assert "version=100000000" in version
     zkprov("apply", str(plan), "--yes").expect(6, "its history is", "/app@")
-    assert not LocalHost(lab.host(2)).exists()
+    assert not LocalHost(lab.host(2)).data.has_folders()
 
 
 def test_a_plan_is_applied_once_and_stale_plans_are_not(three: Zkprov, tmp_path: Path) -> None:
@@ -173,7 +174,7 @@ def test_a_plan_is_applied_once_and_stale_plans_are_not(three: Zkprov, tmp_path:
     three("apply", str(first), "--yes").expect(0, "nothing to do", "members {1,2,3,4}")
     once = three("apply", str(first), "--yes", "--output", "json").expect(0).json["result"]
     assert once["state"] == "done" and live_config(*three.lab.founders) == before
-    assert not LocalHost(three.lab.host(5)).exists()
+    assert not LocalHost(three.lab.host(5)).data.has_folders()
     assert "server.5=" not in live_config(*three.lab.founders)
     again = saved(three, tmp_path / "second.json", "zk5")
     result = three("apply", str(again), "--yes", "--output", "json").expect(0).json["result"]

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from zkprov.hosts.local.processes import running_servers
-from zkprov.lab import faststart, provision
+from zkprov.lab import provision
 from zkprov.lab.fleet import default_lab
 from zkprov.lab.home import cache_home
-from zkprov.lab.lab import Lab
+from zkprov.lab.lab import Lab, fast_start_flags
 from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.model.errors import BadInput, NotHealthyError
 
@@ -93,14 +93,14 @@ def test_the_fast_start_is_prepared_once_and_again_when_it_is_damaged(
     folder = tmp_path / "preparing"
     software = provision.provision()
     flags = ("-Xmx80m", "-XX:+UseSerialGC")
-    made = faststart.fast_start(software, flags, folder)
+    made = fast_start_flags(software, flags, folder)
     cache = Path(made[0].removeprefix("-XX:AOTCache="))
     assert cache.stat().st_size > 1_000_000 and copied_cache in cache.parents
-    assert faststart.fast_start(software, flags, folder) == made
+    assert fast_start_flags(software, flags, folder) == made
     assert capsys.readouterr().err.count("preparing") == 1
 
     os.truncate(cache, 1000)
-    assert faststart.fast_start(software, flags, folder) == made
+    assert fast_start_flags(software, flags, folder) == made
     assert cache.stat().st_size > 1_000_000
     assert capsys.readouterr().err.count("preparing") == 1
     assert not folder.exists()

@@ -65,7 +65,7 @@ class Lost:
         for n in (1, 2):
             aside = list(Path(self.hosts[n - 1].data_dir).parent.glob("data.recovered-*"))
             assert len(aside) == 1 and any((aside[0] / "version-2").iterdir())
-        assert all(LocalHost(host).fenced_by() is None for host in self.hosts[:3])
+        assert all(LocalHost(host).fence.held_by() is None for host in self.hosts[:3])
 
 
 def _burnt(lab: Lab, path: Path) -> Path:
@@ -93,7 +93,7 @@ def test_a_quorum_that_is_lost_for_good(lost: Lost) -> None:
     zkprov("recover", "--dry-run", *SAID).expect(
         0, "start zk2 as the only member", "zk1 has older data", "zk4: destroyed"
     )
-    assert not mode(lost.hosts[1]) and LocalHost(lost.hosts[1]).is_active(), "nothing was touched"
+    assert not mode(lost.hosts[1]) and LocalHost(lost.hosts[1]).service.is_active(), "nothing was touched"
     done = zkprov("recover", *QUICK, *SAID).expect(
         0, "is rebuilt: members {2}", "zk1: data moved to", "agree on config"
     )

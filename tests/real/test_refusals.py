@@ -33,6 +33,7 @@ from tests.real.driver import (
 )
 from zkprov.ensemble.servers import SESSION_S
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, freeze, kill, thaw
@@ -64,19 +65,19 @@ def own_ensemble(lab: Lab, *server_ids: int, copied_from: int = 0) -> Iterator[S
     hosts = [lab.host(i) for i in server_ids]
     try:
         for host in hosts:
-            LocalHost(host).fence("stranger")
-            LocalHost(host).configure(founding.founders_files(host, hosts), "stranger")
-            LocalHost(host).unfence("stranger")
+            LocalHost(host).fence.take(FenceHolder("stranger"))
+            LocalHost(host).new_server.configure(founding.founders_files(host, hosts), FenceHolder("stranger"))
+            LocalHost(host).fence.release(FenceHolder("stranger"))
             for folder in ("data_dir", "data_log_dir") if copied_from else ():
                 data = Path(getattr(lab.host(copied_from), folder)) / "version-2"
                 shutil.copytree(data, Path(getattr(host, folder)) / "version-2", dirs_exist_ok=True)
-            LocalHost(host).start()
+            LocalHost(host).service.start()
         wait_for(lambda: sorted(mode(h) for h in hosts) == ["follower"] * (len(hosts) - 1) + ["leader"])
         yield hosts
     finally:
         for host in hosts:
-            LocalHost(host).stop(0)
-            LocalHost(host).set_aside(f"was-{'-'.join(map(str, server_ids))}")
+            LocalHost(host).service.stop(0)
+            LocalHost(host).data.set_aside(f"was-{'-'.join(map(str, server_ids))}")
 
 
 @pytest.mark.matrix(keep=1, of="joiners that fail")
@@ -266,7 +267,7 @@ def undone(zkprov: Zkprov, name: str, *members: InventoryHost) -> None:
     """The host has nothing of a server any more, and the ensemble is the former one."""
     host = next(h for h in zkprov.lab.hosts if h.name == name)
     local = LocalHost(host)
-    assert not local.exists() and not local.is_active() and local.fenced_by() is None
+    assert not local.data.has_folders() and not local.service.is_active() and local.fence.held_by() is None
     config = live_config(*zkprov.lab.founders)
     assert f"server.{host.id}=" not in config and config.count("server.") == 3
     wait_for(lambda: zkprov("check").code == 0)
@@ -333,7 +334,7 @@ def test_two_joiners_at_once(make_lab, tmp_path: Path) -> None:
         running = one.start("add-node", "zk4", *QUICK, "--settle", f"{patient(6):g}s", "--events", str(events))
         wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)))
         two.add("zk5").expect(5, "/zkprov/lock: held by", "zkprov history")
-        assert not LocalHost(lab.host(5)).exists()
+        assert not LocalHost(lab.host(5)).data.has_folders()
         running.wait().expect(0, "has the members {1,2,3,4}")
     assert set(map(len, sampler.leaders)) == {1}
     assert json.dumps(events_in(events)).count("reconfig joining server.4") == 2
@@ -349,7 +350,7 @@ def test_the_kill_switch_stops_a_run_that_goes_on(make_lab, tmp_path: Path) -> N
     wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)))
     zkprov("pause", "--reason", "lunch").expect(0)
     running.wait().expect(7, "paused: lunch", "next zkprov unpause", "zkprov resume")
-    assert not LocalHost(lab.host(5)).exists()
+    assert not LocalHost(lab.host(5)).data.has_folders()
     zkprov("resume").expect(5, "paused: lunch")
     zkprov("unpause").expect(0, "zkprov resume")
     more = tmp_path / "more.jsonl"

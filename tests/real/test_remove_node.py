@@ -62,7 +62,7 @@ def gone_for_good(host: InventoryHost, *others: InventoryHost) -> None:
     assert entry["fate"] == "set aside" and Path(entry["where"]).is_dir()
     assert ledger(others[0], f"members/{host.id}") is None
     with pytest.raises(NotHealthyError, match="disabled when it was removed"):
-        LocalHost(host).start()
+        LocalHost(host).service.start()
 
 
 class Shrunk:
@@ -135,8 +135,8 @@ def test_one_that_left_and_is_started_by_hand_is_named(shrunk: Shrunk) -> None:
     aside = ledger(shrunk.left[0], f"retired/{host.id}")["where"].rpartition(".retired-")[2]
     for folder in (host.config_dir, host.data_dir):
         Path(f"{folder}.retired-{aside}").rename(folder)
-    LocalHost(host).enable()
-    LocalHost(host).start()
+    LocalHost(host).service.enable()
+    LocalHost(host).service.start()
     try:
         said = wait_for(
             lambda: (s := shrunk.zkprov("status")) and (not LocalHost(host).processes() or host.name in s.out) and s,
@@ -145,7 +145,7 @@ def test_one_that_left_and_is_started_by_hand_is_named(shrunk: Shrunk) -> None:
         # by its own list it has left: it ends by itself, or is seen beside the ensemble
         said.expect(0, "SAFE")
     finally:
-        LocalHost(host).stop(5)
+        LocalHost(host).service.stop(5)
 
 
 # -- one that is down
@@ -196,11 +196,11 @@ def test_a_dead_member_that_cannot_be_reached_stays_named(four: tuple[Lab, Zkpro
     other("status").expect(0, "SAFE", "left behind", owed)
     other("prove").expect(0)
     with Sampler(lab) as sampler:
-        LocalHost(dead).start()
+        LocalHost(dead).service.start()
         for _ in range(3):
             other("status").expect(0, "SAFE", owed)
     assert all(len(names) <= 1 for names in sampler.leaders)
-    LocalHost(dead).stop(5)
+    LocalHost(dead).service.stop(5)
     other("retired", "clear", str(dead.id)).expect(2, "left behind")
     other("retired", "attest", str(dead.id), "--destroyed", "--reason", "shredded").expect(0)
     other("retired", "clear", str(dead.id)).expect(0)

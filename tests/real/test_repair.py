@@ -41,9 +41,9 @@ def overwrite(hosts: Hosts, listed: Hosts, more: str = "") -> None:
 
 def restart_at_once(hosts: Hosts) -> None:
     for host in hosts:
-        LocalHost(host).stop(0)
+        LocalHost(host).service.stop(0)
     for host in hosts:
-        LocalHost(host).start()
+        LocalHost(host).service.start()
 
 
 def await_leader(hosts: Hosts) -> None:
@@ -146,7 +146,7 @@ def test_a_second_overwrite_stops_the_repair(make_lab: Any, tmp_path: Path) -> N
         session.create("/kept")
     broken_off(zkprov, tmp_path / "e.jsonl", acts_in_third_step, signal.SIGKILL)
     for host in hosts:
-        LocalHost(host).stop(0)
+        LocalHost(host).service.stop(0)
     overwrite(hosts[2:4], hosts[2:])
 
     zkprov("resume").expect(7, "zk3, zk4 has lost config", "abort")
@@ -167,10 +167,10 @@ def split(make_lab: Any, tmp_path: Path) -> tuple[list[InventoryHost], Zkprov]:
     _, hosts, zkprov = adopted(make_lab, tmp_path, 5)
     overwrite(hosts[:2], hosts[:3])
     # the votes of a server with a newer configuration would disturb the election of the two
-    LocalHost(hosts[2]).stop(0)
+    LocalHost(hosts[2]).service.stop(0)
     restart_at_once(hosts[:2])
     await_leader(hosts[:2])
-    LocalHost(hosts[2]).start()
+    LocalHost(hosts[2]).service.start()
     await_leader(hosts[2:])
     with client(*hosts[:2]) as session:
         session.create("/only-here")
@@ -192,7 +192,7 @@ def test_the_writes_of_a_stopped_second_ensemble_are_kept(make_lab: Any, tmp_pat
     hosts, zkprov = split(make_lab, tmp_path)
     files = [Path(h.zoo_cfg).read_text() for h in hosts]
     for host in hosts[:2]:
-        LocalHost(host).stop(0)
+        LocalHost(host).service.stop(0)
     refused = zkprov("adopt", *QUICK).expect(3, "a member has writes that the others lack")
     assert [Path(h.zoo_cfg).read_text() for h in hosts] == files
 

@@ -49,14 +49,14 @@ def test_all_three_are_replaced_under_load(make_lab: Any, tmp_path: Path) -> Non
         aside = ledger(new[0], f"retired/{host.id}")["where"].rpartition(".retired-")[2]
         for folder in (host.config_dir, host.data_dir):
             Path(f"{folder}.retired-{aside}").rename(folder)
-        LocalHost(host).enable()
-        LocalHost(host).start()
+        LocalHost(host).service.enable()
+        LocalHost(host).service.start()
     with Sampler(lab) as sampler:
         wait_for(lambda: len(sampler.leaders) > 30, what="three seconds of it")
         zkprov("status").expect(0, "SAFE")
     assert all(set(names) <= {h.name for h in new} for names in sampler.leaders), sampler.leaders
     for host in old:
-        LocalHost(host).stop(5)
+        LocalHost(host).service.stop(5)
 
 
 @pytest.mark.matrix(keep=1, of="members that change")

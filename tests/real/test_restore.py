@@ -27,7 +27,7 @@ def assert_restored(lab: Lab, zkprov: Zkprov, *members: int) -> None:
             assert session.get("/before")[0] == b"saved"
             assert not session.exists("/after")
             assert not session.get_children("/zkprov/lock")
-        assert LocalHost(host).fenced_by() is None
+        assert LocalHost(host).fence.held_by() is None
     assert zkprov("status", "--output", "json").expect(0).json["ensemble"]["voters"] == list(members)
     zkprov("check").expect(0)
 

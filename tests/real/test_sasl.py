@@ -124,7 +124,7 @@ def test_where_it_cannot_be_compared_the_joiner_stays_out_and_is_undone(
     finally:
         for path in hidden:
             path.with_suffix(".elsewhere").rename(path)
-    assert "server.4=" not in list_on_disk(calm.lab.host(1)) and not LocalHost(calm.lab.host(4)).exists()
+    assert "server.4=" not in list_on_disk(calm.lab.host(1)) and not LocalHost(calm.lab.host(4)).data.has_folders()
     assert told.said.count("its data was moved to") >= 1
     calm("status").expect(0, "SAFE")
 
@@ -155,7 +155,7 @@ def test_fips_mode_is_seen_first(calm: Zkprov) -> None:
         calm("add-node", "zk4", *QUICK).expect(4, "zk2: fips-mode is true", "set fips-mode=false in zoo.cfg of zk2")
     finally:
         zoo_cfg.write_text(before)
-    assert not LocalHost(calm.lab.host(4)).exists()
+    assert not LocalHost(calm.lab.host(4)).data.has_folders()
 
 
 def test_a_wrong_password_of_a_client_is_one_clear_error(calm: Zkprov, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -189,7 +189,7 @@ def notifies(zkprov: Planted) -> None:
         watching = zkprov.start(f"status --watch --interval 0.5 --metrics-file watch.prom {address}")
         try:
             wait_for((zkprov.written / "watch.prom").exists, 60, "the first survey")
-            LocalHost(follower).stop(10)
+            LocalHost(follower).service.stop(10)
             wait_for(lambda heard=heard: len(zkprov.webhook.bodies) > heard, 60, "a notification")
         finally:
             watching.signal()
@@ -255,7 +255,7 @@ def resumes(zkprov: Planted) -> None:
 def replaces_a_disk(zkprov: Planted) -> None:
     """With quorum SASL, only the member with the largest id can return on a new disk."""
     host = zkprov.lab.host(3)
-    LocalHost(host).stop(10)
+    LocalHost(host).service.stop(10)
     for folder in (host.config_dir, host.data_dir, host.data_log_dir):
         shutil.rmtree(folder)
     wait_for(lambda: sorted(map(mode, zkprov.lab.founders)) == ["", "follower", "leader"], 60, "a quorum")

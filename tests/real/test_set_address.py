@@ -248,7 +248,7 @@ def test_one_that_came_to_lead_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) 
     there("plan", "set-address", heir.name, *QUICK[1:], "--out", str(plan)).expect(0)
     os.kill(LocalHost(leader).processes()[0].pid, signal.SIGKILL)
     wait_for(lambda: mode(heir) == "leader", what="the heir")
-    LocalHost(leader).start()
+    LocalHost(leader).service.start()
     wait_for(lambda: mode(leader) == "follower", what="the old leader")
     there("apply", str(plan), "--yes").expect(
         4, f"{heir.name} is the leader", "this step changed nothing", "would lose its followers"

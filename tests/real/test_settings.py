@@ -166,7 +166,7 @@ def ensemble_with(setup: Setup, make_lab: MakeLab, folder: Path, *, listed: bool
         del settings[SUPER_DIGEST]
     inventory = edited_inventory(lab, folder / "inventory.yml", everywhere={"zkprov_settings": settings, **variables})
     for host in lab.founders:
-        LocalHost(host).start()
+        LocalHost(host).service.start()
     wait_for(lambda: sum("Mode: follower" in word(host) for host in lab.founders) == 2, 60, "two followers")
     return Zkprov(lab, folder / "runs", inventory)
 

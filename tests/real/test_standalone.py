@@ -33,7 +33,7 @@ class Standalone:
             f"# ours\ntickTime=2000\ndataDir={host.data_dir}\ndataLogDir={host.data_log_dir}\n"
             f"clientPort={host.client_port}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n{lines}"
         )
-        LocalHost(host).start()
+        LocalHost(host).service.start()
         wait_for(lambda: mode(host) == "standalone", what="the standalone server")
         variables = {
             "zkprov_auth_file": None,
@@ -106,7 +106,7 @@ def test_a_killed_conversion_is_resumed_or_aborted(make_lab: Any, tmp_path: Path
     with Load([old.host], per_s=50) as load:
         assert old.zkprov("adopt", *QUICK, *own).code == -signal.SIGKILL
         # as if zkprov had been killed between the stop and the start
-        LocalHost(old.host).stop(0)
+        LocalHost(old.host).service.stop(0)
         old.zkprov(command, *own).expect(0)
     if command == "abort":
         assert (mode(old.host), old.files()) == ("standalone", before)

@@ -128,11 +128,11 @@ def test_what_is_given_as_flags_is_seen(make_lab, tmp_path: Path) -> None:
     lines = zoo_cfg.read_text().splitlines()
 
     def restarted_with(*moved: str) -> None:
-        local.stop(0)
+        local.service.stop(0)
         given = [line for line in lines if line.startswith(moved)]
         zoo_cfg.write_text("".join(f"{line}\n" for line in lines if line not in given))
         flags.write_text("".join(f"-Dzookeeper.{line}\n" for line in given))
-        local.start()
+        local.service.start()
         wait_for(lambda: mode(one) and speaks_tls(one.secure_client_port, files, b"srvr"), what="a server that serves")
 
     restarted_with("ssl.")
@@ -172,7 +172,7 @@ def test_strangers_are_told_why(calm: Zkprov, tmp_path: Path, changed: dict[str,
     told = stranger("status").expect(4, words, "UNKNOWN")
     assert "quorum lost" not in told.said and "no quorum seen" in told.said, "who refuses us may serve others"
     stranger("add-node", "zk4", *QUICK).expect(3, words)
-    assert not LocalHost(calm.lab.host(4)).exists()
+    assert not LocalHost(calm.lab.host(4)).data.has_folders()
 
 
 def test_without_an_inventory_too_what_is_wrong_with_files_is_told(calm: Zkprov, tmp_path: Path) -> None:

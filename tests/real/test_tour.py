@@ -29,10 +29,10 @@ class LabSite:
         return next(host for host in self._lab.hosts if host.name == name)
 
     def stop(self, name: str) -> None:
-        LocalHost(self.host(name)).stop(5)
+        LocalHost(self.host(name)).service.stop(5)
 
     def start(self, name: str) -> None:
-        LocalHost(self.host(name)).start()
+        LocalHost(self.host(name)).service.start()
 
     def shell(self, name: str, script: str) -> None:
         subprocess.run(["sh", "-ec", script], check=True)

@@ -14,6 +14,7 @@ from tests.pace import patient
 from tests.real.driver import QUICK, Load, Zkprov, client, delete_moved_data, mode, wait_for
 from tests.real.watch import Watch, leader_of, up_again
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, freeze, kill, thaw
@@ -74,7 +75,7 @@ def leader_killed(zkprov: Zkprov, _: random.Random, __: bool) -> None:
     killed = leader_of(zkprov.lab.founders)
     kill(zkprov.lab, killed.id or 0)
     wait_for(lambda: any(mode(h) == "leader" for h in zkprov.lab.founders if h != killed), what="another leader")
-    LocalHost(killed).start()
+    LocalHost(killed).service.start()
 
 
 def paused(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
@@ -141,11 +142,11 @@ def test_a_second_leader_is_seen_told_and_counted(watched: tuple[Zkprov, Watch])
     up_again(zkprov.lab.founders)
     host = zkprov.lab.host(5)
     local = LocalHost(host)
-    local.fence("other")
-    local.configure(founding.founders_files(host, [host]), "other")
-    local.unfence("other")
+    local.fence.take(FenceHolder("other"))
+    local.new_server.configure(founding.founders_files(host, [host]), FenceHolder("other"))
+    local.fence.release(FenceHolder("other"))
     before = len(watch.looks())
-    local.start()
+    local.service.start()
     try:
         wait_for(lambda: mode(host) == "leader", what="a second leader")
         served = time.time()
@@ -166,7 +167,7 @@ def test_a_second_leader_is_seen_told_and_counted(watched: tuple[Zkprov, Watch])
         plugin = zkprov("check", "--output", "nagios").expect(2)
         assert plugin.out.startswith("ZOOKEEPER CRITICAL - ") and "lonely: two leaders" in plugin.out.splitlines()[0]
     finally:
-        local.stop(0)
-        local.set_aside("lonely")
+        local.service.stop(0)
+        local.data.set_aside("lonely")
     watch.after(len(watch.looks()), "safe")
     assert zkprov("check", "--output", "nagios").expect(0).out.startswith("ZOOKEEPER OK - ")

@@ -198,9 +198,9 @@ class Play:
         """As `systemctl start` does on the host."""
         for server in sorted(self.faults.killed - self.faults.wiped):
             local = LocalHost(self.world.lab.host(server))
-            if local.exists() and not local.is_active():
+            if local.data.has_folders() and not local.service.is_active():
                 self.tell(f"     the operator starts zk{server}")
-                local.start()
+                local.service.start()
         self.faults.killed.clear()
 
     def _own_idea(self) -> list[tuple[str, ...]]:

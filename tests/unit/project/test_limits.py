@@ -12,13 +12,13 @@ import pytest
 
 from zkprov.cli import zkprov
 from zkprov.cli.common.duration_types import Duration
-from zkprov.connect import dial
+from zkprov.connect import answer_size
 from zkprov.connect.ssh import config as ssh_config
 from zkprov.ensemble.ledger import store as ledger
 from zkprov.model import limits
 from zkprov.model.limits import Limit
 from zkprov.model.text import durations
-from zkprov.observe import admin_server, dependents, discovery, kafka, live_tree, znode_patterns, znode_stats, znodes
+from zkprov.observe import dependents, discovery, http_response, kafka, live_tree, znode_patterns, znode_stats, znodes
 from zkprov.observe.host import files
 from zkprov.remote.backup import files as backup_files
 from zkprov.remote.backup import folder as backup_folder
@@ -53,8 +53,8 @@ DEFINED_ELSEWHERE = [
     Limit("a record in the data of a backup", backup_files.LARGEST_RECORD),
     Limit("a transaction that `salvage` reads", txn_log.MOST),
     Limit("a znode of a snapshot that `salvage` reads", snapshot.MOST),
-    Limit("an answer of a server, an AdminServer or a host", dial.MAX_ANSWER),
-    Limit("the headers of an AdminServer's answer", admin_server.MAX_HEAD),
+    Limit("an answer of a server, an AdminServer or a host", answer_size.MAX_ANSWER),
+    Limit("the headers of an AdminServer's answer", http_response.MAX_HEAD),
     Limit("an answer of a Kafka broker", kafka.MAX_ANSWER),
     Limit("the servers that only an answer names", discovery.MAX_NAMED, "servers"),
     Limit("the children of `/`, and of a folder of the ledger", znodes.MAX_ENTRIES, "znodes"),
@@ -90,7 +90,7 @@ NOT_FILES = re.compile(r"lab|self|[A-Z_]\w+\(.*\)")
 ALLOWED = {
     ("zkprov/engine/journal/database.py", "sqlite3.connect"): "the one place that opens databases",
     ("zkprov/resources.py", "read_text"): "files that come with zkprov",
-    ("zkprov/observe/admin_server.py", "readline"): "asyncio limits a line to 64 KiB",
+    ("zkprov/observe/http_response.py", "readline"): "asyncio limits a line to 64 KiB",
     ("zkprov/hosts/local/processes.py", "readall"): "the kernel limits a command line",
     ("zkprov/inventory/render_values/action_plugins/zkprov_values.py", "read_text"): "zkprov has just written it",
     ("zkprov/inventory/render_values/known_connections.py", "json.load"): "zkprov itself sends it",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
-from tests.unit.project.test_project import committed, locked
+from tests.unit.project.repository import committed_files, locked_packages
 from zkprov.cli import zkprov
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -29,11 +29,11 @@ def test_stages_are_pinned_by_version() -> None:
 
 
 def test_it_has_the_extra_for_notifications() -> None:
-    assert '.whl)[notify]"' in TEXT and "apprise" in locked("requirements.lock")
+    assert '.whl)[notify]"' in TEXT and "apprise" in locked_packages("requirements.lock")
 
 
 def test_what_is_copied_is_there() -> None:
-    known = {str(path.relative_to(ROOT)) for path in committed()} | {"."}
+    known = {str(path.relative_to(ROOT)) for path in committed_files()} | {"."}
     for line in of("COPY"):
         *sources, _ = [word for word in shlex.split(line) if not word.startswith("--")]
         if "--from=" not in line:
@@ -45,8 +45,8 @@ def test_what_its_commands_name_is_there() -> None:
     named = set(re.findall(r"[\w-]+\.lock", TEXT))
     assert named == {"requirements.lock", "requirements-uv.lock"}
     assert all((ROOT / name).is_file() for name in named)
-    assert "uv" in locked("requirements-uv.lock"), "installed by pip, before it is used"
-    assert {"hatchling", "click"} <= set(locked("requirements.lock")), "what builds the wheel is pinned too"
+    assert "uv" in locked_packages("requirements-uv.lock"), "installed by pip, before it is used"
+    assert {"hatchling", "click"} <= set(locked_packages("requirements.lock")), "what builds the wheel is pinned too"
 
 
 def test_nobody_is_root_in_it() -> None:

@@ -13,7 +13,7 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from markdown_it import MarkdownIt
 
-from tests.unit.project.test_project import ROOT, committed
+from tests.unit.project.repository import ROOT, committed_files
 
 MARKDOWN = MarkdownIt("commonmark").enable("table")
 HEADINGS = {f"h{level}" for level in range(1, 7)}
@@ -71,11 +71,11 @@ def dead_links(files: list[Path], root: Path) -> Iterator[str]:
 
 
 def test_every_relative_link_works() -> None:
-    assert list(dead_links(committed(), ROOT)) == []
+    assert list(dead_links(committed_files(), ROOT)) == []
 
 
 def test_no_page_has_syntax_that_only_mkdocs_reads() -> None:
-    pages = [file for file in committed() if file.suffix == ".md"]
+    pages = [file for file in committed_files() if file.suffix == ".md"]
     assert ROOT / "docs/commands/index.md" in pages
     assert [str(page.relative_to(ROOT)) for page in pages if MKDOCS_ONLY.search(page.read_text(encoding="utf-8"))] == []
 

@@ -12,7 +12,7 @@ import zipfile
 from pathlib import Path
 
 from manual.__main__ import PAGE
-from tests.unit.project.test_project import committed
+from tests.unit.project.repository import committed_files
 from zkprov import __version__
 from zkprov.cli.man_page import commands, man_page
 
@@ -34,7 +34,7 @@ def run(*command: str, cwd: Path) -> str:
 
 def copied(folder: Path) -> Path:
     """What is committed, or will be, without its history."""
-    for file in committed():
+    for file in committed_files():
         place = folder / file.relative_to(ROOT)
         place.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy2(file, place)

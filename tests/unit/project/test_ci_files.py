@@ -20,6 +20,7 @@ from tests.pace import patient
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
 WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())
+assert WORKFLOWS
 GITHUB, GITLAB = ((EXAMPLES / name).read_text() for name in ("github.yml", "gitlab.yml"))
 SCHEMAS = {"vendor.github-workflows": GITHUB, "vendor.gitlab-ci": GITLAB}
 

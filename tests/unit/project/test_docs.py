@@ -88,13 +88,21 @@ def squeezed(text: str) -> str:
     return re.sub(r"\s+", " ", text)
 
 
+def written_pages() -> list[Path]:
+    pages = list((ROOT / "docs").glob("*.md"))
+    assert pages
+    return [*pages, ROOT / "README.md"]
+
+
 def no_page_needs_another_host(site: Path) -> None:
     pages = list(site.rglob("*.html"))
     assert len(pages) > 50
     for path in pages:
         abroad = [address for address in Page(path.read_text()).loaded if re.match(r"(\w+:)?//", address)]
         assert not abroad, (path, abroad)
-    for path in site.rglob("*.css"):
+    style_sheets = list(site.rglob("*.css"))
+    assert style_sheets
+    for path in style_sheets:
         assert not re.search(r"(@import|url\()\s*[\"']?(https?:)?//", path.read_text()), path
     assert (site / "search/search_index.json").is_file()
 
@@ -134,7 +142,7 @@ def test_no_page_names_a_variable_that_there_is_not() -> None:
     figures = metrics(status_document(healthy(3).health()), 0.0).decode()
     more |= set(re.findall(r"^# TYPE (\w+)", figures, re.MULTILINE))
     known = VARIABLES | more | set(re.findall(r"^(zkprov_\w+):", playbooks, re.MULTILINE))
-    for path in [*(ROOT / "docs").glob("*.md"), ROOT / "README.md"]:
+    for path in written_pages():
         named = set(re.findall(r"\bzkprov_[a-z0-9_]*[a-z0-9]\b", path.read_text()))
         assert named <= known, (path.name, named - known)
 
@@ -157,7 +165,7 @@ def test_commands_that_pages_show_exist() -> None:
         for command in man_page.commands()
     }
     seen = 0
-    for path in [*(ROOT / "docs").glob("*.md"), ROOT / "README.md"]:
+    for path in written_pages():
         for line in re.findall(r"(?:^|[`$(| ])zkprov ((?:[a-z-]+|-i|-E)\b[^`#\n]*)", code(path.read_text())):
             words = re.split(r"\s{2,}|[;|&)]", line)[0].split()
             while words[:1] in (["-i"], ["-E"]):

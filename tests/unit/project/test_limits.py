@@ -124,7 +124,10 @@ def test_a_read_without_a_limit_is_found(code: str) -> None:
 
 def test_no_code_reads_a_file_without_a_limit() -> None:
     found: dict[tuple[str, str], int] = {}
-    for path in (*ROOT.glob("zkprov/**/*.py"), *ROOT.glob("playbooks/*/*.py")):
+    package = list(ROOT.glob("zkprov/**/*.py"))
+    playbooks = list(ROOT.glob("playbooks/*/*.py"))
+    assert package and playbooks
+    for path in (*package, *playbooks):
         text = path.read_text()
         if re.search(r"\.(read|load\(|connect\()", text):
             found |= {(str(path.relative_to(ROOT)), call): line for line, call in unlimited_reads(ast.parse(text))}

@@ -36,6 +36,7 @@ def changes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[str]]:
     files = [*ROOT.glob("tests/real/test_*.py"), *ROOT.glob("tests/hosts/test_*.py")]
     options = ["--collect-only", "-q", "-p", "no:cacheprovider", f"--seed={SEED}"]
     marked = [str(file) for file in files if "mark.changes" in file.read_text()]
+    assert marked
     command = [sys.executable, "-c", LISTS_CHANGES, str(listed), *options, *marked]
     environment = {**os.environ, "ZKPROV_WHOLE": ""}
     done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)

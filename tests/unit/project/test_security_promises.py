@@ -35,6 +35,7 @@ def functions_in(file):
 
 
 def test_every_statement_of_the_page_is_listed():
+    assert statements(PAGE)
     unlisted = [text for text in statements(PAGE) if not any(quote in text for quote in QUOTES)]
     assert not unlisted, "quote it in tests/security_promises.toml, with the test that checks it"
 

@@ -162,11 +162,11 @@ def test_finds_manual_formatting(code: str) -> None:
 
 def test_no_command_is_formatted_manually() -> None:
     found = set()
-    for file in PACKAGE.rglob("*.py"):
-        name = str(file.relative_to(PACKAGE))
-        code = file.read_text()
-        if not MENTIONED.search(code):
-            continue
+    sources = {str(file.relative_to(PACKAGE)): file.read_text() for file in PACKAGE.rglob("*.py")}
+    with_commands = {name: code for name, code in sources.items() if MENTIONED.search(code)}
+    assert len(with_commands) > 50
+    assert any(name.startswith("remote/") for name in with_commands)
+    for name, code in with_commands.items():
         for line, value in formatted_manually(code, is_remote=name.startswith("remote/")):
             if value not in NOT_SUGGESTED.get(name, ()):
                 found.add(f"{name}:{line}: {value}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 from collections.abc import Callable
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from tests.simulation.world.world import World
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.host import disk_mark
@@ -54,10 +56,10 @@ class Twins:
         self._marks: tuple[list[str], list[str]] = [], []
         self.dynamic_file = f"{self.entry.zoo_cfg}.dynamic"
         self.zoo_cfg = f"tickTime=2000\ndataDir={folder}/data\ndynamicConfigFile={self.dynamic_file}\n"
-        self.files = {"zoo.cfg": self.zoo_cfg, "zoo.cfg.dynamic": LINE, "myid": "1\n", "initialize": ""}
+        self.new_files = {"zoo.cfg": self.zoo_cfg, "zoo.cfg.dynamic": LINE, "myid": "1\n", "initialize": ""}
 
-    def __getattr__(self, method: str) -> Callable[..., Any]:
-        return lambda *arguments, **named: self.call(lambda host: getattr(host, method)(*arguments, **named))
+    def __getattr__(self, name: str) -> OnBothHosts:
+        return OnBothHosts(self, name)
 
     def call(self, act: Callable[[Host], Any]) -> Any:
         """The result on both hosts, or the class of their error. Fails if they differ in anything."""
@@ -99,6 +101,21 @@ class Twins:
         return sorted([*files, *((f"{folder}/{EPOCH_FILE}", "1") for folder in with_data)])
 
 
+class OnBothHosts:
+    """A part or a method of both hosts. `path`: such as `fence` or `fence.take`."""
+
+    def __init__(self, twins: Twins, path: str) -> None:
+        self._twins = twins
+        self._path = path
+
+    def __getattr__(self, name: str) -> OnBothHosts:
+        return OnBothHosts(self._twins, f"{self._path}.{name}")
+
+    def __call__(self, *arguments: Any, **named: Any) -> Any:
+        method_of = attrgetter(self._path)
+        return self._twins.call(lambda host: method_of(host)(*arguments, **named))
+
+
 def _result_of(act: Callable[[Host], Any], host: Host) -> tuple[Any, Any]:
     try:
         return act(host), None
@@ -129,130 +146,134 @@ def empty(tmp_path: Path) -> Twins:
 @pytest.fixture
 def member(empty: Twins) -> Twins:
     """Has files, and `RUN` has its fence."""
-    empty.fence(RUN)
-    empty.configure(empty.files, RUN)
+    empty.fence.take(FenceHolder(RUN))
+    empty.new_server.configure(empty.new_files, FenceHolder(RUN))
     return empty
 
 
 def test_a_fence_belongs_to_the_latest_attempt_of_one_run(empty: Twins) -> None:
-    assert empty.fenced_by() is None
-    assert empty.fence(RUN, 1) is False
-    assert empty.fence(RUN, 1) is True
-    assert empty.fence(OTHER) is BusyError
-    assert empty.unfence(OTHER) is BusyError
-    assert empty.fence(RUN, 0) is InterruptedRun
-    assert empty.fence(RUN, 2) is True
-    assert empty.unfence(RUN, 1) is None
-    assert empty.fenced_by() == RUN
-    assert empty.unfence(RUN, 2) is None
-    assert empty.fenced_by() is None
-    assert empty.unfence(OTHER) is None
+    assert empty.fence.held_by() is None
+    assert empty.fence.take(FenceHolder(RUN, 1)) is False
+    assert empty.fence.take(FenceHolder(RUN, 1)) is True
+    assert empty.fence.take(FenceHolder(OTHER)) is BusyError
+    assert empty.fence.release(FenceHolder(OTHER)) is BusyError
+    assert empty.fence.take(FenceHolder(RUN, 0)) is InterruptedRun
+    assert empty.fence.take(FenceHolder(RUN, 2)) is True
+    assert empty.fence.release(FenceHolder(RUN, 1)) is None
+    assert empty.fence.held_by() == RUN
+    assert empty.fence.release(FenceHolder(RUN, 2)) is None
+    assert empty.fence.held_by() is None
+    assert empty.fence.release(FenceHolder(OTHER)) is None
 
 
 @pytest.mark.parametrize(("run", "attempt", "error"), [(OTHER, 1, BusyError), (RUN, 0, InterruptedRun)])
 def test_each_change_needs_the_fence(member: Twins, run: str, attempt: int, error: type) -> None:
-    member.fence(RUN, 1)
-    assert member.configure(member.files, run, attempt) is error
-    assert member.replace_files({"jvm_flags": ""}, run, attempt) is error
-    assert member.check_files({"jvm_flags": ""}, run, attempt) is error
-    assert member.edit_zoo_cfg({"tickTime": "1"}, run, attempt) is error
-    assert member.write_list(member.dynamic_file, "", run, attempt) is error
-    assert member.write_dynamic_file(CONFIG, run, attempt) is error
-    assert member.put_back(run, attempt) is error
-    assert member.drop_replaced_files(run, attempt) is error
-    assert member.switch("3.9.5", run, attempt) is error
+    member.fence.take(FenceHolder(RUN, 1))
+    assert member.new_server.configure(member.new_files, FenceHolder(run, attempt)) is error
+    assert member.files.replace({"jvm_flags": ""}, FenceHolder(run, attempt)) is error
+    assert member.files.check_replaceable({"jvm_flags": ""}, FenceHolder(run, attempt)) is error
+    assert member.files.edit_zoo_cfg({"tickTime": "1"}, FenceHolder(run, attempt)) is error
+    assert member.files.rewrite_dynamic_file(member.dynamic_file, "", FenceHolder(run, attempt)) is error
+    assert member.files.add_dynamic_file(CONFIG, FenceHolder(run, attempt)) is error
+    assert member.files.put_back(FenceHolder(run, attempt)) is error
+    assert member.files.drop_replaced(FenceHolder(run, attempt)) is error
+    assert member.releases.switch("3.9.5", FenceHolder(run, attempt)) is error
 
 
 def test_a_new_server_gets_files_only_without_data(empty: Twins) -> None:
-    assert empty.exists() is False
-    assert empty.configure(empty.files, RUN) is InterruptedRun
-    empty.fence(RUN)
-    assert empty.configure({"../zoo.cfg": ""}, RUN) is BadInput
-    assert empty.configure(empty.files, RUN) is None
-    assert empty.configure({**empty.files, "jvm_flags": b"-Da=b\n"}, RUN) is None
-    assert (empty.exists(), empty.has_data()) == (True, False)
+    assert empty.data.has_folders() is False
+    assert empty.new_server.configure(empty.new_files, FenceHolder(RUN)) is InterruptedRun
+    empty.fence.take(FenceHolder(RUN))
+    assert empty.new_server.configure({"../zoo.cfg": ""}, FenceHolder(RUN)) is BadInput
+    assert empty.new_server.configure(empty.new_files, FenceHolder(RUN)) is None
+    assert empty.new_server.configure({**empty.new_files, "jvm_flags": b"-Da=b\n"}, FenceHolder(RUN)) is None
+    assert (empty.data.has_folders(), empty.data.has_content()) == (True, False)
     empty.give_data()
-    assert empty.has_data() is True
-    assert empty.configure(empty.files, RUN) is NotHealthyError
+    assert empty.data.has_content() is True
+    assert empty.new_server.configure(empty.new_files, FenceHolder(RUN)) is NotHealthyError
 
 
 def test_put_back_restores_the_first_files_but_keeps_the_member_list(member: Twins) -> None:
-    assert member.replace_files({"myid": "2\n"}, RUN) is BadInput
-    assert member.has_replaced_files(RUN) is False
+    assert member.files.replace({"myid": "2\n"}, FenceHolder(RUN)) is BadInput
+    assert member.files.has_replaced(RUN) is False
     for tick in ("1000", "3000"):
-        member.replace_files({"zoo.cfg": member.zoo_cfg.replace("Time=2000", f"Time={tick}"), "jvm_flags": tick}, RUN)
-    assert (member.has_replaced_files(RUN), member.has_replaced_files(OTHER)) == (True, False)
-    newer = member.write_dynamic_file(CONFIG, RUN)
-    member.write(member.entry.zoo_cfg, member.read_zoo_cfg().replace(member.dynamic_file, newer))
+        member.files.replace(
+            {"zoo.cfg": member.zoo_cfg.replace("Time=2000", f"Time={tick}"), "jvm_flags": tick}, FenceHolder(RUN)
+        )
+    assert (member.files.has_replaced(RUN), member.files.has_replaced(OTHER)) == (True, False)
+    newer = member.files.add_dynamic_file(CONFIG, FenceHolder(RUN))
+    member.write(member.entry.zoo_cfg, member.files.read_zoo_cfg().replace(member.dynamic_file, newer))
 
-    assert member.put_back(RUN) is True
-    assert member.read_zoo_cfg() == member.zoo_cfg.replace(member.dynamic_file, newer)
-    assert member.put_back(RUN) is False
+    assert member.files.put_back(FenceHolder(RUN)) is True
+    assert member.files.read_zoo_cfg() == member.zoo_cfg.replace(member.dynamic_file, newer)
+    assert member.files.put_back(FenceHolder(RUN)) is False
 
 
 def test_put_back_keeps_a_file_whose_list_has_become_dynamic(member: Twins) -> None:
     member.write(member.entry.zoo_cfg, f"tickTime=2000\n{LINE}")
-    assert member.edit_zoo_cfg({"dynamicConfigFile": member.dynamic_file}, RUN) is True
-    assert member.put_back(RUN, running=True) is True
-    assert "server.1" not in member.read_zoo_cfg()
+    assert member.files.edit_zoo_cfg({"dynamicConfigFile": member.dynamic_file}, FenceHolder(RUN)) is True
+    assert member.files.put_back(FenceHolder(RUN), running=True) is True
+    assert "server.1" not in member.files.read_zoo_cfg()
 
 
 def test_an_edit_is_made_once_and_stays_after_the_former_file_is_dropped(member: Twins) -> None:
-    assert member.edit_zoo_cfg({"tickTime": "2000"}, RUN) is False
-    assert member.has_replaced_files(RUN) is False
-    assert member.edit_zoo_cfg({"tickTime": "500", "syncLimit": "7"}, RUN) is True
-    assert member.edit_zoo_cfg({"syncLimit": "7"}, RUN) is False
-    member.drop_replaced_files(RUN)
-    assert member.put_back(RUN) is False
-    assert "syncLimit=7" in member.read_zoo_cfg()
+    assert member.files.edit_zoo_cfg({"tickTime": "2000"}, FenceHolder(RUN)) is False
+    assert member.files.has_replaced(RUN) is False
+    assert member.files.edit_zoo_cfg({"tickTime": "500", "syncLimit": "7"}, FenceHolder(RUN)) is True
+    assert member.files.edit_zoo_cfg({"syncLimit": "7"}, FenceHolder(RUN)) is False
+    member.files.drop_replaced(FenceHolder(RUN))
+    assert member.files.put_back(FenceHolder(RUN)) is False
+    assert "syncLimit=7" in member.files.read_zoo_cfg()
 
 
 def test_files_of_a_host_without_a_server_cannot_be_changed(empty: Twins) -> None:
-    empty.fence(RUN)
-    assert empty.read_zoo_cfg() is NotHealthyError
-    assert empty.check_files({"zoo.cfg": ""}, RUN) is NotHealthyError
-    assert empty.replace_files({"zoo.cfg": ""}, RUN) is NotHealthyError
-    assert empty.write_dynamic_file(CONFIG, RUN) is NotHealthyError
-    assert empty.newest_dynamic_file() is None
-    assert empty.logged_transaction() is None
+    empty.fence.take(FenceHolder(RUN))
+    assert empty.files.read_zoo_cfg() is NotHealthyError
+    assert empty.files.check_replaceable({"zoo.cfg": ""}, FenceHolder(RUN)) is NotHealthyError
+    assert empty.files.replace({"zoo.cfg": ""}, FenceHolder(RUN)) is NotHealthyError
+    assert empty.files.add_dynamic_file(CONFIG, FenceHolder(RUN)) is NotHealthyError
+    assert empty.files.newest_dynamic_file() is None
+    assert empty.data.logged_transaction() is None
 
 
 def test_dynamic_files_are_beside_zoo_cfg(member: Twins) -> None:
-    assert member.write_list("zoo.cfg.dynamic", LINE, RUN) is BadInput
-    assert member.write_list(f"{member.entry.data_dir}/myid", LINE, RUN) is NotHealthyError
-    assert member.write_list(f"{member.dynamic_file}.5", LINE, RUN) is NotHealthyError
-    assert member.write_list(member.dynamic_file, LINE.replace("2181", "2182"), RUN) is None
-    assert member.newest_dynamic_file() is None
-    path = member.write_dynamic_file(CONFIG, RUN)
+    assert member.files.rewrite_dynamic_file("zoo.cfg.dynamic", LINE, FenceHolder(RUN)) is BadInput
+    assert member.files.rewrite_dynamic_file(f"{member.entry.data_dir}/myid", LINE, FenceHolder(RUN)) is NotHealthyError
+    assert member.files.rewrite_dynamic_file(f"{member.dynamic_file}.5", LINE, FenceHolder(RUN)) is NotHealthyError
+    assert (
+        member.files.rewrite_dynamic_file(member.dynamic_file, LINE.replace("2181", "2182"), FenceHolder(RUN)) is None
+    )
+    assert member.files.newest_dynamic_file() is None
+    path = member.files.add_dynamic_file(CONFIG, FenceHolder(RUN))
     member.write(f"{member.dynamic_file}.ff", "")
     member.write(f"{member.dynamic_file}.next", f"{LINE}version=200000000\n")
-    assert member.newest_dynamic_file()[0] == path
+    assert member.files.newest_dynamic_file()[0] == path
 
 
 def test_set_aside_can_be_repeated_and_overwrites_nothing(member: Twins) -> None:
     member.give_data()
-    assert member.set_aside("../up") is BadInput
+    assert member.data.set_aside("../up") is BadInput
     for _ in range(2):
-        assert member.set_aside("retired-1") == f"{member.entry.data_dir}.retired-1"
-    assert (member.exists(), member.has_data()) == (False, False)
-    member.configure(member.files, RUN)
-    assert member.set_aside("retired-1") is NotHealthyError
-    assert member.set_aside("retired-2") == f"{member.entry.data_dir}.retired-2"
+        assert member.data.set_aside("retired-1") == f"{member.entry.data_dir}.retired-1"
+    assert (member.data.has_folders(), member.data.has_content()) == (False, False)
+    member.new_server.configure(member.new_files, FenceHolder(RUN))
+    assert member.data.set_aside("retired-1") is NotHealthyError
+    assert member.data.set_aside("retired-2") == f"{member.entry.data_dir}.retired-2"
 
 
 def test_a_mark_changes_only_when_the_data_is_wiped(member: Twins) -> None:
-    first = member.mark_disk()
+    first = member.data.mark_disk()
     member.give_data()
-    assert [member.mark_disk(), member.mark_disk()] == [first, first]
+    assert [member.data.mark_disk(), member.data.mark_disk()] == [first, first]
     member.wipe_data()
-    assert member.has_data() is False
-    assert member.mark_disk() != first
+    assert member.data.has_content() is False
+    assert member.data.mark_disk() != first
 
 
 def test_a_disabled_server_does_not_start(member: Twins) -> None:
-    member.disable()
-    assert member.start() is NotHealthyError
-    assert member.is_active() is False
+    member.service.disable()
+    assert member.service.start() is NotHealthyError
+    assert member.service.is_active() is False
 
 
 def test_only_the_newest_complete_backups_are_kept(member: Twins) -> None:

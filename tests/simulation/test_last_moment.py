@@ -123,7 +123,11 @@ class WatchingHost(SimulatedHost):
     ready_s = 0.0
     has_stopped = False
 
-    def stop_observer(self, *_: object) -> bool:
+    def __init__(self, *arguments) -> None:
+        super().__init__(*arguments)
+        self.service.stop_observer = self._stop_observer
+
+    def _stop_observer(self, *_: object) -> bool:
         self._world.advance(self.ready_s)
         return self.has_stopped
 

@@ -19,8 +19,10 @@ from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import REBOOT_S, World
 from zkprov.ensemble.machines import Machines
 from zkprov.hosts import backups, data_copy
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.standalone import Standalone
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import InterruptedRun, NotHealthyError, NotSwitchable, UnreachableError
 from zkprov.model.host.disk_facts import Disk
@@ -38,7 +40,7 @@ def world() -> World:
 
 def fenced(world: World, name: str = "zk1", attempt: int = 0) -> SimulatedHost:
     host = SimulatedHost(Process(world), world.machines[name].host)
-    host.fence(RUN, attempt)
+    host.fence.take(FenceHolder(RUN, attempt))
     return host
 
 
@@ -62,7 +64,7 @@ def test_a_killed_process_does_nothing_more(world: World, point: str, runs: bool
     process = Process(world)
     process.watchers.append(lambda name: name == point and process.kill())
     host = SimulatedHost(process, world.machines["zk1"].host)
-    for call in (lambda: host.stop(STOP_S), host.start, host.is_active):
+    for call in (lambda: host.service.stop(STOP_S), host.service.start, host.service.is_active):
         with pytest.raises(Killed):
             call()
     assert disk_of(world).active is runs
@@ -73,7 +75,7 @@ def test_an_unreachable_host_costs_time_and_is_not_changed(world: World) -> None
     began = world.now
     faults.cut_off(world, world.machines["zk1"])
     with pytest.raises(UnreachableError):
-        host.stop(STOP_S)
+        host.service.stop(STOP_S)
     assert world.now > began + 1
     assert world.machines["zk1"].server is not None
     assert read_disk(world, host.host).outcome is Outcome.TIMEOUT
@@ -82,14 +84,18 @@ def test_an_unreachable_host_costs_time_and_is_not_changed(world: World) -> None
 def test_an_attempt_that_lost_the_fence_neither_stops_nor_starts(world: World) -> None:
     earlier = fenced(world)
     fenced(world, attempt=1)
-    for call in (lambda: earlier.stop(STOP_S), earlier.start, lambda: earlier.restart(STOP_S)):
+    for call in (lambda: earlier.service.stop(STOP_S), earlier.service.start, lambda: earlier.service.restart(STOP_S)):
         with pytest.raises(InterruptedRun):
             call()
 
 
 def test_the_files_of_a_running_server_are_not_replaced(world: World) -> None:
     host = fenced(world)
-    calls = (lambda: host.replace_files({}, RUN), lambda: host.set_aside("x"), lambda: host.switch("3.9.5", RUN))
+    calls = (
+        lambda: host.files.replace({}, FenceHolder(RUN)),
+        lambda: host.data.set_aside("x"),
+        lambda: host.releases.switch("3.9.5", FenceHolder(RUN)),
+    )
     for call in calls:
         with pytest.raises(NotHealthyError, match="a server is running here"):
             call()
@@ -102,17 +108,17 @@ def test_the_disk_follows_edits_stops_and_wipes(world: World) -> None:
     assert [peer.address for peer in disk.peers] == ["192.0.2.3"]
     assert disk.history.last is None
 
-    mark = host.mark_disk()
-    host.edit_zoo_cfg({"syncLimit": "7"}, RUN)
+    mark = host.data.mark_disk()
+    host.files.edit_zoo_cfg({"syncLimit": "7"}, FenceHolder(RUN))
     disk = disk_of(world)
     assert (disk.settings["syncLimit"], disk.written_since, disk.written_by_server) == ("7", True, False)
     assert (disk.disk_id, disk.data_marked) == (mark, True)
 
-    host.stop(STOP_S)
-    last = host.logged_transaction()
+    host.service.stop(STOP_S)
+    last = host.data.logged_transaction()
     assert (disk_of(world).active, disk_of(world).history.last) == (False, last[0])
-    assert fenced(world, "zk2").logged_transaction(last[0]) == last
-    assert fenced(healthy(3, seed=1)).logged_transaction(last[0] - 1000)[1] != last[1]
+    assert fenced(world, "zk2").data.logged_transaction(last[0]) == last
+    assert fenced(healthy(3, seed=1)).data.logged_transaction(last[0] - 1000)[1] != last[1]
 
     faults.wipe(world, world.machines["zk1"])
     assert (disk_of(world).has_data, disk_of(world).disk_id) == (False, "")
@@ -124,24 +130,24 @@ def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -
     host = fenced(world, "zk4")
     machines = SimulatedMachines(Process(world))
     with pytest.raises(NotHealthyError, match="no unit"):
-        host.start()
-    host.install()
+        host.service.start()
+    host.new_server.install()
     there = machines.installed([entry], Seal(b"0" * 32))["zk4"].value
     assert (there.current, there.unit.path) == (entry.release, unit_path(entry))
-    host.configure_and_start({"zoo.cfg": "dynamicConfigFile=/missing\n"}, RUN)
-    assert not host.is_active()
+    host.new_server.configure_and_start({"zoo.cfg": "dynamicConfigFile=/missing\n"}, FenceHolder(RUN))
+    assert not host.service.is_active()
     assert "/missing" in machines.first_failure(entry, 10).said
 
 
 def test_a_switched_release_runs_after_the_next_start(world: World) -> None:
     host = fenced(world)
     machine = world.machines["zk1"]
-    host.install_release("3.8.6", RUN)
-    assert (host.releases(), host.current()) == (("3.8.6", "3.9.5"), "3.9.5")
+    host.releases.install("3.8.6", FenceHolder(RUN))
+    assert (host.releases.installed(), host.releases.current()) == (("3.8.6", "3.9.5"), "3.9.5")
     assert not host_software.next_start(machine, StartChange("3.8.6")).same_jar
-    host.stop(STOP_S)
-    host.switch("3.8.6", RUN)
-    host.start()
+    host.service.stop(STOP_S)
+    host.releases.switch("3.8.6", FenceHolder(RUN))
+    host.service.start()
     assert machine.server.release == "3.8.6"
 
 
@@ -150,33 +156,33 @@ def test_a_foreign_unit_switches_releases_only_with_the_drop_in(world: World) ->
     machine = world.machines["zk1"]
     machine.files[unit_path(machine.host)] = "[Service]\nExecStart=/usr/share/zookeeper/bin/zkServer.sh\n"
     with pytest.raises(NotSwitchable):
-        host.current()
-    host.install_release("3.8.6", RUN, any_unit=True)
-    host.note_layout("3.9.5", RUN)
-    host.stop(STOP_S)
-    host.take_layout("3.8.6", RUN)
-    host.start()
-    host.confirm_layout(RUN)
-    assert host.layout().suits
+        host.releases.current()
+    host.releases.install("3.8.6", FenceHolder(RUN), any_unit=True)
+    host.layout.note("3.9.5", FenceHolder(RUN))
+    host.service.stop(STOP_S)
+    host.layout.take("3.8.6", FenceHolder(RUN))
+    host.service.start()
+    host.layout.confirm(FenceHolder(RUN))
+    assert host.layout.read().suits
 
     live = machine.server.config
-    host.stop(STOP_S)
-    host.leave_layout(live, RUN)
-    assert (host.layout().switches, machine.release) == (False, "3.9.5")
+    host.service.stop(STOP_S)
+    host.layout.leave(live, FenceHolder(RUN))
+    assert (host.layout.read().switches, machine.release) == (False, "3.9.5")
 
 
 def test_a_reboot_happens_once_and_only_in_its_own_world(world: World) -> None:
     host = fenced(world)
-    before = host.boot().boot
-    assert host.note_reboot(RUN, 0, 1)
-    host.reboot(before, 60)
+    before = host.machine.boot().boot
+    assert host.machine.note_reboot(1, FenceHolder(RUN, 0))
+    host.machine.reboot(before, 60)
     copy.deepcopy(world).advance(REBOOT_S + 5)
-    assert host.boot().boot == before
+    assert host.machine.boot().boot == before
 
     world.advance(REBOOT_S + 5)
-    assert host.boot().was_rebooted(RUN, 1)
-    assert host.is_active()
-    assert not host.note_reboot(RUN, 0, 1)
+    assert host.machine.boot().was_rebooted(RUN, 1)
+    assert host.service.is_active()
+    assert not host.machine.note_reboot(1, FenceHolder(RUN, 0))
 
 
 def test_a_backup_restores_the_data_of_its_time(world: World) -> None:
@@ -187,8 +193,8 @@ def test_a_backup_restores_the_data_of_its_time(world: World) -> None:
     world.advance(10)
     assert backups.history(host).zxid > saved.zxid
 
-    host.stop(STOP_S)
-    assert data_copy.files_on(host, host.set_aside("old"))
+    host.service.stop(STOP_S)
+    assert data_copy.files_on(host, host.data.set_aside("old"))
     backups.restore(host, name)
     assert backups.read_data_extent(host).zxid == saved.zxid
 

@@ -103,14 +103,14 @@ def test_a_journal_that_cannot_be_written_stops_the_run_before_the_act(scene: Sc
 
 
 def test_a_defect_of_zkprov_leaves_a_run_that_can_be_resumed(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tests.simulation.edges.host.SimulatedHost.mark_disk", _defect_on_joiner)
+    monkeypatch.setattr("zkprov.hosts.parts.data.ServerData.mark_disk", _defect_on_joiner)
     with pytest.raises(ZeroDivisionError):
         scene.play(ADD)
     assert (state_in_journal(scene), steps_in_records(scene)) == (State.STOPPED, (3, 3))
 
 
-def _defect_on_joiner(host) -> str:
-    if host.host.name == "zk4":
+def _defect_on_joiner(data) -> str:
+    if data._host.name == "zk4":
         raise ZeroDivisionError
     return ""
 

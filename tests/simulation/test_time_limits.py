@@ -130,9 +130,14 @@ def test_a_sync_that_can_never_succeed_is_not_awaited():
 class CountingHost(SimulatedHost):
     questions = 0
 
-    def is_active(self) -> bool:
+    def __init__(self, *arguments) -> None:
+        super().__init__(*arguments)
+        self._is_active = self.service.is_active
+        self.service.is_active = self._count_question
+
+    def _count_question(self) -> bool:
         self.questions += 1
-        return super().is_active()
+        return self._is_active()
 
 
 def test_a_host_is_asked_only_now_and_then_whether_its_server_runs():

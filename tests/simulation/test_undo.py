@@ -166,7 +166,11 @@ def test_it_gets_no_vote_while_there_is_a_second_leader():
 class HostWithHook(SimulatedHost):
     """zk2 dies while the operator's hook before the stop runs."""
 
-    def before_stop(self) -> bool:
+    def __init__(self, *arguments) -> None:
+        super().__init__(*arguments)
+        self.service.run_hook_before_stop = self._run_hook
+
+    def _run_hook(self) -> bool:
         self._world.stop(self._world.machines["zk2"])
         return True
 

@@ -12,6 +12,7 @@ from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.survey.facts import Outcome
 from zkprov.model.text.shell import plain_name, shell_command
@@ -60,7 +61,7 @@ def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
     return Result(
         run=run.plan.id,
         state=State.ABORTED,
-        exit_code=4 if state.needs else 0,
+        exit_code=ExitCode.NOT_HEALTHY if state.needs else ExitCode.DONE,
         headline=f"Aborted run {run.plan.id}.",
         undone=abort.undone or "",
         stands=now,

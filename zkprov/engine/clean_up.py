@@ -15,8 +15,10 @@ from zkprov.engine.resume.ledger_run import already_unfinished
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.texts import remedy_before
 from zkprov.ensemble.ledger.store import Ledger
-from zkprov.hosts.host import STOP_S
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import Plan
@@ -63,7 +65,7 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
     return Result(
         fences[0].run,
         State.ABORTED,
-        0,
+        ExitCode.DONE,
         f"Cleaned up on {', '.join(fence.host for fence in fences)}.",
         tuple(done),
         stands="no run is unfinished, and no member was changed",
@@ -77,7 +79,7 @@ def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
 
     def holder_of(name: str) -> str | None:
         try:
-            return ensemble.host(name).fenced_by()
+            return ensemble.host(name).fence.held_by()
         except ZkprovError:
             return None
 
@@ -118,16 +120,16 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
     host = runner.ensemble.host(fence.host)
     done = []
     try:
-        if host.fenced_by() != fence.run:
+        if host.fence.held_by() != fence.run:
             return []
         if plan is not None and plan.id == fence.run and _is_left_joiner(runner, ledger, plan, fence.host):
-            host.fence(fence.run, fence.attempt)
-            if host.exists():
-                host.stop(STOP_S)
-                where = host.set_aside(f"set-aside-{fence.run}-{fence.attempt}.u")
+            host.fence.take(FenceHolder(fence.run, fence.attempt))
+            if host.data.has_folders():
+                host.service.stop(STOP_S)
+                where = host.data.set_aside(f"set-aside-{fence.run}-{fence.attempt}.u")
                 done.append(f"{fence.host} is stopped; its data was moved to {where}")
-        host.unfence(fence.run, fence.attempt)
-        if host.fenced_by() != fence.run:
+        host.fence.release(FenceHolder(fence.run, fence.attempt))
+        if host.fence.held_by() != fence.run:
             done.append(f"{fence.host} no longer has the fence of run {fence.run}, which has ended")
     except ZkprovError as problem:
         remedy = remedy_before(problem, shell_command("zkprov abort {}", fence.run))

@@ -16,6 +16,7 @@ from zkprov.checks.cluster.overwritten import REPAIR
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
+from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, RunAborting, RunStopped, StepFailed
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, NotRecorded
@@ -28,6 +29,7 @@ from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
@@ -196,7 +198,7 @@ class Executor(ActiveRun):
         if hooks == "local" and self.ensemble.inventory_host(step.host).connection != "local":
             return  # over SSH, the step is several playbooks, which run hooks of their own
         if self.ensemble.hooks(when, str(step.kind), step.host, self.plan.id):
-            self.events.emit("hook", hook=f"{when}-{step.kind}", host=step.host)
+            self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))
 
     def _on_play_event(self, line: dict[str, Any]) -> None:
         """Emits an event for a task of a playbook that has ended."""
@@ -210,7 +212,7 @@ class Executor(ActiveRun):
         step = self.plan.steps[head - 1]
         self.gates.leaving = excused_ids(self.plan, step.number)
         try:
-            self.events.emit("run.aborting", head=head, by=self.who)
+            self.events.emit(RunAborting(head=head, by=self.who))
             undone = self.undo(step, UndoCause.ABORT)
             live = self.handler.give_up(self, step, undone)
             unreached = self.unfence(given_up=True)
@@ -252,7 +254,7 @@ class Executor(ActiveRun):
         """Emits the events of a failed step, and puts the error into words."""
         if isinstance(error, GateFailed):
             why = error.gate.summary
-            gate = error.gate.gate
+            gate = error.gate.name
             headline, evidence = stop_text(self.plan, step, error.gate)
             exit_code = ExitCode.UNSAFE if error.gate.unsafe else ExitCode.NOT_HEALTHY
         else:
@@ -262,7 +264,7 @@ class Executor(ActiveRun):
             exit_code = error.exit_code if isinstance(error, BusyError) else ExitCode.NOT_HEALTHY
 
         emit_write_pauses(self)
-        self.events.try_emit("step.failed", step=step.name, host=step.host, why=why, gate=gate)
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=why, gate=gate))
         remedy = remedy_of(error) or "zkprov status"
         advice = tuple(remedy.splitlines())
         return _Failure(step=step, headline=headline, evidence=evidence, advice=advice, exit_code=exit_code)
@@ -308,7 +310,7 @@ class Executor(ActiveRun):
         alternatives = self.handler.commands_without_dead(self, step)
         if REPAIR in advice:
             advice = tuple(self.handler.before_repair(self))
-            alternatives = ("zkprov abort", REPAIR)
+            alternatives = Suggestion("zkprov abort", REPAIR)
         if undone is not None:
             self.stands = ""
             alternatives = alternatives or ("zkprov abort",)
@@ -370,7 +372,7 @@ class Executor(ActiveRun):
     def stopped_result(self, step: Step | None, why: InterruptedRun, undone: str = "") -> Result:
         """Records that the run stops at `step`, where `resume` can continue it. `undone`: what was undone, in words."""
         emit_write_pauses(self)
-        self.events.try_emit("run.stopped", why=str(why))
+        self.events.try_emit(RunStopped(why=str(why)))
         self._try_record_stop(step.number if step else 1)
 
         where = f"at step {step.number} of {len(self.plan.steps)}" if step else "before the first step"
@@ -390,7 +392,7 @@ class Executor(ActiveRun):
         try:
             self.ledger.advance(self.document(State.STOPPED, head))
         except ZkprovError as error:
-            self.events.try_emit("ledger.missed", why=str(error))
+            self.events.try_emit(LedgerMissed(why=str(error)))
         with contextlib.suppress(ZkprovError):
             # the same step as in the ledger, because `resume` uses the journal if no member serves
             self.journal.advance(self.plan.id, head, self.plan)

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from zkprov.engine.admission.open_run import unfinished
 from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import PlanRun
@@ -98,7 +99,7 @@ class QuorumlessRun(PlanRun):
         if self.attempt == 0:
             self.announce()
         else:
-            self.events.emit("run.resumed", head=first, attempt=self.attempt, first_by=self.plan.made_by)
+            self.events.emit(RunResumed(head=first, attempt=self.attempt, first_by=self.plan.made_by))
 
     @contextlib.contextmanager
     def recording_crash(self) -> Iterator[None]:
@@ -125,15 +126,15 @@ class QuorumlessRun(PlanRun):
         for name in self.plan.hosts:
             try:
                 host = self.ensemble.host(name)
-                if host.fenced_by() == self.plan.id:
-                    host.unfence(self.plan.id, self.attempt)
+                if host.fence.held_by() == self.plan.id:
+                    host.fence.release(self.holder)
             except ZkprovError:
                 unreached.append(name)
         return unreached
 
     def release_with_copies(self, host: Host) -> None:
         """Removes this run's fence from the host, and its copies of the files that it has replaced."""
-        if host.fenced_by() == self.plan.id:
-            host.fence(self.plan.id, self.attempt)
-            host.drop_replaced_files(self.plan.id, self.attempt)
-            host.unfence(self.plan.id, self.attempt)
+        if host.fence.held_by() == self.plan.id:
+            host.fence.take(self.holder)
+            host.files.drop_replaced(self.holder)
+            host.fence.release(self.holder)

@@ -24,6 +24,7 @@ from zkprov.engine.admission.staleness import (
 from zkprov.engine.admission.write_access import WriteAccess, acting_on, locked, not_paused
 from zkprov.engine.executor import Executor, why_too_late
 from zkprov.engine.handler import Handler, OwnRun, handler_of, traits_in
+from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
@@ -291,7 +292,7 @@ class Runner:
         plan = self._take_over(document, access.ledger, attempt)
         ensure_ledger(self.ensemble, access.ledger, plan)
         run = self._open_run(plan, access, head, attempt)
-        run.events.emit("run.resumed", head=head, attempt=attempt, first_by=document.who)
+        run.events.emit(RunResumed(head=head, attempt=attempt, first_by=document.who))
         return self._carry_out(run, head)
 
     # Abort

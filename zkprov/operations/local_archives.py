@@ -9,7 +9,9 @@ from functools import cache
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.model.config.secrets import Seal
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.rules import Rule
 from zkprov.plan.host_changes import STARTING
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step import StepKind
@@ -44,7 +46,13 @@ def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installat
             continue
         evidence = (source.archive, f"the file has       {found:.16}…", f"the inventory has  {source.sha512:.16}…")
         correct = ("", f"download the archive again, or correct its sha512 in {ensemble.inventory.path}")
-        return Refusal("", f"the archive of {release} does not match its sha512.", evidence, (correct,), exit_code=2)
+        return Refusal(
+            Rule.NONE,
+            f"the archive of {release} does not match its sha512.",
+            evidence,
+            (correct,),
+            exit_code=ExitCode.WRONG_USAGE,
+        )
     return None
 
 

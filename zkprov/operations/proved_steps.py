@@ -7,6 +7,8 @@ from collections.abc import Iterable, Set
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.plan.plan import Refusal
 from zkprov.plan.quorum_groups import advice_for_weights
 from zkprov.plan.step import Proof, Step, StepKind
@@ -46,8 +48,8 @@ def refuse_two_quorums(step: Step) -> Refusal | None:
     """Refuse a step if one quorum is not proved in all its states (R1)."""
     if not (states := unproved(step.proofs)):
         return None
-    ways = (*advice_for_weights(step), ("zkprov prove", "shows which servers could elect a leader"))
-    return Refusal("R1", f"two quorums could exist in step {step.number} ({step.title}).", states, ways)
+    ways = (*advice_for_weights(step), Suggestion("zkprov prove", "shows which servers could elect a leader"))
+    return Refusal(Rule.ONE_QUORUM, f"two quorums could exist in step {step.number} ({step.title}).", states, ways)
 
 
 def with_wait(step: Step, settle_s: float) -> tuple[Step, ...]:

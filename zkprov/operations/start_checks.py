@@ -5,6 +5,7 @@ from __future__ import annotations
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.next_start import GATE
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
+from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
@@ -35,4 +36,4 @@ def check_start(run: PlanRun, topology: Topology, start: PlannedStart, facts: Fa
         raise GateFailed(GateResult(GATE, Verdict.FAIL, summary, evidence, remedy=verdict.remedies[0]))
     if verdict.unknown:
         summary = f"cannot determine whether {start.host} would start again: {verdict.unknown[0]}"
-        run.events.emit("gate", gate=GATE, verdict=str(Verdict.UNKNOWN), summary=summary)
+        run.events.emit(GateBlocking(gate=GATE, verdict=str(Verdict.UNKNOWN), summary=summary))

@@ -19,8 +19,11 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.cluster.server_ids import USUAL_IDS, session_byte
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
@@ -41,10 +44,10 @@ def joiner_of(
     member = health.topology.member_on(host)
     if member is not None:
         headline = f"{host.name} is already a member (server {member.id})."
-        ways = [("zkprov status", "shows the members"), *start_members(health, {member.id})]
+        ways = [Suggestion("zkprov status", "shows the members"), *start_members(health, {member.id})]
         if member.role is not role:
-            ways.append((f"zkprov set-role {host.name} {role}", "changes its role"))
-        return Refusal("", headline, (member.line,), tuple(ways), exit_code=2)
+            ways.append(Suggestion(f"zkprov set-role {host.name} {role}", "changes its role"))
+        return Refusal(Rule.NONE, headline, (member.line,), tuple(ways), exit_code=ExitCode.WRONG_USAGE)
     taken = {j.server.id for j in before}
     try:
         seen = ids_seen(health.topology, host)
@@ -53,7 +56,7 @@ def joiner_of(
             server_id = free_id(live, ledger, inventory, taken, seen.keys())
     except BadInput as none_free:
         why = f"ids in {none_free.place}, of members and removed servers, and on disks are taken"
-        return Refusal("R5", f"{none_free.problem}.", (why,), (("", none_free.remedy),))
+        return Refusal(Rule.EMPTY_JOINER, f"{none_free.problem}.", (why,), (("", none_free.remedy),))
     refusal = (
         _why_id_taken(host, server_id, live, ledger, taken, inventory)
         or why_not_empty(host, health.topology.survey.by_name(host.name), health)
@@ -123,7 +126,12 @@ def why_other_release(host: InventoryHost, health: Health) -> Refusal | None:
     headline = f"{host.name} would run {host.release}, but the members run {' and '.join(running)}."
     later = "; later, zkprov upgrade changes all members" if len(running) > 1 else ""
     remedy = ("", f"set zkprov_release of {host.name} to {running[-1]}{later}")
-    return Refusal("R8", headline, ("by zkprov_release in the inventory, and by `srvr` of the members",), (remedy,))
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        headline,
+        ("by zkprov_release in the inventory, and by `srvr` of the members",),
+        (remedy,),
+    )
 
 
 def _why_id_taken(
@@ -138,7 +146,7 @@ def _why_id_taken(
     if server_id in live.ids or server_id in taken:
         other = live.get(server_id)
         what = f"server {server_id} is {other.address}" if other else "two hosts of this command have it"
-        return Refusal("R5", f"id {server_id} of {host.name} is already used.", (what,), (another,))
+        return Refusal(Rule.EMPTY_JOINER, f"id {server_id} of {host.name} is already used.", (what,), (another,))
     retired = next((r for r in ledger.retired if r.id == server_id), None) if ledger else None
     attested = retired is not None and retired.fate in GONE
     if attested or not ledger or (retired is None and server_id not in ledger.members):
@@ -147,9 +155,9 @@ def _why_id_taken(
     left = "when its disk is wiped"
     if retired and retired.where and not is_used(retired.where, inventory.host(retired.host), inventory.hosts):
         left = f"after {retired.where} on {retired.host} is deleted"
-    attest = (f"zkprov retired attest {server_id} --wiped --reason …", left)
+    attest = Suggestion(f"zkprov retired attest {server_id} --wiped --reason …", left)
     headline = f"a removed server had id {server_id}, and its disk could still vote."
-    return Refusal("R5", headline, (why,), (attest, another) if retired else (another,))
+    return Refusal(Rule.EMPTY_JOINER, headline, (why,), (attest, another) if retired else (another,))
 
 
 class Sighting(msgspec.Struct, frozen=True):
@@ -218,7 +226,9 @@ def why_id_not_new(joiner: Joiner, health: Health, inventory: Inventory, command
     headline = f"another disk has or had id {server_id} of {joiner.host}, and could still vote."
     evidence = [*map(str, seen[:3]), *([f"and {len(seen) - 3} more"] if len(seen) > 3 else [])]
     another = ("", f"give {joiner.host} a zkprov_id that was never used, or remove the variable")
-    return Refusal("R5", headline, tuple(evidence), (another, *_aside(seen, command, health.topology, inventory)))
+    return Refusal(
+        Rule.EMPTY_JOINER, headline, tuple(evidence), (another, *_aside(seen, command, health.topology, inventory))
+    )
 
 
 def _aside(
@@ -230,7 +240,7 @@ def _aside(
     """
     names = sorted({s.host for s in seen})
     if any(topology.standing[name] is not ServerStanding.DOWN for name in names):
-        yield "zkprov status", "shows these servers"
+        yield Suggestion("zkprov status", "shows these servers")
         return
     hosts = [(name, inventory.host(name)) for name in names]
     places = [f"{folders_text(h)} on {name}" if h else f"its files on {name}" for name, h in hosts]
@@ -255,34 +265,42 @@ def _move_aside(host: InventoryHost, condition: str) -> tuple[str, str]:
 def why_not_empty(host: InventoryHost, facts: ServerFacts | None, health: Health) -> Refusal | None:
     aside = _move_aside(host, "if its data is not needed")
     if facts is None:
-        look = ("zkprov status", "shows which servers are checked")
-        return Refusal("R5", f"{host.name} was not checked.", ("the survey does not contain it",), (look,), exit_code=4)
+        look = Suggestion("zkprov status", "shows which servers are checked")
+        return Refusal(
+            Rule.EMPTY_JOINER,
+            f"{host.name} was not checked.",
+            ("the survey does not contain it",),
+            (look,),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if facts.up:
         return _refuse_running(host, facts, health)
     if facts.srvr.outcome is not Outcome.REFUSED:
         headline = f"cannot determine what uses the client port of {host.name}."
         remedy = ("", f"free port {host.client_port} of {host.address}, or give {host.name} another zkprov_client_port")
-        return Refusal("R5", headline, (f"{facts.client}: {facts.srvr}",), (remedy,), exit_code=4)
+        return Refusal(
+            Rule.EMPTY_JOINER, headline, (f"{facts.client}: {facts.srvr}",), (remedy,), exit_code=ExitCode.NOT_HEALTHY
+        )
     disk = facts.disk.value
     if disk is not None:
         found = _leftovers(disk, host)
         unclear = [p for p in disk.problems if not p.endswith(": missing")]
         unclear += ["cannot determine whether a server uses its files"] if disk.active is None else []
         if found:
-            return Refusal("R5", f"{host.name} is not empty.", tuple(found), (aside,))
+            return Refusal(Rule.EMPTY_JOINER, f"{host.name} is not empty.", tuple(found), (aside,))
         if unclear:
             headline = f"cannot determine whether {host.name} is empty."
             read = ("", "let zkprov read these files (ansible_become: true)")
-            return Refusal("R5", headline, tuple(unclear), (read, aside), exit_code=4)
+            return Refusal(Rule.EMPTY_JOINER, headline, tuple(unclear), (read, aside), exit_code=ExitCode.NOT_HEALTHY)
     elif facts.disk.outcome is Outcome.ANOTHERS:
         headline = f"another ZooKeeper server uses {host.name}."
         ours = ("", "if it is the one to add: correct zkprov_config_dir, zkprov_data_dir and the ports")
         others = ("", "if it belongs to another ensemble: add its zoo.cfg to the list zkprov_other_servers")
-        return Refusal("R5", headline, (str(facts.disk),), (ours, others))
+        return Refusal(Rule.EMPTY_JOINER, headline, (str(facts.disk),), (ours, others))
     elif facts.disk.outcome is not Outcome.ABSENT:
         remedy = ("", f"make {folders_text(host)} readable, then try again")
         headline = f"the disk of {host.name} cannot be read."
-        return Refusal("R5", headline, (str(facts.disk),), (remedy,), exit_code=4)
+        return Refusal(Rule.EMPTY_JOINER, headline, (str(facts.disk),), (remedy,), exit_code=ExitCode.NOT_HEALTHY)
     return None
 
 
@@ -301,15 +319,15 @@ def _refuse_running(host: InventoryHost, facts: ServerFacts, health: Health) -> 
             else "runs alone or leads, and reports no configuration"
         )
         evidence = (answers, f"{host.name} {under}", *why)
-        return Refusal("R6", f"{host.name} already leads another ensemble.", evidence, (aside,))
+        return Refusal(Rule.NO_OTHER_ENSEMBLE, f"{host.name} already leads another ensemble.", evidence, (aside,))
     if facts.serving and topology.standing[facts.name] is not ServerStanding.JOINER:
         leader = f"its leader is server {facts.leader.value.leader_id}" if facts.leader.value else ""
         evidence = tuple(filter(None, (answers, leader, *why)))
-        return Refusal("R6", f"{host.name} follows another leader.", evidence, (aside,))
+        return Refusal(Rule.NO_OTHER_ENSEMBLE, f"{host.name} follows another leader.", evidence, (aside,))
     # a server that an interrupted run has started, or one that was removed and not stopped
-    look = ("zkprov status", "shows whether a run is unfinished, and what it needs")
+    look = Suggestion("zkprov status", "shows whether a run is unfinished, and what it needs")
     ways = (look, _move_aside(host, "otherwise"))
-    return Refusal("R5", f"a server already runs on {host.name}.", (answers, *why), ways)
+    return Refusal(Rule.EMPTY_JOINER, f"a server already runs on {host.name}.", (answers, *why), ways)
 
 
 def _leftovers(disk: Disk, host: InventoryHost) -> list[str]:

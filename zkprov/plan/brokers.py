@@ -21,14 +21,16 @@ from zkprov.checks.dependents.kafka import (
 )
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_on
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.model.repair.split_brain import Split
+from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Joiner, Leaver, Moved, Plan, Refusal
 
-RULE = "R13"
+RULE = Rule.BROKERS
 CLIENT_NOTE = "restart the client"
 """Begins the notes about clients that must restart. Saved plans have it too, and the run repeats these notes."""
 REFUSED = {"remove": "remove-node", "replace": "replace-node", PlanKind.SET_ADDRESS: "set-address"}
@@ -82,14 +84,18 @@ def _refuse(
     again = (command, "again, when this is fixed")
     if unknown := unknown_brokers(cluster):
         ways = (("", "correct the brokers; remove one that is gone for good from zkprov_dependents"), again, forced)
-        return Refusal(RULE, "cannot determine which members each Kafka broker knows.", unknown, ways, 4)
+        return Refusal(
+            RULE, "cannot determine which members each Kafka broker knows.", unknown, ways, ExitCode.NOT_HEALTHY
+        )
     if unknown := unknown_controllers(cluster):
         manually = ("", "before Kafka 3.7, compare their zookeeper.connect manually, and override the rule")
         advice = (("", NAME_CONTROLLERS), again, manually, forced)
-        return Refusal(RULE, "cannot determine which members each KRaft controller knows.", unknown, advice, 4)
+        return Refusal(
+            RULE, "cannot determine which members each KRaft controller knows.", unknown, advice, ExitCode.NOT_HEALTHY
+        )
     if wrong := disagreements(cluster):
         ways = (("", "wait until Kafka is complete, or repair it"), again, forced)
-        return Refusal(RULE, "the Kafka cluster is not healthy.", wrong, ways, 4)
+        return Refusal(RULE, "the Kafka cluster is not healthy.", wrong, ways, ExitCode.NOT_HEALTHY)
     sizes = [min(ENOUGH, len(step.after.servers)) for step in plan.steps]
     connects = cluster.connect_strings
     lost = [name for name in connects if any(kept < size for kept, size in zip(known[name][1:], sizes, strict=True))]

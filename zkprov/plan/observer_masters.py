@@ -10,7 +10,9 @@ from collections.abc import Sequence
 from zkprov.checks.cluster.observer_masters import PORT_SETTING, has_observer_masters
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.rules import Rule
 from zkprov.plan.plan import Refusal
 
 
@@ -37,4 +39,10 @@ def refuse_observers_without_follower(
         ("", "keep at least two voters"),
         ("", f"or set {PORT_SETTING}: 0 in zkprov_settings of {', '.join(names)}; a member needs restart --config"),
     )
-    return Refusal("R8", f"no follower could serve {', '.join(names)}.", evidence, ways, exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"no follower could serve {', '.join(names)}.",
+        evidence,
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )

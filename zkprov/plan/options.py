@@ -8,15 +8,16 @@ from __future__ import annotations
 from zkprov.checks.cluster.newcomers import SEASON_S, longest_join_s
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Options
 
 NEVER = {
-    "R1": "one quorum",
-    "R2": "newcomers are never a quorum",
-    "R6": "a server that led or followed elsewhere is never promoted",
+    Rule.ONE_QUORUM: "one quorum",
+    Rule.NEWCOMERS: "newcomers are never a quorum",
+    Rule.NO_OTHER_ENSEMBLE: "a server that led or followed elsewhere is never promoted",
 }
-OVERRIDABLE = ("R4", "R13", "R14", "R15")
+OVERRIDABLE = (Rule.SPARE_VOTER, Rule.BROKERS, Rule.DATA_FITS, Rule.LEADER_READY_IN_TIME)
 """The rules that an operator may override.
 
 For the others of R1 to R15, an override would have no meaning here.

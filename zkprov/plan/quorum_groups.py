@@ -18,7 +18,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.rules import Rule
 from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import Joiner, Options, Refusal
 from zkprov.plan.promotion import Promotion, too_few_in_sync
@@ -47,7 +49,11 @@ def seat_for(
         evidence = (f"{name} has {', '.join(given)}", "the ensemble has no groups, and zkprov does not create them")
         ways = (("", f"remove {GROUP} and {WEIGHT} of {name} from the inventory, then:"), (command, ""))
         return Refusal(
-            "", f"{name} cannot vote in a group, because the ensemble has none.", evidence, ways, exit_code=2
+            Rule.NONE,
+            f"{name} cannot vote in a group, because the ensemble has none.",
+            evidence,
+            ways,
+            exit_code=ExitCode.WRONG_USAGE,
         )
     if group is None and like is not None:
         group = like.group
@@ -82,7 +88,7 @@ def refuse_lone_quorum(after: Members, server_id: int, name: str) -> Refusal | N
     if seat is None or not newcomers_rule(after, {server_id}):
         return None
     headline = "the newest voters could elect a leader on their own."
-    return Refusal("R2", headline, (f"{name} alone would be a quorum: {after.seats}",), (_lighter(seat),))
+    return Refusal(Rule.NEWCOMERS, headline, (f"{name} alone would be a quorum: {after.seats}",), (_lighter(seat),))
 
 
 def _lighter(seat: Seat) -> tuple[str, str]:
@@ -95,7 +101,7 @@ def _nowhere(name: str, live: Members, command: str) -> Refusal:
         f"every voter needs one of these or a new one; {name} has no {GROUP}",
     )
     ways = (("", f"set {GROUP} for {name} (and {WEIGHT}, if it is not 1), then:"), (command, ""))
-    return Refusal("", f"{name} has no quorum group.", evidence, ways, exit_code=2)
+    return Refusal(Rule.NONE, f"{name} has no quorum group.", evidence, ways, exit_code=ExitCode.WRONG_USAGE)
 
 
 def refuse_early_vote(
@@ -112,7 +118,7 @@ def refuse_early_vote(
     up = promotion.in_sync
     if not too_few_in_sync(promotion):
         return None
-    if "R4" in options.overrides and after.quorums.contains_quorum({*up, server_id}):
+    if Rule.SPARE_VOTER in options.overrides and after.quorums.contains_quorum({*up, server_id}):
         return None
     name = names.get(server_id) or f"server {server_id}"
     missing = before.voters - up
@@ -129,11 +135,11 @@ def refuse_early_vote(
         now = tolerated_failures(before.quorums, up)
         then = tolerated_failures(after.quorums, {*up, server_id})
         lines = (size, f"tolerated failures: {max(now, 0)} now, {max(then, 0)} with {name}", *evidence)
-        return Refusal("R4", f"{act} would reduce the number of tolerated failures.", lines, following)
+        return Refusal(Rule.SPARE_VOTER, f"{act} would reduce the number of tolerated failures.", lines, following)
     if not before.quorums.contains_quorum(up):
         lines = (quorum_size(before), f"in sync: {listed(up, names)}", *evidence)
-        return Refusal("R4", "the ensemble has no quorum.", lines, following)
+        return Refusal(Rule.SPARE_VOTER, "the ensemble has no quorum.", lines, following)
     verb = "is" if len(missing) == 1 else "are"
     because = f"{listed(missing, names)} {verb} missing, so " if missing else ""
     lines = (size, f"in sync: {listed(up, names)}; if {name} failed, there would be no quorum", *evidence)
-    return Refusal("R4", f"{because}{act} could stop the ensemble.", lines, following)
+    return Refusal(Rule.SPARE_VOTER, f"{because}{act} could stop the ensemble.", lines, following)

@@ -11,11 +11,15 @@ from zkprov.checks.changes.stop_or_remove import Reason, current_blockers
 from zkprov.checks.cluster.newcomers import newcomers_to_await
 from zkprov.checks.cluster.server_reports import client_of, expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
 from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_new, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.model.cluster.server import Server
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.durations import short_duration
@@ -60,8 +64,8 @@ def refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:
     """Refuse a change of the configuration if a member could not write the new one to disk."""
     if not (closed := cannot_write_list(topology)):
         return None
-    ways = (("zkprov adopt", "moves the file to a folder where it can"), (command, AGAIN))
-    return Refusal("R12", "ZooKeeper cannot write its configuration next to zoo.cfg.", closed, ways)
+    ways = (Suggestion("zkprov adopt", "moves the file to a folder where it can"), Suggestion(command, AGAIN))
+    return Refusal(Rule.DYNAMIC_CONFIG, "ZooKeeper cannot write its configuration next to zoo.cfg.", closed, ways)
 
 
 def cannot_write_list(topology: Topology) -> tuple[str, ...]:
@@ -73,16 +77,22 @@ def cannot_write_list(topology: Topology) -> tuple[str, ...]:
 def _refuse_blocked(reason: Reason, health: Health, command: str) -> Refusal:
     """`reason`: one of `current_blockers`. The advice of its gate follows `zkprov status`."""
     danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
-    gate = danger or health.gate("one leader")
-    ways = [("zkprov status", "shows all servers")]
+    gate = danger or health.gate(Gate.ONE_LEADER)
+    ways = [Suggestion("zkprov status", "shows all servers")]
     if danger is None and (to_quorum := ways_to_quorum(health.topology)):
-        return msgspec.structs.replace(refusal_for(reason, command), next=(*ways, *to_quorum, (command, AGAIN)))
+        return msgspec.structs.replace(
+            refusal_for(reason, command), next=(*ways, *to_quorum, Suggestion(command, AGAIN))
+        )
     if gate.remedy:
         ways.append(as_command(gate.remedy))
     if danger is None:
         lost = gate.verdict is Verdict.FAIL and _quorum_is_down(health)
-        ways += [("zkprov recover", "only if their disks are destroyed; recent writes can be lost")] if lost else []
-        ways.append((command, AGAIN))
+        ways += (
+            [Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost")]
+            if lost
+            else []
+        )
+        ways.append(Suggestion(command, AGAIN))
     return msgspec.structs.replace(refusal_for(reason, command), next=tuple(ways))
 
 
@@ -98,8 +108,8 @@ def _quorum_is_down(health: Health) -> bool:
 def refuse_static(gate: GateResult, command: str) -> Refusal:
     """`gate`: the failed gate `dynamic`."""
     evidence = tuple(map(str, gate.evidence))
-    ways = (as_command(gate.remedy), (command, AGAIN))
-    return Refusal("R12", "ZooKeeper cannot change members here yet.", evidence, ways)
+    ways = (as_command(gate.remedy), Suggestion(command, AGAIN))
+    return Refusal(Rule.DYNAMIC_CONFIG, "ZooKeeper cannot change members here yet.", evidence, ways)
 
 
 def refuse_by_gate(gate: GateResult, command: str, starts: Ways = ()) -> Refusal:
@@ -107,10 +117,10 @@ def refuse_by_gate(gate: GateResult, command: str, starts: Ways = ()) -> Refusal
     headline = f"gate `{gate.gate}` {'failed' if gate.verdict is Verdict.FAIL else 'is unknown'}."
     evidence = tuple(map(str, gate.evidence)) or (gate.summary,)
     ways = [as_command(gate.remedy)] if gate.remedy else []
-    ways += starts if gate.gate == "members answer" else ()
+    ways += starts if gate.gate == Gate.MEMBERS_ANSWER else ()
     if not any(way == "zkprov check" for way, _ in ways):
-        ways.append(("zkprov check", "shows all gates"))
-    return Refusal("R8", headline, evidence, (*ways, (command, AGAIN)), 4)
+        ways.append(Suggestion("zkprov check", "shows all gates"))
+    return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, (*ways, Suggestion(command, AGAIN)), ExitCode.NOT_HEALTHY)
 
 
 def as_command(remedy: str) -> tuple[str, str]:
@@ -136,7 +146,7 @@ def start_members(health: Health, ids: Set[int] | None = None) -> Ways:
         disk = facts.disk.value
         if not why_not_new(facts, server):
             others += _wait_for_newcomers(health, server)
-            others.append((f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk"))
+            others.append(Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk"))
         elif corrected := how_to_correct_id(facts.name, disk, server):
             others.append(corrected)
         elif disk is not None and (why := why_not_start(disk, server)):
@@ -144,7 +154,7 @@ def start_members(health: Health, ids: Set[int] | None = None) -> Ways:
         else:
             names.append(facts.name)
     purpose = "starts them, if their hosts run" if len(names) > 1 else "starts it, if its host runs"
-    start = [(f"zkprov restart --only {','.join(names)}", purpose)] if names else []
+    start = [Suggestion(f"zkprov restart --only {','.join(names)}", purpose)] if names else []
     return (*start, *others)
 
 
@@ -162,22 +172,25 @@ def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> tup
     """What to do if too few voters are in sync. `missing`: those that are not."""
     if missing:
         return ("", f"bring {listed(missing, names)} back, then:"), (command, "")
-    return (("zkprov add-node HOST", "adds another voter first"),)
+    return (Suggestion("zkprov add-node HOST", "adds another voter first"),)
 
 
 def refusal_for(reason: Reason, command: str) -> Refusal:
     """The refusal for a reason not to stop or remove servers."""
-    following: tuple[tuple[str, str], ...] = (("zkprov status", "shows all servers"),)
-    if reason.rule == "R4":
-        following = (("zkprov add-node HOST", "adds another voter first"),)
+    following: tuple[tuple[str, str], ...] = (Suggestion("zkprov status", "shows all servers"),)
+    if reason.rule == Rule.SPARE_VOTER:
+        following = (Suggestion("zkprov add-node HOST", "adds another voter first"),)
         if not reason.is_last_voter:
             forced = f"{command} --override R4 --reason …"
             following += ((forced, "in an emergency, while a quorum of the present members is up"),)
-    elif reason.rule == "R2":
-        following = (("zkprov status", "shows how long servers remain newcomers"), (command, "again, after that"))
-    elif reason.rule == "R1":
-        following = (("zkprov prove", "shows which servers could elect a leader"),)
-    elif reason.rule == "R8":
-        following += ((command, AGAIN),)
-    exit_code = 4 if reason.rule == "R8" else 3
+    elif reason.rule == Rule.NEWCOMERS:
+        following = (
+            Suggestion("zkprov status", "shows how long servers remain newcomers"),
+            (command, "again, after that"),
+        )
+    elif reason.rule == Rule.ONE_QUORUM:
+        following = (Suggestion("zkprov prove", "shows which servers could elect a leader"),)
+    elif reason.rule == Rule.ASK_EVERY_SERVER:
+        following += (Suggestion(command, AGAIN),)
+    exit_code = ExitCode.NOT_HEALTHY if reason.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE
     return Refusal(reason.rule, f"{reason.what}.", reason.evidence, following, exit_code)

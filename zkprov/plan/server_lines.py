@@ -15,7 +15,10 @@ from zkprov.model.cluster.server_ids import (
     session_byte,
 )
 from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.plan import Refusal
 
@@ -43,7 +46,13 @@ def refuse_id_with_ttl(
         f"with that setting, a server with an id above {HIGHEST_WITH_TTL} cannot lead",
     )
     way = ("", f"add {name} with a zkprov_id of at most {HIGHEST_WITH_TTL}, or let it be an observer")
-    return Refusal("R8", f"id {server.id} of {name} is too large for TTL znodes.", evidence, (way,), exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"id {server.id} of {name} is too large for TTL znodes.",
+        evidence,
+        (way,),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def refuse_several_addresses(name: str, server: Server, topology: Topology) -> Refusal | None:
@@ -55,10 +64,16 @@ def refuse_several_addresses(name: str, server: Server, topology: Topology) -> R
         return None
     ways = (
         ("", f"add {MULTI_ADDRESS_FLAG} to zkprov_jvm_flags of the members, then:"),
-        ("zkprov restart --config", ""),
+        Suggestion("zkprov restart --config", ""),
         ("", f"or remove zkprov_further_addresses of {name}"),
     )
-    return Refusal("R8", f"the members may not accept several addresses for {name}.", evidence, ways, exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"the members may not accept several addresses for {name}.",
+        evidence,
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _why_one_address_only(member: ServerFacts) -> str:

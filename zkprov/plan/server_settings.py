@@ -5,6 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import command_of
@@ -30,10 +33,16 @@ def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Refusa
     evidence = (f"{', '.join(names)}: localSessionsEnabled is true, but {UPGRADING} is not",)
     ways = (
         ("", f"set {UPGRADING}=true in zoo.cfg there, and restart one server at a time; before each stop:"),
-        (f"zkprov ok-to-stop {names[0]}", ""),
-        (command, AGAIN),
+        Suggestion(f"zkprov ok-to-stop {names[0]}", ""),
+        Suggestion(command, AGAIN),
     )
-    return Refusal("", "zkprov's lock is an ephemeral znode, which these servers forbid.", evidence, ways, exit_code=4)
+    return Refusal(
+        Rule.NONE,
+        "zkprov's lock is an ephemeral znode, which these servers forbid.",
+        evidence,
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _with_time_for_observers(plan: Plan, topology: Topology) -> Plan:

@@ -9,12 +9,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from math import ceil
 
 from zkprov.checks.changes.data_size import DataSize
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.sizes import MIB, short_size
 from zkprov.plan.commands import with_override
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 
-RULE = "R14"
+RULE = Rule.DATA_FITS
 TIGHT = 1.5
 """A heap below this multiple of the data leaves little for sessions, watches, the last writes and the collector."""
 TIGHT_AS_PROVEN = 1.2
@@ -49,7 +51,7 @@ class Space:
             evidence = (self._heap_needed(), *map(_heap_given, small))
             # the files of a member change only with --config
             write = any(not s.empty and not s.own_start for s in small) and "--config" not in command
-            first = [(f"zkprov restart --config --only {','.join(s.host for s in small)}", "applies that")]
+            first = [Suggestion(f"zkprov restart --config --only {','.join(s.host for s in small)}", "applies that")]
             remedies = [("", self._set_heap(start)) for start in small] + (first if write else [])
             again = (*remedies, (command, "again, after that"), forced)
             return Refusal(RULE, f"the heap of {_names(small)} cannot hold the data.", evidence, again)

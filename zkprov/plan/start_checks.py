@@ -9,9 +9,12 @@ import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
@@ -135,14 +138,28 @@ def _refuse(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
     remedies = dict.fromkeys(remedy for verdict in failed.values() for remedy in verdict.remedies)
     ways = [as_command(remedy) for remedy in remedies]
     if any(verdict.without(StartPart.RELEASE).obstacles for verdict in failed.values()):
-        ways.append(("zkprov check", "shows whether all members can start again"))
+        ways.append(Suggestion("zkprov check", "shows whether all members can start again"))
         if any(x.part in READ_FROM_HOST for verdict in failed.values() for x in verdict.obstacles):
             ways.append(("", f"if you know that it would start, add --accept {NEXT_START}"))
-        return Refusal("R8", f"{names} would not start again.", evidence, tuple(ways), exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"{names} would not start again.",
+            evidence,
+            tuple(ways),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if plan.kind in (PlanKind.RESTART, PlanKind.START):
         only = ",".join(member.host for member in plan.restarted)
         flags = " --config" * plan.options.configure + " --reboot" * plan.options.reboot
-        ways.append((f"zkprov restart --only {only}{flags} --accept {OTHER_RELEASE}", "if you want that release"))
+        ways.append(
+            Suggestion(f"zkprov restart --only {only}{flags} --accept {OTHER_RELEASE}", "if you want that release")
+        )
     if plan.kind == PlanKind.REPAIR:
-        ways.append(("zkprov adopt", "again, when this is fixed"))
-    return Refusal("R8", f"{names} would start another release.", evidence, tuple(ways), exit_code=4)
+        ways.append(Suggestion("zkprov adopt", "again, when this is fixed"))
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"{names} would start another release.",
+        evidence,
+        tuple(ways),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )

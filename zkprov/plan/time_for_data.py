@@ -18,6 +18,7 @@ import msgspec
 from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
+from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import with_override
@@ -25,7 +26,7 @@ from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step import Step, StepKind
 
-RULE = "R15"
+RULE = Rule.LEADER_READY_IN_TIME
 AMPLE = 3
 """zkprov suggests a limit of so many whole syncs."""
 USUAL_S = 20.0

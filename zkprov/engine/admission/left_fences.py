@@ -10,6 +10,7 @@ from zkprov.engine.admission.open_run import begins_without_quorum
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal
 from zkprov.hosts.host import Host
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
 from zkprov.model.survey.facts import Survey
@@ -65,10 +66,10 @@ def holder_after_release(
 
     If the same plan was applied again meanwhile, its later attempt keeps the fence.
     """
-    holder = host.fenced_by()
+    holder = host.fence.held_by()
     attempt = last_attempt_of_ended(holder, survey, journal, handlers) if holder else None
     if holder is None or attempt is None:
         return holder
     with contextlib.suppress(BusyError):
-        host.unfence(holder, attempt)
-    return host.fenced_by()
+        host.fence.release(FenceHolder(holder, attempt))
+    return host.fence.held_by()

@@ -13,6 +13,7 @@ from zkprov.ensemble.hosts.server_files import render_joiner
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.hosts.own_files import same_own_files
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.already_done import find_final_list, other_releases, why_other_history
 from zkprov.plan.plan import Plan
@@ -98,7 +99,7 @@ def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, standing: Ru
     return Result(
         plan.id,
         State.DONE,
-        0,
+        ExitCode.DONE,
         f"nothing to do: plan {plan.id} has already been applied",
         found.said,
         stands=f"members {live}",

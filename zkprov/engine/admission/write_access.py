@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.configuration import unchangeable_list
+from zkprov.engine.journal.event_kinds import Fixing, WaitingForLock
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.texts import paused_text
@@ -78,13 +79,13 @@ def locked(
             standing = ledger.read_run()
             if standing is not None and standing.state in OPEN_STATES:
                 raise lock.busy_with(holder, LOCK)
-        events.emit("waiting", holder=holder, left_s=round(left_s, 1), of_s=limit_s)
+        events.emit(WaitingForLock(holder=holder, left_s=round(left_s, 1), of_s=limit_s))
 
     ledger.lock(f"{runner.who} run {run}", limit_s, runner.stop, meanwhile)
     try:
         if opened := ledger.close_to_others(runner.ensemble.identities):
             what = f"any client could write {', '.join(opened[:5])}{', …' * (len(opened) > 5)}; the ACLs are corrected"
-            events.emit("mend", what=f"{what}. Check the content: zkprov status, zkprov retired list")
+            events.emit(Fixing(what=f"{what}. Check the content: zkprov status, zkprov retired list"))
         yield
     finally:
         runner.ensemble.forget_survey()

@@ -8,10 +8,11 @@ from __future__ import annotations
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import awaited_vote, is_second_vote
 from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.hosts.host import STOP_S
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step, StepKind
@@ -35,16 +36,16 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
         raise _unread_error(ensemble, found)
     check_same_sources(ensemble, run.plan, MANUALLY)
     host = ensemble.host(step.host)
-    if host.fenced_by() != run.plan.id:
+    if host.fence.held_by() != run.plan.id:
         raise _unread_error(ensemble, f"{step.host} has no fence of run {run.plan.id}")
-    host.fence(run.plan.id, run.attempt)
+    host.fence.take(run.holder)
     run.events.step = step.number
     first = "" if found.laid else f"give {found.second} its configuration {found.wanted}, then "
-    run.events.emit("mend", what=f"{found.first} waits for a second voter: {first}start {found.second}")
-    host.stop(STOP_S)
+    run.events.emit(Fixing(what=f"{found.first} waits for a second voter: {first}start {found.second}"))
+    host.service.stop(STOP_S)
     if not found.laid:
-        host.write_list(found.path, found.text, run.plan.id, run.attempt)
-    host.start()
+        host.files.rewrite_dynamic_file(found.path, found.text, run.holder)
+    host.service.start()
     served = run.survey_until(member_serves)
     if served is None:
         what = f"{found.second} has the same configuration as {found.first}, but they elect no leader within --step-timeout"

@@ -11,6 +11,7 @@ import contextlib
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
 from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
@@ -57,12 +58,12 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     for member in _maybe_stopped(run.plan, step):
         host = run.ensemble.host(member.host)
         try:
-            if host.fenced_by() != run.plan.id:
+            if host.fence.held_by() != run.plan.id:
                 continue
-            if host.is_active():
+            if host.service.is_active():
                 awaited = True
                 continue
-            host.fence(run.plan.id, run.attempt)
+            host.fence.take(run.holder)
             facts = survey.by_name(member.host)
             in_hand = member.server.id == step.server
             former = former_release_of(run.plan, step) if in_hand and step.begun else ""
@@ -70,16 +71,16 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
                 live = topology_of(survey).live or run.plan.base
                 restore_next_start(host, step, former, live, run.plan.id, run.attempt)
                 results.append(f"{member.host} is back on {former}")
-            if not run.traits.keeps_files(run.plan) and host.has_replaced_files(run.plan.id):
-                host.put_back(run.plan.id, run.attempt)
+            if not run.traits.keeps_files(run.plan) and host.files.has_replaced(run.plan.id):
+                host.files.put_back(run.holder)
                 results.append(f"{member.host} has its former files again")
             if why := why_not_start(facts.disk.value if facts else None, member.server):
                 results.append(f"{member.host} is not started: {why} (R5)")
                 continue
             why = f"this run stopped {member.host}" if in_hand else f"{member.host}, which this run restarted, is down"
-            run.events.emit("mend", what=f"no member serves; {why}: start {member.host}")
+            run.events.emit(Fixing(what=f"no member serves; {why}: start {member.host}"))
             report_other_release(run, member.host, releases_before(run.plan, step.number).get(member.server.id, ""))
-            host.start()
+            host.service.start()
             awaited = True
             results.append(f"{member.host} was started")
         except InterruptedRun:
@@ -89,12 +90,12 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     if awaited and not results:
         limit = short_duration(time_limit(run).seconds)
         what = f"no member serves, although the servers of this run are running: waiting up to {limit} for an election (--step-timeout)"
-        run.events.emit("mend", what=what)
+        run.events.emit(Fixing(what=what))
     if awaited and (served := run.survey_until(member_serves)) is not None:
         return served
     done = "; ".join(results) or f"run {run.plan.id} has stopped no server that is still down"
     with contextlib.suppress(ZkprovError):
-        run.events.emit("mend", what=done)
+        run.events.emit(Fixing(what=done))
     topology = topology_of(run.ensemble.survey(clients=False))
     ways = [f"{command}  {purpose}".strip() for command, purpose in ways_to_quorum(topology)]
     raise NotHealthyError(

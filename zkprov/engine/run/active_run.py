@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
+from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import Meters, ProgressMeter
 from zkprov.engine.journal.store import Journal
@@ -15,6 +16,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger, RunDocument
 from zkprov.ensemble.servers import RunCanary
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
@@ -87,6 +89,11 @@ class PlanRun(BaseRun):
         """What was not undone and why, in words. The result has it as evidence."""
 
     @property
+    def holder(self) -> FenceHolder:
+        """This attempt, as the fences on the hosts name it."""
+        return FenceHolder(self.plan.id, self.attempt)
+
+    @property
     def meters(self) -> Meters:
         return Meters(self.events, self.clock)
 
@@ -98,20 +105,21 @@ class PlanRun(BaseRun):
         """Emits the first event of a run."""
         plan = self.plan
         self.events.emit(
-            "run.begun",
-            plan=plan.id,
-            kind_of=plan.kind,
-            who=self.who,
-            ensemble=plan.ensemble,
-            base=plan.base.version_hex,
-            steps=len(plan.steps),
-            titles=[step.title for step in plan.steps],
+            RunBegun(
+                plan=plan.id,
+                kind_of=plan.kind,
+                who=self.who,
+                ensemble=plan.ensemble,
+                base=plan.base.version_hex,
+                steps=len(plan.steps),
+                titles=[step.title for step in plan.steps],
+            )
         )
 
     def report_not_undone(self, what: str) -> None:
         """Reports why a server is left as it is, in an event and in the result."""
         self.not_undone.append(what)
-        self.events.emit("undo", what=what)
+        self.events.emit(Undoing(what=what))
 
     def take_steps(self, first: int, last: int) -> None:
         """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""
@@ -125,12 +133,12 @@ class PlanRun(BaseRun):
         step = self.prepare(step)
         self.checkpoint()
         began = self.clock.monotonic()
-        self.events.emit("step.begun", step=step.name, title=step.title, host=step.host)
+        self.events.emit(StepBegun(step=step.name, title=step.title, host=step.host))
         self.record_intent(step)
         said, pause_s = self.act(step)
         took_s = self.clock.monotonic() - began
         self.events.emit(
-            "step.done", step=step.name, said=said, took_s=round(took_s, 2), longest_pause_s=round(pause_s, 3)
+            StepDone(step=step.name, said=said, took_s=round(took_s, 2), longest_pause_s=round(pause_s, 3))
         )
 
     def rest(self, number: int) -> None:
@@ -218,7 +226,7 @@ class ActiveRun(PlanRun):
 
         def unfence(name: str) -> str:
             try:
-                self.ensemble.host(name).unfence(self.plan.id, self.attempt)
+                self.ensemble.host(name).fence.release(self.holder)
             except InterruptedRun:
                 raise
             except BusyError:

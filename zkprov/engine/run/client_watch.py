@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.dependents.complete import gaps_in
 from zkprov.checks.dependents.lost_clients import Interval, Loss, find_losses, undecided_s, without_closed_sessions
 from zkprov.checks.verdict import listed
+from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.run.time_limit import OPTION
 from zkprov.ensemble.surveys.dependents import look_at_clients
@@ -67,7 +68,7 @@ class ClientWatch:
                 remedy = f"let zkprov read these znodes, then: zkprov resume\nor set `watch: warn` in {VARIABLE}"
                 raise InterruptedRun(what, remedy=f"{remedy}, after: zkprov abort")
         if running := [str(dependent) for dependent, state in self.look.systems if state.holders]:
-            self._run.events.emit("watching", systems=", ".join(running))
+            self._run.events.emit(WatchingClients(systems=", ".join(running)))
 
     def note_stop(self, server: str) -> None:
         """Called after a step that has stopped a server."""
@@ -102,7 +103,7 @@ class ClientWatch:
         for loss in losses:
             if not loss.stops:
                 self.warnings.append(str(loss))
-                self._run.events.emit("warning", what=str(loss))
+                self._run.events.emit(ClientWarning(what=str(loss)))
         self._accept(self._interval.now)
         if stopping := [loss for loss in losses if loss.stops]:
             raise self._stop_for(stopping)
@@ -133,7 +134,7 @@ class ClientWatch:
                 meter.report(f"waiting for {_names(losses)} to reconnect")
             elif not has_announced:
                 has_announced = True
-                run.events.emit("expiring", systems=", ".join(map(str, self.systems)), left_s=round(left_s, 1))
+                run.events.emit(SessionsExpiring(systems=", ".join(map(str, self.systems)), left_s=round(left_s, 1)))
             # a large system is read for at most half of the time
             run.pause(max(POLL_S, run.clock.monotonic() - asked))
             run.checkpoint()

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence, Set
 
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.engine.journal.events import Events, Value
@@ -210,7 +211,7 @@ class GateWaiter:
     def _report(self, failing: GateResult, health: Health, limit: TimeLimit) -> None:
         self._events.emit(
             "gate",
-            gate=failing.gate,
+            gate=failing.name,
             verdict=str(failing.verdict),
             summary=failing.summary,
             evidence=[str(e) for e in failing.evidence[:MOST_EVIDENCE]],
@@ -231,7 +232,7 @@ class GateWaiter:
 
 def _is_news(failing: GateResult, reported: GateResult | None, since_s: float) -> bool:
     """Whether to report a gate again. Under writes, the numbers in its summary change with each survey."""
-    if reported is None or (failing.gate, failing.verdict) != (reported.gate, reported.verdict):
+    if reported is None or (failing.name, failing.verdict) != (reported.name, reported.verdict):
         return True
     return failing.summary != reported.summary and since_s >= REPORT_EVERY_S
 
@@ -253,5 +254,5 @@ def _expected(health: Health, expect: Members | None) -> GateResult | None:
     if expect is None or (live is not None and live.same_list(expect)):
         return None
     return GateResult(
-        "same config", Verdict.FAIL, f"the members are {live} instead of {expect}", remedy="zkprov status"
+        Gate.SAME_CONFIG, Verdict.FAIL, f"the members are {live} instead of {expect}", remedy="zkprov status"
     )

@@ -52,7 +52,7 @@ def stop_text(plan: Plan, step: Step, why: GateResult | str) -> tuple[str, tuple
     if isinstance(why, GateResult):
         reason = why.summary
         evidence = tuple(line for line in why.lines if line != why.summary)
-        rule = re.match(r"R\d+\b", why.gate)
+        rule = re.match(r"R\d+\b", why.name)
     named = f" ({rule[0]})" if rule and f"({rule[0]})" not in reason else ""
     return f"Stopped at step {step.number} of {len(plan.steps)}: {reason.rstrip('.')}{named}.", evidence
 

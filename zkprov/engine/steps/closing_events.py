@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from zkprov.engine.journal.event_kinds import RunEnded, WritesPaused
 from zkprov.engine.journal.events import rfc3339
 
 if TYPE_CHECKING:
@@ -19,7 +20,7 @@ def emit_write_pauses(run: ActiveRun) -> None:
         return
     ahead_s = run.clock.now() - run.clock.monotonic()
     for began, lasted_s in run.canary.take_pauses():
-        run.events.try_emit("pause", began=rfc3339(began + ahead_s), lasted_s=round(lasted_s, 3))
+        run.events.try_emit(WritesPaused(began=rfc3339(began + ahead_s), lasted_s=round(lasted_s, 3)))
 
 
 def emit_run_ended(run: PlanRun, result: Result, *, step: int = 0) -> Result:
@@ -30,16 +31,17 @@ def emit_run_ended(run: PlanRun, result: Result, *, step: int = 0) -> Result:
     if result.writes is not None:
         run.events.try_emit("writes", **msgspec.to_builtins(result.writes))
     run.events.try_emit(
-        "run.ended",
-        state=str(result.state),
-        exit_code=result.exit_code,
-        headline=result.headline,
-        evidence=list(result.evidence),
-        undone=result.undone,
-        stands=result.stands,
-        next=list(result.next),
-        warnings=list(result.warnings),
-        unchecked=list(result.unchecked),
-        longest_pause_s=result.longest_pause_s,
+        RunEnded(
+            state=str(result.state),
+            exit_code=result.exit_code,
+            headline=result.headline,
+            evidence=list(result.evidence),
+            undone=result.undone,
+            stands=result.stands,
+            next=list(result.next),
+            warnings=list(result.warnings),
+            unchecked=list(result.unchecked),
+            longest_pause_s=result.longest_pause_s,
+        )
     )
     return result

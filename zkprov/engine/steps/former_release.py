@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from zkprov.hosts.transport import FenceHolder
 from zkprov.plan.step import CORRECTED, CURRENT, Step
 
 if TYPE_CHECKING:
@@ -18,20 +19,20 @@ def next_start_differs(host: Host, step: Step, former: str, run: str) -> bool:
     `run`: the id of the run
     """
     if step.layout == CORRECTED:
-        return host.layout().changed_by == run
+        return host.layout.read().changed_by == run
     if step.layout:
-        now = host.layout()
+        now = host.layout.read()
         return now.moved if step.layout == CURRENT else not now.whole
-    return bool(former) and host.current() != former
+    return bool(former) and host.releases.current() != former
 
 
 def restore_next_start(host: Host, step: Step, former: str, live: Members, run: str, attempt: int) -> None:
     """Make the next start the same as before the step. No server may run. `live`: the present configuration"""
     if step.layout == CURRENT:
-        host.leave_layout(live, run, attempt)
+        host.layout.leave(live, FenceHolder(run, attempt))
     elif step.layout == CORRECTED:
-        host.take_previous_layout(former, run, attempt)
+        host.layout.take_previous(former, FenceHolder(run, attempt))
     elif step.layout:
-        host.take_layout(former, run, attempt)
+        host.layout.take(former, FenceHolder(run, attempt))
     else:
-        host.switch(former, run, attempt)
+        host.releases.switch(former, FenceHolder(run, attempt))

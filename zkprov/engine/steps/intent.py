@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from zkprov.checks.changes.same_state import what_changed
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.text.durations import short_duration
@@ -19,13 +21,13 @@ if TYPE_CHECKING:
 
 def take_fence(run: PlanRun, host: Host, step: Step) -> bool:
     """Fences the host. Returns whether an earlier attempt of this run had the fence. Raises `InterruptedRun` if the run was taken over."""
-    mine = host.fence(run.plan.id, run.attempt)
+    mine = host.fence.take(run.holder)
     try:
         run.fence(step.number)
     except InterruptedRun:
         # the run may have ended elsewhere by now, so no other process would remove this fence
         if not mine:
-            host.unfence(run.plan.id, run.attempt)
+            host.fence.release(run.holder)
         raise
     return mine
 
@@ -45,7 +47,7 @@ def still_fresh_after_intent(run: ActiveRun, step: Step, deadline: float, health
     age_s = run.gates.age_s
     again = run.gates.survey_again()
     # "one quorum" needs the disks of servers that do not answer, and these are not in this survey
-    stop = run.gates.first_stop([g for g in again.gates if g.gate != "one quorum" or g.verdict is Verdict.FAIL])
+    stop = run.gates.first_stop([g for g in again.gates if g.gate != Gate.ONE_QUORUM or g.verdict is Verdict.FAIL])
     wrong = f"{stop.gate}: {stop.summary}" if stop else what_changed(health, again)
     # another zkprov can take the run over after the writes, so they must not be old either
     late_s = max(run.gates.age_s, run.clock.monotonic() - written)
@@ -54,8 +56,8 @@ def still_fresh_after_intent(run: ActiveRun, step: Step, deadline: float, health
     if not wrong:
         return True
     summary = f"recording the step took so long that the survey was {short_duration(round(age_s, 1))} old; {wrong}"
-    late = GateResult("fresh look", Verdict.FAIL, summary, remedy="zkprov status")
+    late = GateResult(Gate.FRESH_SURVEY, Verdict.FAIL, summary, remedy="zkprov status")
     if run.clock.monotonic() > deadline:
         raise GateFailed(late)
-    run.events.emit("gate", gate=late.gate, verdict=str(late.verdict), summary=late.summary)
+    run.events.emit(GateBlocking(gate=late.gate, verdict=str(late.verdict), summary=late.summary))
     return False

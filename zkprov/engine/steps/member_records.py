@@ -43,7 +43,7 @@ def record_newcomer(
         run.ledger.add_member(server_id, LedgerMember(0, disk or "", live.version, founder, season))
     # it has data now, so a wipe of that data alone can be detected from now on
     with contextlib.suppress(ZkprovError):
-        run.ensemble.host(host).mark_disk()
+        run.ensemble.host(host).data.mark_disk()
     return frozenset({server_id}) if came else frozenset()
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.model.release.release import Release
 
@@ -14,4 +15,4 @@ def report_other_release(run: PlanRun, name: str, planned: str) -> None:
         return
     for jar in start.jars:
         if Release.read(jar.release) not in (None, expected):
-            run.events.emit("mend", what=f"{name} starts with {jar.release} instead of {expected} ({jar.path})")
+            run.events.emit(Fixing(what=f"{name} starts with {jar.release} instead of {expected} ({jar.path})"))

@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.uncommitted_reconfig import commit_pending
 from zkprov.ensemble.write import reconfig
@@ -38,13 +40,13 @@ def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> No
     seat = step.after.seat(want.id)
     placed = f" in {seat}" if seat is not None else ""
     what = f"reconfig joining {want.line}{placed} from config {live.version_hex}"
-    run.events.emit("act", what=what, from_config=live.version_hex)
+    run.events.emit(Acting(what=what, from_config=live.version_hex))
     await_reconfig(run, step, reconfig.join(run.client, want, live, seat=seat, stop=run.stop, clock=run.clock))
 
 
 def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.Outcome) -> None:
     """Waits until the outcome of a reconfig is final. Raises `GateFailed` if ZooKeeper refused it."""
-    run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
+    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
     if outcome.answer is reconfig.Answer.UNKNOWN:
@@ -52,7 +54,7 @@ def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.Outcome) -> Non
         # ZooKeeper keeps the order of one session: after this write, the lost request is done, or never will be
         run.record_intent(step)
     if outcome.answer is reconfig.Answer.REFUSED:
-        raise GateFailed(GateResult("reconfig", Verdict.FAIL, outcome.why, remedy="zkprov status"))
+        raise GateFailed(GateResult(Gate.RECONFIG, Verdict.FAIL, outcome.why, remedy="zkprov status"))
 
 
 def agreement(live: Members, absent: int = 0) -> str:

@@ -206,7 +206,7 @@ class Process:
             return False
         self.is_unreachable = False
         try:
-            return not self._host.is_active()
+            return not self._host.service.is_active()
         except UnreachableError:
             self.is_unreachable = True
             return False  # a host that does not answer does not prove that the server has exited (R9)

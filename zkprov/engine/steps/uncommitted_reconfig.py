@@ -12,9 +12,10 @@ from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
+from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import LOOK_S, PlanRun
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.hosts.host import STOP_S
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.plan.step import Step, StepKind
@@ -66,14 +67,14 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     if not any(e.kind == "mend" and e.step == step.number for e in run.journal.events(run.plan.id)):
         return survey
     host = run.ensemble.host(step.host)
-    fenced = host.fenced_by() == run.plan.id
-    if not fenced or host.is_active() or why_not_start(facts.disk.value, run.plan.server(step.server)):
+    fenced = host.fence.held_by() == run.plan.id
+    if not fenced or host.service.is_active() or why_not_start(facts.disk.value, run.plan.server(step.server)):
         return survey
     run.ensure_alone()
     run.events.step = step.number
-    host.fence(run.plan.id, run.attempt)
-    run.events.emit("mend", what=f"this run stopped {step.host}: start it")
-    host.start()
+    host.fence.take(run.holder)
+    run.events.emit(Fixing(what=f"this run stopped {step.host}: start it"))
+    host.service.start()
     return _await_commits(run)
 
 
@@ -83,18 +84,18 @@ def _restart_joiner(run: PlanRun, step: Step, survey: Survey, found: PendingReco
     if not proved.safe:
         raise NotHealthyError(f"{found}; a second quorum may be possible: {proved.verdict} (R1)", remedy="zkprov prove")
     host = run.ensemble.host(step.host)
-    if (holder := host.fenced_by()) != run.plan.id:
+    if (holder := host.fence.held_by()) != run.plan.id:
         what = f"run {holder} is unfinished" if holder else f"this host has no fence of run {run.plan.id}"
         raise BusyError(what, place=step.host, remedy=REMEDY)
-    host.fence(run.plan.id, run.attempt)
-    host.before_stop()
+    host.fence.take(run.holder)
+    host.service.run_hook_before_stop()
     if leader.client is None or run.ensemble.opens_session(leader.client) is not False:
         return False
     run.events.step = step.number
     what = f"{found}: restart {step.host}, so that the members elect a leader again and commit it"
-    run.events.emit("mend", what=what)
-    host.stop(STOP_S)
-    host.start()
+    run.events.emit(Fixing(what=what))
+    host.service.stop(STOP_S)
+    host.service.start()
     return True
 
 
@@ -111,7 +112,7 @@ def _await_commits(run: PlanRun) -> Survey:
         remedy = "zkprov status\nzkprov resume"
         raise NotHealthyError("no leader commits writes after the restart, within --step-timeout", remedy=remedy)
     took = run.clock.monotonic() - began
-    run.events.emit("mend", what=f"{leader.name} leads and commits again after {took:.1f} s")
+    run.events.emit(Fixing(what=f"{leader.name} leads and commits again after {took:.1f} s"))
     return survey
 
 

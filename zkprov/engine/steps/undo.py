@@ -8,6 +8,7 @@ from zkprov.checks.changes.stop_or_remove import current_blockers
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Condition, Health
+from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.gates import POLL_S
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import time_limit
@@ -41,9 +42,9 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> 
         return None
     run.fence(step.number)
     what = f"reconfig joining {meant.line} from config {live.version_hex}"
-    run.events.emit("undo", what=what, from_config=live.version_hex)
+    run.events.emit(Undoing(what=what, from_config=live.version_hex))
     outcome = reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock)
-    run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
+    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
     run.fence(step.number)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule
+from zkprov.engine.journal.event_kinds import Seasoning, Settling
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
@@ -45,7 +46,7 @@ def settle(run: ActiveRun, step: Step) -> str:
             left = step.wait_s
         count += 1
         run.checkpoint()
-        run.events.emit("settling", left_s=round(max(0.0, left), 1), of_s=step.wait_s, good=count)
+        run.events.emit(Settling(left_s=round(max(0.0, left), 1), of_s=step.wait_s, good=count))
         if left <= 0:
             break
         run.gates.pause(min(left, interval_s))
@@ -67,6 +68,6 @@ def season(run: ActiveRun, step: Step) -> str:
         if unseasoned is None and (promotion is not None or step.server not in young):
             return f"newcomers now: {', '.join(member_name(health.topology, n.id) for n in new) or 'none'}"
         left = min((n.left_s for n in new), default=1.0)
-        run.events.emit("seasoning", left_s=round(left, 1), of_s=step.wait_s, newcomers=[str(n.id) for n in new])
+        run.events.emit(Seasoning(left_s=round(left, 1), of_s=step.wait_s, newcomers=[str(n.id) for n in new]))
         run.checkpoint()
         run.gates.pause(min(max(left, 0.1), 2.0))

@@ -231,6 +231,26 @@ class InventoryHost(msgspec.Struct, frozen=True):
         return own if release == self.release and (own.classpath or own.archive) else None
 
     @property
+    def is_local(self) -> bool:
+        """Whether the host is the machine on which zkprov runs."""
+        return self.connection == "local"
+
+    @property
+    def has_unit(self) -> bool:
+        """Whether systemd starts its server."""
+        return not self.is_local and not self.start_command
+
+    @property
+    def is_child_process(self) -> bool:
+        """Whether zkprov itself starts Java for its server."""
+        return self.is_local and not self.start_command
+
+    @property
+    def installs_releases(self) -> bool:
+        """Whether zkprov unpacks and links the releases of its server."""
+        return not self.is_local and not self.why_no_switch
+
+    @property
     def why_no_switch(self) -> str:
         """Why zkprov cannot switch the server's release, in words.
 
@@ -238,7 +258,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
         """
         if self.start_command:
             return "zkprov_start_command starts it, so zkprov cannot choose its release"
-        if self.connection != "local" and self.classpath:
+        if not self.is_local and self.classpath:
             return "zkprov_classpath is set: zkprov can only switch releases in zkprov_install_dir"
         return ""
 
@@ -348,7 +368,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
         A port that listens only on the host's loopback is known by the host's address, because
         `127.0.0.1` means this machine here.
         """
-        if self.connection == "local":
+        if self.is_local:
             return {}
         listening = [(self.client_host, self._port_for_zkprov)]
         if self.admin_port:
@@ -367,7 +387,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
         return self.secure_client_port if self.posture.clients else self.client_port
 
     def _reachable_at(self, host: str | None, port: int) -> HostPort:
-        if host is None or host in WILDCARDS or (self.connection != "local" and loopback(host)):
+        if host is None or host in WILDCARDS or (not self.is_local and loopback(host)):
             host = self.address
         return HostPort(host, port)
 

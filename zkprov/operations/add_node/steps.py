@@ -22,6 +22,7 @@ from zkprov.checks.security.certificates import NO_TLS
 from zkprov.checks.security.sasl import NO_SASL
 from zkprov.checks.verdict import GateResult, Verdict, first_stop
 from zkprov.engine.handler import Handler, StepHandler
+from zkprov.engine.journal.event_kinds import Acting, PreflightPassed, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
@@ -33,7 +34,8 @@ from zkprov.engine.steps.server_start import GLANCE_S, await_follower, start_ser
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.server_files import render_joiner
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import StaleError
@@ -74,7 +76,7 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     run.checkpoint()
     if not run.gates.fresh:
         health = run.gates.wait_until_passed()
-    if run.attempt and had_fence and host.exists():
+    if run.attempt and had_fence and host.data.has_folders():
         _clear_earlier_attempt(run, host, step)
 
     live = live_of(health)
@@ -82,21 +84,21 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     preflight(run, step, health, server)
     files = _render_files(run, step, health)
     names = ", ".join(sorted(files))
-    run.events.emit("act", what=f"{step.host}: install, configure ({names}), start")
+    run.events.emit(Acting(what=f"{step.host}: install, configure ({names}), start"))
     run.meters.start("installing", step.host)
-    host.install()
+    host.new_server.install()
     run.fence(step.number)
     # from here on, the host's fence stops this attempt if another has taken the run over
-    began = start_server(run, step, lambda: host.configure_and_start(dict(files), run.plan.id, run.attempt))
+    began = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
     return await_follower(run, host, step, began)
 
 
 def _check_still_empty(run: ActiveRun, step: Step, health: Health) -> None:
     """Raises `GateFailed` if the host has got what a joiner must not have, such as data or an `initialize` file (R5)."""
     host = run.ensemble.host(step.host)
-    if host.fenced_by() is not None:
+    if host.fence.held_by() is not None:
         return  # files of an earlier attempt are protected by its fence; without one, another program has written them
-    if host.is_active() or host.has_data():
+    if host.service.is_active() or host.data.has_content():
         summary = f"{step.host} has a running server or data, which it did not have when the plan was made (R5)"
         raise GateFailed(GateResult(Gate.JOINER, Verdict.FAIL, summary, remedy="zkprov status"))
 
@@ -113,10 +115,10 @@ def _render_files(run: ActiveRun, step: Step, health: Health) -> Mapping[str, st
 
 
 def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
-    host.stop(STOP_S)
+    host.service.stop(STOP_S)
     run.fence(step.number)
-    folder = host.set_aside(f"set-aside-{run.plan.id}-{run.attempt}")
-    run.events.emit("act", what=f"{step.host}: files of an earlier attempt were moved to {folder}")
+    folder = host.data.set_aside(f"set-aside-{run.plan.id}-{run.attempt}")
+    run.events.emit(Acting(what=f"{step.host}: files of an earlier attempt were moved to {folder}"))
 
 
 def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excused: Set[int] = frozenset()) -> None:
@@ -127,7 +129,7 @@ def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excuse
     for gate in gates:
         if gate.summary not in (NO_TLS, NO_SASL):
             unknown = [str(evidence) for evidence in (*gate.evidence, *gate.warnings)]
-            run.events.emit("preflight", summary=gate.summary, not_told=unknown)
+            run.events.emit(PreflightPassed(summary=gate.summary, not_told=unknown))
 
 
 def admit(run: ActiveRun, step: Step) -> str:
@@ -300,6 +302,6 @@ def _await_new_voter(run: ActiveRun, host: str) -> None:
     is_announced = False
     while not run.ensemble.quick_look(host).serving and run.clock.monotonic() < deadline:
         if not is_announced:
-            run.events.emit("undo", what=f"{host} is a voter: waiting up to {short_duration(limit_s)} until it serves")
+            run.events.emit(Undoing(what=f"{host} is a voter: waiting up to {short_duration(limit_s)} until it serves"))
             is_announced = True
         run.gates.pause(GLANCE_S)

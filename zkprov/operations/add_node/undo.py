@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from zkprov.engine.handler import UndoCause
+from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.write import reconfig
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import InterruptedRun, NotHealthyError, UnreachableError
 from zkprov.model.suggestion import ABORT, Suggestion
@@ -24,7 +26,7 @@ def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
 
     host = run.ensemble.host(step.host)
     try:
-        has_our_fence = host.fenced_by() == run.plan.id
+        has_our_fence = host.fence.held_by() == run.plan.id
     except UnreachableError as error:
         if cause is not UndoCause.ABORT:
             raise
@@ -65,25 +67,25 @@ def _remove_unless_voter(run: ActiveRun, step: Step) -> bool:
 
 def _request_removal(run: ActiveRun, server_id: int, live: Members) -> None:
     request = f"reconfig leaving {server_id} from config {live.version_hex}"
-    run.events.emit("undo", what=request, from_config=live.version_hex)
+    run.events.emit(Undoing(what=request, from_config=live.version_hex))
     outcome = reconfig.leave(run.client, server_id, live, stop=run.stop, clock=run.clock)
-    run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
+    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise InterruptedRun("stopped by a signal", remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))
 
 
 def _clear_host(run: ActiveRun, host: Host, step: Step) -> str:
     """Stops the joiner, moves its data aside, and removes the fence. Returns that in words; empty if there were no files."""
-    host.fence(run.plan.id, run.attempt)
+    host.fence.take(run.holder)
     undone = ""
-    if host.exists():
+    if host.data.has_folders():
         start = run.plan.first_step(step).number
         run.fence(start)
-        host.stop(STOP_S)
+        host.service.stop(STOP_S)
         run.fence(start)
         suffix = f"-{run.attempt}.u" if run.attempt else ""
-        folder = host.set_aside(f"set-aside-{run.plan.id}{suffix}")
+        folder = host.data.set_aside(f"set-aside-{run.plan.id}{suffix}")
         undone = f"{step.host} is stopped; its data was moved to {folder}"
-        run.events.emit("undo", what=undone)
-    host.unfence(run.plan.id, run.attempt)
+        run.events.emit(Undoing(what=undone))
+    host.fence.release(run.holder)
     return undone

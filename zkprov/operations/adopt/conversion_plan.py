@@ -22,12 +22,15 @@ from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.starting import start_problems
 from zkprov.model.config.zoo_cfg import POINTER, RULES, scan_zoo_cfg
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk, ListOnDisk
 from zkprov.model.host.layout import Layout
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Conf, Outcome, ServerFacts, Survey
 from zkprov.operations.adopt.findings import AdoptionGaps, find_gaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
@@ -66,7 +69,11 @@ def plan_conversion(survey: Survey, inventory: Inventory, request: ConversionReq
     if disk is None:
         ways = (("", "make it readable: check zkprov_config_dir and the access to the host"), (COMMAND, "after that"))
         return Refusal(
-            "R8", "the zoo.cfg of a member cannot be read.", (f"{host.name}: {facts.disk}",), ways, exit_code=4
+            Rule.ASK_EVERY_SERVER,
+            "the zoo.cfg of a member cannot be read.",
+            (f"{host.name}: {facts.disk}",),
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
         )
 
     server = _future_server(host, disk, inventory)
@@ -191,7 +198,7 @@ def _unsuited_release(host: InventoryHost, running: Release | None, change: Layo
         return
     evidence = (f"{host.name} runs {running}; {running.least_advice}",)
     ways = (("", "upgrade the standalone server manually"),)
-    yield Refusal("R12", "the release of a member is too old for changes.", evidence, ways)
+    yield Refusal(Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes.", evidence, ways)
 
 
 def _maybe_another_ensemble(survey: Survey, facts: ServerFacts, inventory: Inventory) -> Iterator[Refusal]:
@@ -201,13 +208,19 @@ def _maybe_another_ensemble(survey: Survey, facts: ServerFacts, inventory: Inven
     if unread:
         evidence = tuple(f"{other.name}: {other.disk}" for other in unread)
         ways = (("", f"let zkprov read these hosts, or remove them from {inventory.path} for now"),)
-        yield Refusal("R8", "cannot determine whether the other hosts are empty.", evidence, ways, exit_code=4)
+        yield Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "cannot determine whether the other hosts are empty.",
+            evidence,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     ledger = facts.ledger.value
     if ledger is not None and len(ledger.members) > 1:
         ids = ", ".join(map(str, sorted(ledger.members)))
         evidence = (f"{facts.name}: its ledger (/zkprov) has the members {ids}",)
         ways = (("", f"add all members to {inventory.path}; if they are gone for good, delete /zkprov"),)
-        yield Refusal("R1", "the standalone server has the data of a larger ensemble.", evidence, ways)
+        yield Refusal(Rule.ONE_QUORUM, "the standalone server has the data of a larger ensemble.", evidence, ways)
 
 
 def _unsuited_files(health: Health, host: InventoryHost, disk: Disk, server: Server) -> Iterator[Refusal]:
@@ -215,7 +228,7 @@ def _unsuited_files(health: Health, host: InventoryHost, disk: Disk, server: Ser
     found = [(why, "correct this; it needs no restart") for why in why_next_start_fails(health.topology, host.name)]
     if not disk.active and not disk.server_elsewhere:
         main_class = "the server must be started by the class QuorumPeerMain, as zkServer.sh does"
-        found.append((f"zkprov finds no server that runs on {host.zoo_cfg}", main_class))
+        found.append(Suggestion(f"zkprov finds no server that runs on {host.zoo_cfg}", main_class))
     if disk.data_elsewhere or not disk.has_data:
         folders = "correct dataDir and dataLogDir in zoo.cfg, or zkprov_data_dir and zkprov_data_log_dir"
         found.append((disk.data_elsewhere or f"{host.data_dir} has no data", folders))
@@ -228,7 +241,13 @@ def _unsuited_files(health: Health, host: InventoryHost, disk: Disk, server: Ser
     if found:
         evidence = tuple(f"{host.name}: {problem}" for problem, _ in found)
         ways = tuple(dict.fromkeys(("", way) for _, way in found))
-        yield Refusal("R8", "the standalone server cannot be restarted as a member.", evidence, ways, exit_code=4)
+        yield Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "the standalone server cannot be restarted as a member.",
+            evidence,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
 
 
 def _unsuited_address(host: InventoryHost, ports: QuorumPorts, inventory: Inventory) -> Iterator[Refusal]:
@@ -247,4 +266,6 @@ def _unsuited_address(host: InventoryHost, ports: QuorumPorts, inventory: Invent
     else:
         return
     headline = "other servers could not connect to the standalone server."
-    yield Refusal("R8", headline, (f"{host.name}: {problem}",), (("", way),), exit_code=4)
+    yield Refusal(
+        Rule.ASK_EVERY_SERVER, headline, (f"{host.name}: {problem}",), (("", way),), exit_code=ExitCode.NOT_HEALTHY
+    )

@@ -64,6 +64,6 @@ def _read_layouts(ensemble: Ensemble, name: str) -> dict[str, Layout]:
     if host.connection == "local" or host.why_no_switch:
         return {}
     try:
-        return {name: ensemble.host(name).layout()}
+        return {name: ensemble.host(name).layout.read()}
     except ZkprovError as problem:
         return {name: Layout(switches=False, problem=problem.problem)}

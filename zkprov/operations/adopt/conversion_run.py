@@ -6,6 +6,7 @@ import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import Handler, Summary
+from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
@@ -13,6 +14,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import InterruptedRun, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.conversion_steps import ConversionSteps, serves_as_member
@@ -32,7 +34,7 @@ class ConversionRun(ConversionSteps):
         if self._is_member():
             live = topology_of(self.ensemble.survey(clients=False)).live
             headline = f"nothing to do: {self.name} is a member of an ensemble already"
-            return Result(plan.id, State.DONE, 0, headline, stands=f"members {live}")
+            return Result(plan.id, State.DONE, ExitCode.DONE, headline, stands=f"members {live}")
         self.check_unchanged()
         self.check_no_signal()
         return None
@@ -41,7 +43,7 @@ class ConversionRun(ConversionSteps):
         """End the run. A server that leads stays a member, because a rollback would be a second outage."""
         plan = self.plan
         self.current_step = plan.steps[record.head - 1]
-        result = Result(plan.id, State.ABORTED, 0, f"Aborted run {plan.id}.")
+        result = Result(plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {plan.id}.")
         try:
             if self._is_member():
                 self.runner.end_in_ledger(plan, record.head, self.attempt)
@@ -86,8 +88,8 @@ class ConversionRun(ConversionSteps):
 
     def _failed(self, wrong: GateFailed | ZkprovError) -> Result:
         """The result of a failed step. The server returns to how it was, unless the run was interrupted."""
-        gate = wrong.gate.gate if isinstance(wrong, GateFailed) else ""
-        self.events.try_emit("step.failed", step=(self.current_step or self.restart).name, why=str(wrong), gate=gate)
+        gate = wrong.gate.name if isinstance(wrong, GateFailed) else ""
+        self.events.try_emit(StepFailed(step=(self.current_step or self.restart).name, why=str(wrong), gate=gate))
         following = ("zkprov resume", "zkprov abort")
         if isinstance(wrong, InterruptedRun) or self.stop.is_set():
             return self._end(State.STOPPED, 7, wrong, following=following)

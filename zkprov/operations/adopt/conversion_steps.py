@@ -13,7 +13,9 @@ from zkprov import __version__
 from zkprov.checks.cluster.server_reports import is_standalone, leads
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, HookDone, Undoing
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
@@ -21,7 +23,8 @@ from zkprov.engine.steps.former_release import next_start_differs, restore_next_
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_of
 from zkprov.hosts import backups
-from zkprov.hosts.host import STOP_S
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.survey.facts import ServerFacts
@@ -60,9 +63,9 @@ class ConversionSteps(QuorumlessRun):
         if step.kind is StepKind.BACKUP:
             return self._back_up(), 0.0
         if step.kind is StepKind.LAY_OUT:
-            self.events.emit("act", what=f"{self.name}: install {step.release}")
+            self.events.emit(Acting(what=f"{self.name}: install {step.release}"))
             self.meters.start("installing", self.name)
-            self.host.install_release(step.release, self.plan.id, self.attempt, any_unit=True)
+            self.host.releases.install(step.release, self.holder, any_unit=True)
             return f"{step.release} installed on {self.name}", 0.0
         return self._convert(step)
 
@@ -89,7 +92,7 @@ class ConversionSteps(QuorumlessRun):
         server = self.restart.server
         release = plan.releases.get(server, "")
         about = BackupInfo(plan.ensemble, self.name, server, release, self.clock.now(), self.who, plan.id, __version__)
-        self.events.emit("act", what=f"back up the configuration and the data on {self.name}")
+        self.events.emit(Acting(what=f"back up the configuration and the data on {self.name}"))
         is_local = self.host.host.connection == "local"
         try:
             # on other hosts, the playbook runs these hooks
@@ -105,14 +108,16 @@ class ConversionSteps(QuorumlessRun):
         except ZkprovError as problem:
             problem.remedy = "; or ".join(filter(None, (problem.remedy, "skip the backup: --no-backup")))
             raise
-        self.events.emit("backup", name=name, hosts={self.name: saved.what}, size=saved.size, zxid=f"{saved.zxid:#x}")
+        self.events.emit(
+            BackupCompleted(name=name, hosts={self.name: saved.what}, size=saved.size, zxid=f"{saved.zxid:#x}")
+        )
         return f"{name}: configuration and data of {self.name} ({saved.size / 1_000_000:.1f} MB)"
 
     def _convert(self, step: Step) -> tuple[str, float]:
         """Restart the server as a member. Returns the result in words, and the length of the outage in seconds."""
         if not serves_as_member(self.ensemble.quick_look(self.name)):
             self._run_hook("before", step.kind)
-            self.host.before_stop()
+            self.host.service.run_hook_before_stop()
             if not self.plan.begun_step(step.number):
                 # the backup and the hooks may have taken long
                 self.check_unchanged()
@@ -123,7 +128,7 @@ class ConversionSteps(QuorumlessRun):
             self._await(serves_as_member, "lead", stopped_at)
             self.outage_s = self.clock.monotonic() - stopped_at
         if step.writes_drop_in:
-            self.host.confirm_layout(self.plan.id, self.attempt)
+            self.host.layout.confirm(self.holder)
         self._run_hook("after", step.kind)
         after = f" after {short_duration(round(self.outage_s, 1))}" if self.outage_s else ""
         return f"{self.name} leads an ensemble of one{after}", self.outage_s
@@ -140,29 +145,29 @@ class ConversionSteps(QuorumlessRun):
         run = self.plan.id
         attempt = self.attempt
         settings = settings_of(self, step.server)
-        self.events.emit("act", what=f"{self.name}: write {', '.join(step.files)}, restart")
-        host.check_files({"zoo.cfg": ""}, run, attempt)
+        self.events.emit(Acting(what=f"{self.name}: write {', '.join(step.files)}, restart"))
+        host.files.check_replaceable({"zoo.cfg": ""}, FenceHolder(run, attempt))
         if MYID in step.files:
             self.files.write_myid(step.server, run, attempt)
         if not step.release:
-            host.edit_zoo_cfg(settings, run, attempt)
+            host.files.edit_zoo_cfg(settings, FenceHolder(run, attempt))
             self.checkpoint()
             stopped_at = self.clock.monotonic()
-            host.restart(STOP_S)
+            host.service.restart(STOP_S)
             return stopped_at
 
-        if step.writes_drop_in and host.is_active() and not self._is_switched():
-            host.note_layout(former_release_of(self.plan, step), run, attempt)
+        if step.writes_drop_in and host.service.is_active() and not self._is_switched():
+            host.layout.note(former_release_of(self.plan, step), FenceHolder(run, attempt))
         self.checkpoint()
         stopped_at = self.clock.monotonic()
-        host.stop(STOP_S)
+        host.service.stop(STOP_S)
         if step.writes_drop_in:
-            host.take_layout(step.release, run, attempt)
+            host.layout.take(step.release, FenceHolder(run, attempt))
         else:
-            host.switch(step.release, run, attempt)
+            host.releases.switch(step.release, FenceHolder(run, attempt))
         # only now, because a server with these lines does not start where it cannot write next to zoo.cfg
-        host.edit_zoo_cfg(settings, run, attempt)
-        host.start()
+        host.files.edit_zoo_cfg(settings, FenceHolder(run, attempt))
+        host.service.start()
         return stopped_at
 
     def roll_back(self) -> str:
@@ -177,22 +182,22 @@ class ConversionSteps(QuorumlessRun):
         if not self.plan.begun_step(step.number):
             return ""
         with self.events.ignoring_lost_events():
-            host.fence(run, attempt)
+            host.fence.take(FenceHolder(run, attempt))
             is_switched = self._is_switched()
             keeps_running = is_standalone(self.ensemble.quick_look(self.name)) and not is_switched
             began = self.clock.monotonic()
             if not keeps_running:
-                self.events.emit("undo", what=f"{self.name}: stop, restore its files, start as a standalone server")
-                host.stop(STOP_S)
+                self.events.emit(Undoing(what=f"{self.name}: stop, restore its files, start as a standalone server"))
+                host.service.stop(STOP_S)
                 self.files.forget_dynamic_config(run, attempt)
             if is_switched:
                 restore_next_start(host, step, former_release_of(self.plan, step), self.plan.base, run, attempt)
-            host.put_back(run, attempt, running=keeps_running)
+            host.files.put_back(FenceHolder(run, attempt), running=keeps_running)
             if MYID in step.files:
                 self.files.restore_myid(step.server, run, attempt)
             if keeps_running:
                 return f"{self.name} has its former files, and still runs standalone"
-            host.start()
+            host.service.start()
             self._await(is_standalone, "serve", began)
         return f"{self.name} has its former files, and serves as a standalone server again"
 
@@ -208,12 +213,12 @@ class ConversionSteps(QuorumlessRun):
         watch = StartWatch(self, self.host, time_limit(self), since)
         while not is_back(facts := self.ensemble.quick_look(self.name)):
             summary = f"{self.name} does not {verb}"
-            watch.check(facts, GateResult("restart", Verdict.FAIL, summary, remedy=log_of(self.host.host)))
+            watch.check(facts, GateResult(Gate.RESTART, Verdict.FAIL, summary, remedy=log_of(self.host.host)))
             self.pause(watch.limit.pause_s(GLANCE_S))
 
     def _run_hook(self, when: str, kind: StepKind) -> None:
         if self.ensemble.hooks(when, str(kind), self.name, self.plan.id):
-            self.events.emit("hook", hook=f"{when}-{kind}", host=self.name)
+            self.events.emit(HookDone(hook=f"{when}-{kind}", host=self.name))
 
 
 def _acts_of(plan: Plan) -> tuple[object, ...]:

@@ -14,17 +14,20 @@ from zkprov.checks.cluster.releases import needs_setting, running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.release.upgrade_path import path_to_changes, upgrade_path
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.adopt.layout_texts import missing_lines, notes_about
 from zkprov.plan.names import names_in
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import CORRECTED, CURRENT
 
 OWN_UNIT = 'docs/adopting.md, "supervisord, rc.local and cron"'
-KEEP_UNIT = ("zkprov adopt --keep-unit", "or, to leave units and releases as they are")
+KEEP_UNIT = Suggestion("zkprov adopt --keep-unit", "or, to leave units and releases as they are")
 
 
 class LayoutChange(msgspec.Struct, frozen=True):
@@ -121,9 +124,11 @@ def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Refusal | None:
         return None
     ways = (
         ("", f"give ZooKeeper a unit of its own, and remove its old entry: see {OWN_UNIT}"),
-        ("zkprov discover", "or, to see commands that start only ZooKeeper"),
+        Suggestion("zkprov discover", "or, to see commands that start only ZooKeeper"),
     )
-    return Refusal("", "the unit of a member runs other programs too.", evidence, ways, exit_code=4)
+    return Refusal(
+        Rule.NONE, "the unit of a member runs other programs too.", evidence, ways, exit_code=ExitCode.NOT_HEALTHY
+    )
 
 
 def _own_commands(health: Health, inventory: Inventory) -> tuple[str, ...]:
@@ -141,7 +146,7 @@ def _postponed(obstacles: tuple[Refusal, ...]) -> LayoutChange:
     ways = tuple(way for obstacle in obstacles for way in obstacle.next)
     why = " and ".join(obstacle.headline.removesuffix(".") for obstacle in obstacles)
     notes = (f"the units stay as they are, because {why}", *evidence, "when that is fixed, run zkprov adopt again")
-    again = ("zkprov adopt", "after that")
+    again = Suggestion("zkprov adopt", "after that")
     refusal = msgspec.structs.replace(obstacles[0], evidence=evidence, next=(*ways, again, KEEP_UNIT))
     return LayoutChange(notes=notes, postponed=refusal)
 
@@ -181,7 +186,7 @@ def _obstacles(
     if not path and not upgrades:
         name_it = ("", f"set archive and sha512 of {old} in zkprov_releases in {inventory.path}")
         evidence = (f"{names}: {old} runs, and zkprov must install it next to the old files",)
-        yield Refusal("", f"no archive of {old} is known.", evidence, (name_it,), exit_code=2)
+        yield Refusal(Rule.NONE, f"no archive of {old} is known.", evidence, (name_it,), exit_code=ExitCode.WRONG_USAGE)
     elif not path:
         wanted = path_to_changes(old) or (TABLE.best,)
         name_them = (
@@ -189,10 +194,12 @@ def _obstacles(
             f"set archive and sha512 of {', '.join(map(str, wanted))} in zkprov_releases in {inventory.path}",
         )
         evidence = (f"{names}: {old} runs; {old.least_advice}",)
-        yield Refusal("R12", "the release of a member is too old for changes.", evidence, (name_them,))
+        yield Refusal(Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes.", evidence, (name_them,))
     if stuck:
         ways = (("", "correct this on each host, or switch its release manually"),)
-        yield Refusal("", "zkprov cannot change how a member is started.", stuck, ways, exit_code=4)
+        yield Refusal(
+            Rule.NONE, "zkprov cannot change how a member is started.", stuck, ways, exit_code=ExitCode.NOT_HEALTHY
+        )
     java = tuple(
         f"{h.name}: Java {layouts[h.name].java} runs it, and ZooKeeper {r} needs Java {r.java}"
         for h in hosts
@@ -201,7 +208,11 @@ def _obstacles(
     )
     if java:
         yield Refusal(
-            "", "the Java of a member is too old.", java, (("", "make the server use a newer Java"),), exit_code=4
+            Rule.NONE,
+            "the Java of a member is too old.",
+            java,
+            (("", "make the server use a newer Java"),),
+            exit_code=ExitCode.NOT_HEALTHY,
         )
     if not upgrades:
         return
@@ -210,9 +221,15 @@ def _obstacles(
     )
     if unfit:
         correct = (("", "correct these lines; that needs no restart"),)
-        yield Refusal("R8", "a member would not start with the new release.", unfit, correct, exit_code=4)
+        yield Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "a member would not start with the new release.",
+            unfit,
+            correct,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     for release in path:
         if (found := needs_setting(health.topology, release)) is not None:
             concern, members = found
             line = ("", f"add {concern.unless} to zoo.cfg of each member; the adoption restarts it with that line")
-            yield Refusal("", f"{release} needs a line in zoo.cfg first.", (str(concern), *members), (line,))
+            yield Refusal(Rule.NONE, f"{release} needs a line in zoo.cfg first.", (str(concern), *members), (line,))

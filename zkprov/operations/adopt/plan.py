@@ -20,6 +20,7 @@ from zkprov.checks.changes.stop_or_remove import configuration_unknown
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.zoo_cfg_digests import digests
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import state_within_step
 from zkprov.checks.gates.own_disk import how_to_find_server
@@ -29,10 +30,13 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import is_list_key
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import names_password
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import STOPPED, SUPER_PASSWORD, Inventory
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.release.upgrade_path import may_upgrade
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
@@ -48,7 +52,7 @@ from zkprov.proof import prove
 
 ZOO_CFG = "zoo.cfg"
 COMMAND = "zkprov adopt"
-ONCE_FIXED = (COMMAND, AGAIN)
+ONCE_FIXED = Suggestion(COMMAND, AGAIN)
 CLOSED_FOLDER = 'docs/adopting.md, "If ZooKeeper cannot write next to zoo.cfg"'
 
 
@@ -86,11 +90,13 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
             return stop or change.postponed
         plan = plan_of(health, live, inventory, request, kind=PlanKind.ADOPT, steps=(_last(health, live),))
         return msgspec.structs.replace(plan, missing=lacks.lines, notes=(*lacks.notes, *change.notes))
-    mixed = health.gate("release")
+    mixed = health.gate(Gate.RELEASE)
     if mixed.stops:
         evidence = tuple(str(e) for e in mixed.evidence) or (mixed.summary,)
         ways = (as_command(mixed.remedy), ONCE_FIXED)
-        return Refusal("R8", "the members run different releases.", evidence, ways, exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, "the members run different releases.", evidence, ways, exit_code=ExitCode.NOT_HEALTHY
+        )
     # the leader decides whether `reconfig` is possible
     off = {m.id for m in lacks.members if "reconfigEnabled" in m.settings}
     leads = {x.id for x in health.leaders if not x.stranger}
@@ -101,14 +107,14 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
     request = msgspec.structs.replace(request, names=names, no_right=why_not or request.no_right)
     roll = plan_restart(health, inventory, request)
     if isinstance(roll, Refusal):
-        if health.gate("dynamic").verdict is not Verdict.FAIL:
+        if health.gate(Gate.DYNAMIC).verdict is not Verdict.FAIL:
             return roll
         # another voter cannot be added before the adoption
         return msgspec.structs.replace(roll, next=tuple(w for w in roll.next if not w[0].startswith("zkprov add-node")))
     plan = _adopting(roll, health, live, lacks, change)
     if bad := unproved(p for s in plan.steps for p in s.proofs):
-        ways = (("zkprov prove", "shows them"), ONCE_FIXED)
-        return Refusal("R1", "two quorums could exist during the adoption.", bad[:8], ways)
+        ways = (Suggestion("zkprov prove", "shows them"), ONCE_FIXED)
+        return Refusal(Rule.ONE_QUORUM, "two quorums could exist during the adoption.", bad[:8], ways)
     return with_backup(plan, health, inventory)
 
 
@@ -138,7 +144,7 @@ def _all_obstacles(stops: Sequence[Refusal]) -> Refusal:
         ways |= {(way, f"for {number}: {what}"): None for way, what in own[:1]}
         ways |= dict.fromkeys(own[1:])
     what = f"{len(stops)} obstacles must be removed before the adoption."
-    return Refusal("", what, tuple(evidence), (*ways, ONCE_FIXED), exit_code=max(s.exit_code for s in stops))
+    return Refusal(Rule.NONE, what, tuple(evidence), (*ways, ONCE_FIXED), exit_code=max(s.exit_code for s in stops))
 
 
 def _adopting(roll: Plan, health: Health, live: Members, lacks: AdoptionGaps, change: LayoutChange) -> Plan:
@@ -268,9 +274,11 @@ def _too_old(health: Health) -> Refusal | None:
         return None
     evidence = tuple(f"{name} runs {release}; {release.least_advice}" for name, release in old.items())
     paths = [" -> ".join(map(str, (r, *may_upgrade(r, TABLE.best).via, TABLE.best))) for r in old.values()]
-    upgrade = (f"zkprov upgrade --to {TABLE.best}", f"first, one step at a time: {'; '.join(dict.fromkeys(paths))}")
+    upgrade = Suggestion(
+        f"zkprov upgrade --to {TABLE.best}", f"first, one step at a time: {'; '.join(dict.fromkeys(paths))}"
+    )
     ways = (upgrade, (COMMAND, "after that"))
-    return Refusal("R12", "the release of a member is too old for changes.", evidence, ways)
+    return Refusal(Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes.", evidence, ways)
 
 
 def _obstacles(
@@ -286,16 +294,24 @@ def _obstacles(
     ways: tuple[tuple[str, str], ...]
     if strangers:  # settings are written on all members
         ways = (("", f"add every member to {inventory.path}, with its folders and its address"), ONCE_FIXED)
-        yield Refusal("R12", "a member is not in the inventory.", strangers, ways, exit_code=4)
+        yield Refusal(
+            Rule.DYNAMIC_CONFIG, "a member is not in the inventory.", strangers, ways, exit_code=ExitCode.NOT_HEALTHY
+        )
     if unread := tuple(f"{facts.name}: {facts.disk}" for facts, disk, _ in members if disk is None):
         ways = (("", "make it readable: check zkprov_config_dir and the access to the host"), ONCE_FIXED)
-        yield Refusal("R8", "the zoo.cfg of a member cannot be read.", unread, ways, exit_code=4)
+        yield Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "the zoo.cfg of a member cannot be read.",
+            unread,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     # changes of another zoo.cfg than the one that the server uses would have no effect
     if elsewhere := [(f.name, disk) for f, disk, _ in members if disk is not None and disk.server_elsewhere]:
         evidence = tuple(f"{name}: {disk.server_elsewhere}" for name, disk in elsewhere)
         ways = (("", how_to_find_server(elsewhere[0][1], "correct zkprov_config_dir")), ONCE_FIXED)
         headline = "a member uses another zoo.cfg than the inventory names."
-        yield Refusal("R8", headline, evidence, ways, exit_code=4)
+        yield Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, ways, exit_code=ExitCode.NOT_HEALTHY)
     if lacks.right:
         password = f"choose a password, and export it as {SUPER_PASSWORD}; adopt then writes its digest"
         if any(disk is not None and SUPER_DIGEST in disk.settings for _, disk, _ in members):
@@ -303,9 +319,9 @@ def _obstacles(
         if lacks.other_password:
             lost = f"if it is lost, remove {SUPER_DIGEST} from every zoo.cfg: adopt then writes a new one"
             password = f"give the password of that digest in {SUPER_PASSWORD}; {lost}"
-        grant = ("zkprov grant", "or, if the ensemble has a super user, let it grant the right to zkprov")
+        grant = Suggestion("zkprov grant", "or, if the ensemble has a super user, let it grant the right to zkprov")
         ways = (("", password), grant, ONCE_FIXED)
-        yield Refusal("R12", "zkprov would have no right to change the members.", (lacks.right,), ways)
+        yield Refusal(Rule.DYNAMIC_CONFIG, "zkprov would have no right to change the members.", (lacks.right,), ways)
     # ZooKeeper writes its dynamic configuration next to zoo.cfg. If it cannot, it only logs that, and has lost the
     # configuration at its next start
     closed = [h for _, disk, h in members if disk is not None and disk.config_writable is False and h is not None]
@@ -315,7 +331,7 @@ def _obstacles(
         chown = shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir)
         give = (chown, f"on {', '.join(h.name for h in closed)}")
         ways = (("", own), ("", "or, only if root runs no program from that folder:"), give, ONCE_FIXED)
-        yield Refusal("R12", "ZooKeeper cannot write its configuration next to zoo.cfg.", evidence, ways)
+        yield Refusal(Rule.DYNAMIC_CONFIG, "ZooKeeper cannot write its configuration next to zoo.cfg.", evidence, ways)
     names = {m.host for m in lacks.members if m.restart or m.host in change.moves}
     if managed := refuse_other_manager(inventory, names, (*change.lines, *lacks.lines)):
         yield managed
@@ -333,4 +349,4 @@ def refuse_other_manager(inventory: Inventory, names: Set[str], missing: Sequenc
     )
     stopped = f"for the whole group, set zkprov_foreign_config_manager: {STOPPED} in {inventory.path}, then:"
     ways = (("", "make sure that no such program writes zoo.cfg on these hosts"), ("", stopped), (COMMAND, ""))
-    return Refusal("R10", "another configuration manager may overwrite zoo.cfg.", evidence, ways)
+    return Refusal(Rule.LIVE_CONFIG, "another configuration manager may overwrite zoo.cfg.", evidence, ways)

@@ -33,7 +33,10 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.plan import COMMAND, ONCE_FIXED, refuse_other_manager
 from zkprov.operations.adopt.repair_findings import (
@@ -80,8 +83,8 @@ def plan_repair(health: Health, inventory: Inventory, request: RepairRequest) ->
     if other_danger(health.gates):
         return why_state_forbids(health, COMMAND) if lost else None
     if evidence := second_side(seen):
-        ways = (("zkprov heal --plan", "shows the sides and their repair"), ONCE_FIXED)
-        return Refusal("R1", "the members may serve as two ensembles.", evidence, ways)
+        ways = (Suggestion("zkprov heal --plan", "shows the sides and their repair"), ONCE_FIXED)
+        return Refusal(Rule.ONE_QUORUM, "the members may serve as two ensembles.", evidence, ways)
 
     last = right_config(seen, request.left_on_disks)
     if last is not None and is_unconfirmed(seen, last):
@@ -150,7 +153,13 @@ def _refuse_unknown_config(topology: Topology) -> Refusal:
         ("", "or copy the newest zoo.cfg.dynamic.* of a backup next to a zoo.cfg"),
         ONCE_FIXED,
     )
-    return Refusal("R8", "the last configuration of the ensemble is unknown.", tuple(evidence), ways, exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "the last configuration of the ensemble is unknown.",
+        tuple(evidence),
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_unconfirmed(topology: Topology, config: Members, left_on_disks: Mapping[str, Members]) -> Refusal:
@@ -163,7 +172,13 @@ def _refuse_unconfirmed(topology: Topology, config: Members, left_on_disks: Mapp
         ("", f"if it is, replace the server lines of one zoo.cfg by {POINTER}=THAT_FILE"),
         ONCE_FIXED,
     )
-    return Refusal("R8", "the newest dynamic file has unexpected members.", tuple(evidence), ways, exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "the newest dynamic file has unexpected members.",
+        tuple(evidence),
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _obstacles(
@@ -181,7 +196,7 @@ def _obstacles(
         yield _refuse_stranded(inventory, request.stranded)
     if together:
         yield from _why_not_together(topology, config, inventory, members)
-    elif "R4" not in request.options.overrides:
+    elif Rule.SPARE_VOTER not in request.options.overrides:
         yield from _why_no_quorum_left(topology, config, members)
 
 
@@ -200,7 +215,7 @@ def _refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Refus
         sources.append(":".join([host.name, *(f"{folder}/{STRANDED}" for folder in folders)]))
     ways.append((COMMAND, "then gives them the data of the others"))
     ways.append((shell_command("zkprov salvage from {} --out {}", sources, STRANDED), "afterwards finds these writes"))
-    return Refusal("R1", "a member has writes that the others lack.", evidence, tuple(ways))
+    return Refusal(Rule.ONE_QUORUM, "a member has writes that the others lack.", evidence, tuple(ways))
 
 
 def _wrong_ids(topology: Topology, config: Members) -> Iterator[Refusal]:
@@ -216,7 +231,7 @@ def _wrong_ids(topology: Topology, config: Members) -> Iterator[Refusal]:
             correct = shell_command("echo {} > {}/myid", server.id, disk.settings.get("dataDir", "DATA_DIR"))
             ways.append((correct, f"on {facts.name}"))
     if evidence:
-        yield Refusal("R5", "a member has a wrong id.", tuple(evidence), (*ways, ONCE_FIXED))
+        yield Refusal(Rule.EMPTY_JOINER, "a member has a wrong id.", tuple(evidence), (*ways, ONCE_FIXED))
 
 
 def _why_not_together(
@@ -231,7 +246,7 @@ def _why_not_together(
     if outside:
         evidence = tuple(f"{name} runs, but is not in {config.config_text}" for name in outside)
         ways = (("", f"stop ZooKeeper on {', '.join(outside)}, and keep it from starting"), ONCE_FIXED)
-        yield Refusal("R1", "the static configuration has a server that is no member.", evidence, ways)
+        yield Refusal(Rule.ONE_QUORUM, "the static configuration has a server that is no member.", evidence, ways)
 
     absent = sorted(config.ids - {m.id for m in members})
     may_vote = any((f := topology.member(i)) is not None and f.serving for i in absent)
@@ -244,7 +259,13 @@ def _why_not_together(
             f"all members of {config.config_text} must restart together",
         )
         ways = (("", f"add every member to {inventory.path}, and make its host reachable"), ONCE_FIXED)
-        yield Refusal("R8", "the repair needs a member that zkprov cannot restart.", evidence, ways, exit_code=4)
+        yield Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "the repair needs a member that zkprov cannot restart.",
+            evidence,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
 
 
 def _why_no_quorum_left(topology: Topology, config: Members, members: Sequence[Damage]) -> Iterator[Refusal]:
@@ -254,7 +275,7 @@ def _why_no_quorum_left(topology: Topology, config: Members, members: Sequence[D
         if member.restart and member.serves and not config.quorums.contains_quorum(serving - {member.id}):
             evidence = (f"{member.host} must restart; {config.quorums.describe()}",)
             forced = (f"{COMMAND} --override R4 --reason …", "stops all writes meanwhile")
-            yield Refusal("R4", f"without {member.host} there would be no quorum.", evidence, (forced,))
+            yield Refusal(Rule.SPARE_VOTER, f"without {member.host} there would be no quorum.", evidence, (forced,))
 
 
 def _step(kind: StepKind, config: Members, members: Sequence[Damage]) -> Step:

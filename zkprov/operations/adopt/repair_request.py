@@ -68,8 +68,8 @@ def stranded_writes(ensemble: Ensemble, topology: Topology, names: Sequence[str]
     keepers = [f.name for f in members if f.serving] or [newest_history(ensemble, members)]
     found = {}
     for name in names:
-        last = ensemble.host(name).logged_transaction()
-        if last is not None and all(ensemble.host(k).logged_transaction(last[0]) != last for k in keepers):
+        last = ensemble.host(name).data.logged_transaction()
+        if last is not None and all(ensemble.host(k).data.logged_transaction(last[0]) != last for k in keepers):
             found[name] = last[0]
     return found
 
@@ -81,7 +81,7 @@ def newest_history(ensemble: Ensemble, servers: Sequence[ServerFacts]) -> str:
         if facts.disk.value is None:
             raise NotHealthyError(f"its disk cannot be read: {facts.disk}", place=facts.name, remedy="zkprov status")
         history = facts.disk.value.history
-        last = ensemble.host(facts.name).logged_transaction() if history.last is None else None
+        last = ensemble.host(facts.name).data.logged_transaction() if history.last is None else None
         return history.current or 0, max(history.end or 0, last[0] if last else 0)
 
     return max(servers, key=rank).name
@@ -97,7 +97,7 @@ def _left_on_disks(ensemble: Ensemble, members: Sequence[ServerFacts]) -> dict[s
     names = [f.name for f in members]
     found = {}
     for name, file in zip(
-        names, at_once(ensemble.tasks, lambda n: ensemble.host(n).newest_dynamic_file(), names), strict=True
+        names, at_once(ensemble.tasks, lambda n: ensemble.host(n).files.newest_dynamic_file(), names), strict=True
     ):
         if file is not None:
             path, text = file
@@ -114,7 +114,7 @@ def _rights(ensemble: Ensemble, members: Sequence[ServerFacts]) -> Rights:
 
     def digest_on(name: str) -> Digest | None:
         try:
-            written = scan_zoo_cfg(ensemble.host(name).read_zoo_cfg(), name).settings.get(SUPER_DIGEST)
+            written = scan_zoo_cfg(ensemble.host(name).files.read_zoo_cfg(), name).settings.get(SUPER_DIGEST)
         except ZkprovError:
             return None  # the gates report a zoo.cfg that cannot be used
         if written is None:

@@ -9,12 +9,14 @@ from zkprov.checks.cluster.unread_hosts import how_to_reach
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.write_access import paused
+from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import remedy_of, stop_text
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.operations.adopt.plan import COMMAND
 from zkprov.operations.adopt.repair_request import request_repair
 from zkprov.operations.adopt.repair_steps import RepairSteps
@@ -38,7 +40,7 @@ class RepairRun(RepairSteps):
         made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         fresh = request_repair(self.ensemble, survey, made, plan.options)
         if fresh is None:
-            return Result(plan.id, State.DONE, 0, "nothing to do: no zoo.cfg needs a repair")
+            return Result(plan.id, State.DONE, ExitCode.DONE, "nothing to do: no zoo.cfg needs a repair")
         planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey))
         if not isinstance(fresh, Plan) or _acts_of(fresh) != _acts_of(planned):
             what = "the members or their zoo.cfg have changed since the plan was made"
@@ -61,13 +63,17 @@ class RepairRun(RepairSteps):
         stands = "the repair may be incomplete; restart no server"
         survey = self.ensemble.survey(clients=False)
         if not evidence and check_health(survey).condition is Condition.SAFE:
-            repaired = Result(self.plan.id, State.ABORTED, 0, headline, stands="zoo.cfg is repaired on all members")
+            repaired = Result(
+                self.plan.id, State.ABORTED, ExitCode.DONE, headline, stands="zoo.cfg is repaired on all members"
+            )
             return emit_run_ended(self, repaired)
         serving = {facts.name for facts in survey.servers if facts.serving}
         if disabled := [name for name in self.disabled_hosts if name not in serving]:
             evidence.append(f"{', '.join(disabled)} may still be disabled: a start could elect a second leader (R1)")
         following = (*how_to_reach(left), *(() if serving else ("zkprov status",)), COMMAND)
-        result = Result(self.plan.id, State.ABORTED, 4, headline, tuple(evidence), stands=stands, next=following)
+        result = Result(
+            self.plan.id, State.ABORTED, ExitCode.NOT_HEALTHY, headline, tuple(evidence), stands=stands, next=following
+        )
         return emit_run_ended(self, result)
 
     def _restart_to_complete(self, head: int) -> Step | None:
@@ -101,19 +107,21 @@ class RepairRun(RepairSteps):
             self.ensemble.forget_survey()
         self.record_end(State.DONE)
         headline = f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired."
-        return emit_run_ended(self, Result(plan.id, State.DONE, 0, headline))
+        return emit_run_ended(self, Result(plan.id, State.DONE, ExitCode.DONE, headline))
 
     def _stopped_result(self, wrong: GateFailed | ZkprovError) -> Result:
         step = self.current_step or self.plan.steps[0]
         why = wrong.gate if isinstance(wrong, GateFailed) else str(wrong)
-        self.events.try_emit("step.failed", step=step.name, host=step.host, why=str(wrong), gate="")
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(wrong), gate=""))
         headline, evidence = stop_text(self.plan, step, why)
         following = ["zkprov abort", COMMAND] if isinstance(wrong, StaleError) else remedy_of(wrong).splitlines()
         if not any(way.startswith(("zkprov resume", "zkprov abort")) for way in following):
             following += ["zkprov resume", "zkprov abort"]
         self.try_record_end(State.STOPPED)
         stands = "the repair is incomplete; restart no server"
-        result = Result(self.plan.id, State.STOPPED, 7, headline, evidence, stands=stands, next=tuple(following))
+        result = Result(
+            self.plan.id, State.STOPPED, ExitCode.INTERRUPTED, headline, evidence, stands=stands, next=tuple(following)
+        )
         return emit_run_ended(self, result, step=step.number)
 
     def release_hosts(self) -> list[str]:

@@ -12,10 +12,12 @@ from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
 from zkprov.checks.cluster.server_reports import has_list_on_disk, leads
 from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import GATE as NEXT_START
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import LOOK_S
 from zkprov.engine.run.gates import GateFailed
@@ -25,12 +27,14 @@ from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.reconfiguration import agreement
 from zkprov.engine.steps.server_start import START_S, StartWatch
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.plan import COMMAND
@@ -80,9 +84,9 @@ class RepairSteps(QuorumlessRun):
         if returned := [name for name in serving if name not in served]:
             raise StaleError(f"{', '.join(returned)}: it serves now, but did not when the plan was made")
         for name in serving:
-            self._hosts[name].before_stop()
-        self._on_hosts(step.hosts, "disable", lambda host: host.disable())
-        self._on_hosts(step.hosts, "stop", lambda host: host.stop(STOP_S))
+            self._hosts[name].service.run_hook_before_stop()
+        self._on_hosts(step.hosts, "disable", lambda host: host.service.disable())
+        self._on_hosts(step.hosts, "stop", lambda host: host.service.stop(STOP_S))
         return "stopped, and disabled until all start together"
 
     @property
@@ -95,15 +99,15 @@ class RepairSteps(QuorumlessRun):
         hosts = [self._hosts[name] for name in step.hosts]
         # check all hosts before the first file is written
         for host in hosts:
-            host.check_files({"zoo.cfg": ""}, self.plan.id, self.attempt)
+            host.files.check_replaceable({"zoo.cfg": ""}, self.holder)
         config = self._config_to_write()
         for host in hosts:
             self.checkpoint()
             settings = self._settings_of(host.name)
             if config.version:
-                settings[POINTER] = host.write_dynamic_file(config, self.plan.id, self.attempt)
-            self.events.emit("act", what=f"{host.name}: write {', '.join(settings)} into zoo.cfg")
-            host.edit_zoo_cfg(settings, self.plan.id, self.attempt)
+                settings[POINTER] = host.files.add_dynamic_file(config, self.holder)
+            self.events.emit(Acting(what=f"{host.name}: write {', '.join(settings)} into zoo.cfg"))
+            host.files.edit_zoo_cfg(settings, self.holder)
         return f"zoo.cfg written on {', '.join(step.hosts)}"
 
     def _config_to_write(self) -> Members:
@@ -131,18 +135,18 @@ class RepairSteps(QuorumlessRun):
             self._check_will_start(self.ensemble.survey(clients=False), [step.host])
             survey = self._await(lambda survey: self._why_not_stop(survey, step))
             # a hook may take long, so the survey before it is too old for a stop
-            if not host.before_stop():
+            if not host.service.run_hook_before_stop():
                 break
         self._check_repaired(survey)
         stopped_at = self.clock.monotonic()
-        self._on_hosts([step.host], "stop and start", lambda host: host.restart(STOP_S))
+        self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))
         self._await_serving([step.host])
         if any(leads(f) for f in survey.servers if f.name == step.host):
             self._pause_s = self.clock.monotonic() - stopped_at
         return "serves again"
 
     def _why_not_stop(self, survey: Survey, step: Step) -> GateResult | None:
-        if not _serves(survey, step.host) or "R4" in self.plan.options.overrides:
+        if not _serves(survey, step.host) or Rule.SPARE_VOTER in self.plan.options.overrides:
             return None
         topology = topology_of(survey, self.plan.base)
         others = {topology.member_id(f) for f in topology.members if f.serving} - {step.server}
@@ -168,14 +172,14 @@ class RepairSteps(QuorumlessRun):
 
         self._check_will_start(survey, step.hosts)
         for name in serving:
-            self._hosts[name].before_stop()
+            self._hosts[name].service.run_hook_before_stop()
         # a hook may take long
         self._check_repaired(self.ensemble.survey(clients=False))
-        self._on_hosts(silent, "stop", lambda host: host.stop(STOP_S))
+        self._on_hosts(silent, "stop", lambda host: host.service.stop(STOP_S))
         self.checkpoint()
 
         stopped_at = self.clock.monotonic()
-        self._on_hosts(serving, "stop", lambda host: host.stop(STOP_S))
+        self._on_hosts(serving, "stop", lambda host: host.service.stop(STOP_S))
         stopped = self.ensemble.survey(clients=False)
         first = self._first_quorum(step, stopped)
         self._start(first, stopped)
@@ -197,7 +201,7 @@ class RepairSteps(QuorumlessRun):
         for member in self.plan.restarted:
             if member.server.id in self.plan.lacks:
                 # ZooKeeper may have replaced the file, with permissions by its umask
-                self._hosts[member.host].edit_zoo_cfg(self._settings_of(member.host), self.plan.id, self.attempt)
+                self._hosts[member.host].files.edit_zoo_cfg(self._settings_of(member.host), self.holder)
         topology = topology_of(survey)
         return agreement(topology.live or self.plan.base, len(not_serving(topology)))
 
@@ -240,15 +244,15 @@ class RepairSteps(QuorumlessRun):
 
     def _on_hosts(self, names: Sequence[str], what: str, act: Callable[[Host], None]) -> None:
         if names:
-            self.events.emit("act", what=f"{', '.join(names)}: {what}")
+            self.events.emit(Acting(what=f"{', '.join(names)}: {what}"))
             at_once(self.ensemble.tasks, lambda name: act(self._hosts[name]), names)
 
     def _start(self, names: Sequence[str], survey: Survey) -> None:
         """Start these servers, if the fresh `survey` shows that every zoo.cfg is still repaired."""
         self._check_repaired(survey)
         disabled = [name for name in names if name in self.disabled_hosts]
-        self._on_hosts(disabled, "enable", lambda host: host.enable())
-        self._on_hosts(names, "start", lambda host: host.start())
+        self._on_hosts(disabled, "enable", lambda host: host.service.enable())
+        self._on_hosts(names, "start", lambda host: host.service.start())
         self._await_serving(names)
 
     def _await_serving(self, names: Sequence[str]) -> None:
@@ -272,7 +276,7 @@ class RepairSteps(QuorumlessRun):
                 raise GateFailed(danger)
             failed = why_not(survey)
             if sides := second_side(health.topology):
-                failed = GateResult("one leader", Verdict.UNKNOWN, "; ".join(sides), remedy="zkprov heal --plan")
+                failed = GateResult(Gate.ONE_LEADER, Verdict.UNKNOWN, "; ".join(sides), remedy="zkprov heal --plan")
             good = 0 if failed else good + 1
             if good >= self.plan.options.samples:
                 return survey
@@ -310,4 +314,4 @@ def _why_not_whole(survey: Survey, names: Sequence[str]) -> GateResult | None:
     if not wrong:
         return None
     remedy = "\n".join(dict.fromkeys(ways)) or "zkprov status"
-    return GateResult("same config", Verdict.FAIL, "; ".join(wrong), remedy=remedy)
+    return GateResult(Gate.SAME_CONFIG, Verdict.FAIL, "; ".join(wrong), remedy=remedy)

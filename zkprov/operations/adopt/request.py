@@ -94,7 +94,7 @@ def read_layouts(ensemble: Ensemble, topology: Topology) -> dict[str, Layout]:
 
     def read(name: str) -> Layout:
         try:
-            return ensemble.host(name).layout()
+            return ensemble.host(name).layout.read()
         except ZkprovError as problem:
             return Layout(switches=False, problem=problem.problem)
 

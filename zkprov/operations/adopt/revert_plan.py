@@ -12,11 +12,14 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync
 from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.proved_steps import with_wait
 from zkprov.operations.restart.plan import RestartRequest, in_restart_order, notes_of, restart_step, why_no_quorum_left
 from zkprov.operations.upgrade.plan import unreadable_features
@@ -49,7 +52,7 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
     moved = {name: layout for name, layout in request.layouts.items() if layout.moved}
     if not moved:
         return None
-    if stop := why_state_forbids(health, COMMAND, unneeded=frozenset({"dynamic"})):
+    if stop := why_state_forbids(health, COMMAND, unneeded=frozenset({Gate.DYNAMIC})):
         return stop
     if stop := _why_not(health, moved):
         return stop
@@ -82,17 +85,22 @@ def _why_not(health: Health, moved: Mapping[str, Layout]) -> Refusal | None:
     names = names_in(health.topology)
     later = {names[i]: Release.read(moved[names[i]].former) if names[i] in moved else r for i, r in running.items()}
     if unknown := tuple(f"{name}: its former release is unknown" for name, release in later.items() if release is None):
-        return Refusal("", "a former release is unknown.", unknown, (("zkprov status", "shows all members"),))
+        return Refusal(
+            Rule.NONE, "a former release is unknown.", unknown, (Suggestion("zkprov status", "shows all members"),)
+        )
     former = {release for name, release in later.items() if name in moved}
     if others := [name for name, release in later.items() if name not in moved and {release} != former]:
         evidence = tuple(f"{name} runs {later[name]}, and was not adopted" for name in others)
-        ways = (*((f"zkprov remove-node {name}", "") for name in others), (COMMAND, "after that"))
-        return Refusal("R8", "the members would run different releases.", evidence, ways)
+        ways = (*(Suggestion(f"zkprov remove-node {name}", "") for name in others), (COMMAND, "after that"))
+        return Refusal(Rule.ASK_EVERY_SERVER, "the members would run different releases.", evidence, ways)
     evidence = tuple(dict.fromkeys(_unreadable(health, set(running.values()), former)))
     if not evidence:
         return None
-    ways = (("zkprov backup list", "shows backups of the former release, which can read them"), (COMMAND, AGAIN))
-    return Refusal("", "the former release cannot read the present data.", evidence, ways)
+    ways = (
+        Suggestion("zkprov backup list", "shows backups of the former release, which can read them"),
+        Suggestion(COMMAND, AGAIN),
+    )
+    return Refusal(Rule.NONE, "the former release cannot read the present data.", evidence, ways)
 
 
 def _unreadable(health: Health, running: set[Release], former: set[Release | None]) -> Iterator[str]:

@@ -9,10 +9,12 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import Abort, ServerState, aborted_result
 from zkprov.engine.handler import StepHandler, Summary, UndoCause, nothing_to_undo
+from zkprov.engine.journal.event_kinds import Acting, StepsReordered
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
@@ -65,31 +67,31 @@ def write_settings(run: ActiveRun, step: Step) -> str:
     for member, host in members:
         run.checkpoint()
         take_fence(run, host, step)
-        host.check_files({ZOO_CFG: ""}, run.plan.id, run.attempt)
+        host.files.check_replaceable({ZOO_CFG: ""}, run.holder)
         check_uses_zoo_cfg(run, health, host, member.server.id)
     for member, host in members:
         run.checkpoint()
         take_fence(run, host, step)
         lines = settings[member.server.id]
-        run.events.emit("act", what=f"{member.host}: write {', '.join(lines)} into zoo.cfg")
-        if host.edit_zoo_cfg(lines, run.plan.id, run.attempt):
+        run.events.emit(Acting(what=f"{member.host}: write {', '.join(lines)} into zoo.cfg"))
+        if host.files.edit_zoo_cfg(lines, run.holder):
             changed.append(member.host)
     health = run.gates.wait_until_passed(expect=step.after)
     if unwritten := "; ".join(_unwritten(run, health, step)):
         remedy = "find out what else writes zoo.cfg there (R10)"
-        raise GateFailed(GateResult("files", Verdict.FAIL, unwritten, remedy=remedy))
+        raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, unwritten, remedy=remedy))
     return f"zoo.cfg written on {', '.join(changed)}; nothing restarted" if changed else "zoo.cfg was already complete"
 
 
 def check_uses_zoo_cfg(run: ActiveRun, health: Health, host: Host, server_id: int) -> None:
     """Raises GateFailed if the member serves, but with another zoo.cfg than the inventory names."""
     facts = health.topology.member(server_id)
-    if facts is None or not facts.serving or host.is_active():
+    if facts is None or not facts.serving or host.service.is_active():
         return
     where = run.ensemble.inventory_host(facts.name).zoo_cfg
     what = f"{facts.name} serves, but no server runs on {where}"
     remedy = f"correct zkprov_config_dir (zkprov_unit, zkprov_is_active_command) in {run.ensemble.inventory.path}"
-    raise GateFailed(GateResult("files", Verdict.FAIL, what, remedy=remedy))
+    raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy=remedy))
 
 
 def _unwritten(run: ActiveRun, health: Health, step: Step) -> list[str]:
@@ -115,14 +117,14 @@ class ZooCfgLines(RenderedFiles):
     def before_stop(self, run: ActiveRun, health: Health, host: Host, step: Step) -> None:
         check_uses_zoo_cfg(run, health, host, step.server)
         if step.writes_drop_in:
-            host.note_layout(former_release_of(run.plan, step), run.plan.id, run.attempt)
+            host.layout.note(former_release_of(run.plan, step), run.holder)
 
     def check(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> None:
-        host.check_files({ZOO_CFG: ""}, run.plan.id, run.attempt)
+        host.files.check_replaceable({ZOO_CFG: ""}, run.holder)
 
     def lay(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         # an earlier attempt may have restored the former file
-        host.edit_zoo_cfg(settings_of(run, step.server), run.plan.id, run.attempt)
+        host.files.edit_zoo_cfg(settings_of(run, step.server), run.holder)
 
 
 def stuck_members_first(run: ActiveRun, step: Step) -> Step:
@@ -137,10 +139,11 @@ def stuck_members_first(run: ActiveRun, step: Step) -> Step:
         return step
     run.plan = stuck_first(run.plan, step.number, stuck)
     run.events.emit(
-        "turned",
-        leader=None,
-        stuck=[f"{server_name(run.plan, i)} is not in sync, so it is restarted first" for i in sorted(stuck)],
-        steps=[s.title for s in run.plan.steps[step.number - 1 :]],
+        StepsReordered(
+            leader=None,
+            stuck=[f"{server_name(run.plan, i)} is not in sync, so it is restarted first" for i in sorted(stuck)],
+            steps=[s.title for s in run.plan.steps[step.number - 1 :]],
+        )
     )
     return run.plan.steps[step.number - 1]
 
@@ -151,7 +154,11 @@ def adopt(run: ActiveRun, step: Step) -> str:
     live = live_of(health)
     if refused := reconfig.why_no_reconfig(run.client, live.servers[0], run.clock):
         remedy = rights_remedy(refused, run.ensemble)
-        raise GateFailed(GateResult("right", Verdict.FAIL, f"the members cannot be changed: {refused}", remedy=remedy))
+        raise GateFailed(
+            GateResult(
+                Gate.RIGHT_TO_RECONFIGURE, Verdict.FAIL, f"the members cannot be changed: {refused}", remedy=remedy
+            )
+        )
     run.record_intent(step)
     confirm_on_disks(run, health, live)
     _hide_secrets_again(run)
@@ -162,23 +169,23 @@ def _hide_secrets_again(run: ActiveRun) -> None:
     """Make each zoo.cfg private again. ZooKeeper has replaced it, with permissions by its umask."""
     for member in run.plan.restarted:
         host = run.ensemble.host(member.host)
-        if host.fenced_by() == run.plan.id:
-            host.fence(run.plan.id, run.attempt)
-            host.edit_zoo_cfg(settings_of(run, member.server.id), run.plan.id, run.attempt)
+        if host.fence.held_by() == run.plan.id:
+            host.fence.take(run.holder)
+            host.files.edit_zoo_cfg(settings_of(run, member.server.id), run.holder)
             with contextlib.suppress(ZkprovError):
-                host.drop_replaced_files(run.plan.id, run.attempt)
+                host.files.drop_replaced(run.holder)
 
 
 def _why_not_dynamic(health: Health) -> GateResult | None:
     """The failed gate if the configuration is not dynamic, which this plan did not need before."""
-    gate = health.gate("dynamic")
+    gate = health.gate(Gate.DYNAMIC)
     if gate.stops:
         return gate
     without = [f.name for f in health.topology.members if f.disk.value and POINTER not in f.disk.value.settings]
     if not without:
         return None
     what = f"{', '.join(without)}: zoo.cfg has no {POINTER}"
-    return GateResult("dynamic", Verdict.FAIL, what, remedy="stop what else writes zoo.cfg, then: zkprov adopt")
+    return GateResult(Gate.DYNAMIC, Verdict.FAIL, what, remedy="stop what else writes zoo.cfg, then: zkprov adopt")
 
 
 STEPS = {
@@ -227,9 +234,9 @@ class AdoptHandler(RollingHandler):
         for member in run.plan.restarted:
             with contextlib.suppress(ZkprovError):
                 host = run.ensemble.host(member.host)
-                if host.fenced_by() == run.plan.id and host.has_replaced_files(run.plan.id):
-                    host.fence(run.plan.id, run.attempt)
-                    host.drop_replaced_files(run.plan.id, run.attempt)
+                if host.fence.held_by() == run.plan.id and host.files.has_replaced(run.plan.id):
+                    host.fence.take(run.holder)
+                    host.files.drop_replaced(run.holder)
         return live
 
     def aborted(self, run: ActiveRun, abort: Abort) -> Result:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.gate_names import Gate
 from zkprov.plan.traits import Permit, Traits
 
 _ADOPTING = Permit.ADD_SETTINGS | Permit.SWITCH_RELEASE | Permit.WRITE_DROP_IN
@@ -15,7 +16,7 @@ ADOPT = Traits(
     fits_later_versions=False,
     # without `reconfigEnabled`, a server might be unable to join the members that have it
     keeps_files_while_static=True,
-    never_needs=frozenset({"dynamic"}),
+    never_needs=frozenset({Gate.DYNAMIC}),
 )
 REVERT = Traits(
     command_words=lambda _: ["adopt", "--revert"],
@@ -23,7 +24,7 @@ REVERT = Traits(
     permits=Permit.SWITCH_RELEASE | Permit.REMOVE_DROP_IN,
     rolls=True,
     fits_later_versions=True,
-    needs_only_to_reconfigure=frozenset({"dynamic"}),
+    needs_only_to_reconfigure=frozenset({Gate.DYNAMIC}),
 )
 REPAIR = Traits(command_words=lambda _: ["adopt"])
 CONVERT = Traits(command_words=lambda _: ["adopt"], permits=_ADOPTING)

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import UndoCause
+from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.operations.restart.undo import restart_as_before
@@ -30,11 +31,11 @@ def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     # as long as the configuration is static, a member may use its former settings
     back = not static or _still_static(run)
     host = run.ensemble.host(step.host)
-    written = host.has_replaced_files(run.plan.id)
+    written = host.files.has_replaced(run.plan.id)
     done = restart_as_before(run, step, asked=cause is UndoCause.ABORT, back=back)
     if not static or any(s.begun for s in run.plan.steps if s.number != step.number):
         return done
-    if done is not None and written and not host.has_replaced_files(run.plan.id) and _still_static(run):
+    if done is not None and written and not host.files.has_replaced(run.plan.id) and _still_static(run):
         others = tuple(x for x in run.plan.restarted if x.server.id != step.server)
         return "; ".join(filter(None, (done, _put_back(run, others))))
     return None
@@ -48,13 +49,13 @@ def _put_back(run: ActiveRun, members: Sequence[Restarted]) -> str | None:
     restarted_hosts = _restarted_since(run, members)
     for member in members:
         host = run.ensemble.host(member.host)
-        if host.fenced_by() != run.plan.id:
+        if host.fence.held_by() != run.plan.id:
             continue
-        host.fence(run.plan.id, run.attempt)
-        if member.host in restarted_hosts and host.has_replaced_files(run.plan.id):
+        host.fence.take(run.holder)
+        if member.host in restarted_hosts and host.files.has_replaced(run.plan.id):
             run.keeps_what_was_written.append(member.host)
-        if host.put_back(run.plan.id, run.attempt, running=True):
-            run.events.emit("undo", what=f"{member.host} has its former zoo.cfg again")
+        if host.files.put_back(run.holder, running=True):
+            run.events.emit(Undoing(what=f"{member.host} has its former zoo.cfg again"))
             back.append(member.host)
     if not back:
         return NOTHING_CHANGED

@@ -16,6 +16,8 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.repair.backup import Backup, LoadResult
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import make_backup
@@ -54,9 +56,13 @@ def create(
             what = f"{data_of} is not a host of the inventory" if source else f"no server {data_of!r}"
             raise BadInput(what, place="--data-of", remedy="name a server as zkprov status shows it")
     elif health.condition is Condition.UNSAFE:
-        again = ("zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side")
-        ways = (("zkprov status", "shows both sides"), again)
-        return Refusal("R8", "cannot determine which data is the ensemble's.", (health.headline,), ways)
+        again = Suggestion(
+            "zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side"
+        )
+        ways = (Suggestion("zkprov status", "shows both sides"), again)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, "cannot determine which data is the ensemble's.", (health.headline,), ways
+        )
     made = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
     if not made.backups:
         why = "; ".join(f"{member}: {reason}" for member, reason in made.missing)

@@ -26,6 +26,7 @@ import msgspec
 from zkprov import __version__
 from zkprov.checks.changes.backups import data_source
 from zkprov.checks.health import Health
+from zkprov.engine.journal.event_kinds import Acting, BackupCompleted
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
@@ -50,7 +51,7 @@ def back_up(run: ActiveRun, step: Step) -> str:
     health = run.gates.wait_until_passed()
     run.checkpoint()
     run.fence(step.number)
-    run.events.emit("act", what="back up configs, epochs and data on their hosts")
+    run.events.emit(Acting(what="back up configs, epochs and data on their hosts"))
     try:
         made = make_backup(
             run.ensemble,
@@ -69,7 +70,7 @@ def back_up(run: ActiveRun, step: Step) -> str:
         raise
     hosts = {b.host: b.what for b in made.backups}
     run.events.emit(
-        "backup", name=made.name, hosts=hosts, size=made.size, zxid=f"{made.data.zxid:#x}" if made.data else ""
+        BackupCompleted(name=made.name, hosts=hosts, size=made.size, zxid=f"{made.data.zxid:#x}" if made.data else "")
     )
     return str(made)
 

@@ -17,7 +17,10 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome
 from zkprov.plan.admission import folders_text, why_not_empty
 from zkprov.plan.plan import Refusal
@@ -94,10 +97,12 @@ def plan_founding(health: Health, inventory: Inventory, holder: str | None) -> B
         return found
     other = holder.removeprefix(FENCE)
     fence = f"its first server is {other}, and it has a fence on {here}"
-    again = ("zkprov bootstrap", f"again, when it has ended; to continue it, list {other} as the first voter")
+    again = Suggestion("zkprov bootstrap", f"again, when it has ended; to continue it, list {other} as the first voter")
     evidence = (fence, f"found: {found.headline}", *found.evidence)
-    ways = (("zkprov status", "shows its progress"), again)
-    return Refusal("R8", "another bootstrap is running on these hosts.", evidence, ways, exit_code=5)
+    ways = (Suggestion("zkprov status", "shows its progress"), again)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER, "another bootstrap is running on these hosts.", evidence, ways, exit_code=ExitCode.BUSY
+    )
 
 
 def _plan(health: Health, inventory: Inventory, holder: str | None) -> BootstrapPlan | Refusal | None:
@@ -124,9 +129,15 @@ def _plan(health: Health, inventory: Inventory, holder: str | None) -> Bootstrap
             return _refuse_existing(live, missing)
     if not mine and (members := starting(health, inventory)):
         evidence = (f"their members are {members}; after a start or an election this takes a moment",)
-        again = ("zkprov bootstrap", "again, when they serve; it then continues")
-        ways = (("zkprov status", "shows these servers"), again)
-        return Refusal("R8", "servers run on these hosts, but none serves yet.", evidence, ways, exit_code=4)
+        again = Suggestion("zkprov bootstrap", "again, when they serve; it then continues")
+        ways = (Suggestion("zkprov status", "shows these servers"), again)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "servers run on these hosts, but none serves yet.",
+            evidence,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     to_check = [h for h in inventory.hosts if not (mine and h is founder)]
     refusal = next((r for h in to_check if (r := _why_not_bare(h, health))), None)
     return refusal or (_after_earlier_attempt(founder, made, health) if mine else made)
@@ -161,20 +172,24 @@ def _after_earlier_attempt(host: InventoryHost, made: BootstrapPlan, health: Hea
     headline = f"{host.name} has data that no bootstrap has created."
     evidence = f"its members are {acting}" if acting is not None else "it has no configuration"
     stop = f"if it is not needed, stop ZooKeeper, and move {folders_text(host)} aside on {host.name}"
-    return Refusal("R5", headline, (evidence,), (("zkprov status", "shows all servers"), ("", stop)))
+    return Refusal(
+        Rule.EMPTY_JOINER, headline, (evidence,), (Suggestion("zkprov status", "shows all servers"), ("", stop))
+    )
 
 
 def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Refusal:
     names = [h.name for h in missing]
     if not names:
-        adopt = ("zkprov adopt", "prepares it for changes by zkprov")
+        adopt = Suggestion("zkprov adopt", "prepares it for changes by zkprov")
         headline = "these hosts are already an ensemble, which zkprov did not create."
-        return Refusal("R10", headline, (f"its members are {live}; there is no zkprov ledger",), (adopt,))
+        return Refusal(Rule.LIVE_CONFIG, headline, (f"its members are {live}; there is no zkprov ledger",), (adopt,))
     # one `add-node` adds servers of one role only
     roles = [[h.name for h in missing if h.role is role] for role in (Role.PARTICIPANT, Role.OBSERVER)]
-    add = tuple((f"zkprov add-node {' '.join(of_role)}", "adds missing hosts") for of_role in roles if of_role)
+    add = tuple(
+        Suggestion(f"zkprov add-node {' '.join(of_role)}", "adds missing hosts") for of_role in roles if of_role
+    )
     evidence = f"its members are {live}; not a member: {', '.join(names)}"
-    return Refusal("R10", "the ensemble already exists.", (evidence,), add)
+    return Refusal(Rule.LIVE_CONFIG, "the ensemble already exists.", (evidence,), add)
 
 
 def _why_not_bare(host: InventoryHost, health: Health) -> Refusal | None:
@@ -186,5 +201,11 @@ def _why_not_bare(host: InventoryHost, health: Health) -> Refusal | None:
 
 
 def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
-    ways = (("", f"make {folders_text(host)} on {host.name} readable, then:"), ("zkprov bootstrap", ""))
-    return Refusal("R5", f"cannot determine whether {host.name} is empty.", (why,), ways, exit_code=4)
+    ways = (("", f"make {folders_text(host)} on {host.name} readable, then:"), Suggestion("zkprov bootstrap", ""))
+    return Refusal(
+        Rule.EMPTY_JOINER,
+        f"cannot determine whether {host.name} is empty.",
+        (why,),
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )

@@ -9,6 +9,9 @@ from zkprov.ensemble.hosts.host_files import read_stores
 from zkprov.ensemble.hosts.server_files import with_super_user
 from zkprov.inventory.super_user import SETTING, credential_of
 from zkprov.model.errors import BadInput, BusyError
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting
 from zkprov.operations.bootstrap.steps import FOUNDER_S
 from zkprov.plan.plan import Refusal
@@ -29,12 +32,12 @@ def look(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal
     host = founder_of(ensemble.inventory)
     deadline = ensemble.clock.monotonic() + FOUNDER_S
     while True:
-        holder = ensemble.host(host.name).fenced_by()
+        holder = ensemble.host(host.name).fence.held_by()
         health = check_health(ensemble.survey())
         found = plan_founding(health, ensemble.inventory, holder)
         if not isinstance(found, Refusal) or ensemble.clock.monotonic() > deadline:
             break
-        if ensemble.host(host.name).fenced_by() != holder:
+        if ensemble.host(host.name).fence.held_by() != holder:
             continue  # another bootstrap began or ended during the survey
         if found.exit_code == BusyError.exit_code or not patient or not starting(health, ensemble.inventory):
             break
@@ -63,4 +66,10 @@ def _why_certificates_unfit(ensemble: Ensemble, now_s: float) -> Refusal | None:
         return None
     evidence = tuple(str(e) for e in gate.evidence)
     headline = "these hosts cannot form an ensemble with their certificates."
-    return Refusal("R8", headline, evidence, (as_command(gate.remedy), ("zkprov bootstrap", AGAIN)), exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        headline,
+        evidence,
+        (as_command(gate.remedy), Suggestion("zkprov bootstrap", AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )

@@ -25,10 +25,13 @@ from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
 from zkprov.ensemble.hosts.server_files import render_first_server
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import ledger_writer
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Mode
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
@@ -105,18 +108,18 @@ class BootstrapRun(BaseRun):
             await_first_leader(self, self.plan.host)
             self._write_ledger(options)
         for host in reversed(hosts):
-            host.unfence(self.plan.run, self.attempt)
+            host.fence.release(FenceHolder(self.plan.run, self.attempt))
 
     def _fence(self, hosts: Sequence[Host]) -> None:
         """Fence all hosts, or release those that were taken, or two bootstraps could block each other forever."""
         taken: list[Host] = []
         try:
             for host in hosts:
-                if not host.fence(self.plan.run, self.attempt):
+                if not host.fence.take(FenceHolder(self.plan.run, self.attempt)):
                     taken.append(host)  # noqa: PERF401 — it must be complete if the next fence raises
         except BusyError:
             for host in reversed(taken):
-                host.unfence(self.plan.run, self.attempt)
+                host.fence.release(FenceHolder(self.plan.run, self.attempt))
             raise
 
     def _plan_again(self) -> BootstrapPlan:
@@ -136,30 +139,30 @@ class BootstrapRun(BaseRun):
         release = self.ensemble.inventory_host(plan.host).release or ""
         files = render_first_server(self.ensemble, plan.host, plan.founder, release)
         self.checkpoint()
-        if host.exists():
-            if host.has_data():
+        if host.data.has_folders():
+            if host.data.has_content():
                 what = "data appeared there since the hosts were checked"
                 raise NotHealthyError(what, place=plan.host, remedy=CHECK_AGAIN)
-            host.stop(STOP_S)
-            where = host.set_aside(f"set-aside-{self.attempt}")
+            host.service.stop(STOP_S)
+            where = host.data.set_aside(f"set-aside-{self.attempt}")
             self.say(f"{plan.host}: files of an earlier attempt were moved to {where}")
         self.say(f"{plan.host}: install, configure ({', '.join(sorted(files))})")
         self.meters.start("installing", plan.host)
-        host.install()
+        host.new_server.install()
         self.checkpoint()
-        host.configure(dict(files), plan.run, self.attempt)
+        host.new_server.configure(dict(files), FenceHolder(plan.run, self.attempt))
 
     def _start(self, host: Host) -> None:
         self.say(f"{self.plan.host}: start the first server")
         self.meters.start("starting", self.plan.host)
-        host.enable()
-        host.start()
+        host.service.enable()
+        host.service.start()
 
     def _write_ledger(self, options: Options) -> None:
         plan = self.plan
         self.meters.start("writing the ledger")
         with first_ledger(self, plan.host, plan.founder) as (topology, live, ledger):
-            marks = disks_of(topology) | {plan.founder.id: self.ensemble.host(plan.host).mark_disk()}
+            marks = disks_of(topology) | {plan.founder.id: self.ensemble.host(plan.host).data.mark_disk()}
             up = serving_voters(topology)
             uuid = ledger.ensure(live, up, marks, options.season_s, confirmed=live.voters, founding=True)
         self.say(f"{plan.ensemble} is created: members {live}, id {uuid}")
@@ -192,7 +195,7 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
 def first_advice(refused: Refusal) -> str:
     """What to do before the bootstrap continues. The bootstrap itself repeats the refused `add-node`."""
     ways = (way for way in refused.next if not way[0].startswith("zkprov add-node"))
-    command, what = next(ways, ("zkprov status", ""))
+    command, what = next(ways, Suggestion("zkprov status", ""))
     return f"{command}  {what}".rstrip() if command else what.removesuffix(", then:")
 
 

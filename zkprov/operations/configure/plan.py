@@ -15,10 +15,13 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
     MY_ID,
@@ -143,18 +146,33 @@ class Drift(msgspec.Struct, frozen=True):
 
 def files_to_write(drift: Drift) -> dict[str, tuple[str, ...]] | Refusal:
     """Host → the files that its restart must write, or none if a restart is enough; or a refusal."""
-    ways = (("zkprov plan configure --diff", "shows what differs"), ("zkprov restart --config", AGAIN))
+    ways = (
+        Suggestion("zkprov plan configure --diff", "shows what differs"),
+        Suggestion("zkprov restart --config", AGAIN),
+    )
     refused = tuple(f"{h.host}: {why}" for h in drift.hosts for why in h.refused)
     if refused:
         headline = "a generated configuration file breaks a rule."
         return Refusal(refused[0].split(": ")[1], headline, refused, ways)
     unread = tuple(f"{h.host}: {why}" for h in drift.hosts for why in h.unread if h.place is not Place.NO_MEMBER)
     if unread:
-        return Refusal("R8", "some files of a host could not be read.", unread, ways, exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "some files of a host could not be read.",
+            unread,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if losing := [h.host for h in drift.restarts if h.digest_unknown and ZOO_CFG in h.laid]:
         evidence = (f"{', '.join(losing)}: zoo.cfg has {SUPER_DIGEST}, and its password is not given",)
         give = ("", f"set {SUPER_PASSWORD}, or the digest in zkprov_settings")
-        return Refusal("", "a new zoo.cfg would lose the super user.", evidence, (give, ways[1]), exit_code=2)
+        return Refusal(
+            Rule.NONE,
+            "a new zoo.cfg would lose the super user.",
+            evidence,
+            (give, ways[1]),
+            exit_code=ExitCode.WRONG_USAGE,
+        )
     found = {h.host: h.laid for h in drift.restarts if h.helped}
     return _not_by_restart(drift) if drift.restarts and not found else found
 
@@ -174,9 +192,13 @@ def _not_by_restart(drift: Drift) -> Refusal:
         ways += [(command, "changes the release") for command in sorted(commands)]
         ways += [("", "or correct zkprov_release in the inventory")]
     if any(f.file == MY_ID for f in remaining):
-        ways.append(("zkprov check", "says how to correct the id"))
+        ways.append(Suggestion("zkprov check", "says how to correct the id"))
     return Refusal(
-        "", "a restart does not correct what differs.", remaining_differences(drift), tuple(ways), exit_code=4
+        Rule.NONE,
+        "a restart does not correct what differs.",
+        remaining_differences(drift),
+        tuple(ways),
+        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

@@ -14,6 +14,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
@@ -84,7 +85,7 @@ def why_no_string(health: Health) -> ZkprovError | None:
     incident = next((i for i in health.incidents if not i.weak and not i.foreign), None)
     if incident is not None:
         return Unsafe(f"no connect string is safe now: {incident.sentence}", remedy=STATUS)
-    leader = health.gate("one leader")
+    leader = health.gate(Gate.ONE_LEADER)
     if leader.verdict is not Verdict.PASS:
         kind = Unsafe if leader.unsafe and leader.verdict is Verdict.FAIL else NotHealthyError
         return kind(f"no connect string is certain now: {leader.summary}", remedy=leader.remedy or STATUS)
@@ -182,7 +183,7 @@ def _leaves(member: Server, plan: Plan) -> bool:
 
 def _in_sync(health: Health, server_id: int) -> bool:
     facts = health.topology.member(server_id)
-    gate = health.gate("synced")
+    gate = health.gate(Gate.SYNCED)
     behind = {e.server for e in gate.evidence} if gate.verdict is Verdict.FAIL else set()
     return facts is not None and facts.serving and facts.name not in behind
 

@@ -15,6 +15,7 @@ import msgspec
 from zkprov import __version__
 from zkprov.checks.cluster.topology import live_list
 from zkprov.checks.health import Health, check_health
+from zkprov.engine.journal.event_kinds import Acting, RunBegun, RunEnded
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble import acls
@@ -25,6 +26,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.inventory.identities import identities_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
 from zkprov.plan.kinds import PlanKind
@@ -83,20 +85,21 @@ class GrantRecord:
             self._journal.finish(left.id, State.ABORTED, time.time())
         self._journal.begin(self.plan, self._inventory.path, self.plan.made_by, time.time())
         self._events.emit(
-            "run.begun",
-            plan=self.plan.id,
-            kind_of=self.plan.kind,
-            who=self.plan.made_by,
-            ensemble=self.plan.ensemble,
-            base=self.plan.base.version_hex,
-            steps=0,
-            titles=[],
+            RunBegun(
+                plan=self.plan.id,
+                kind_of=self.plan.kind,
+                who=self.plan.made_by,
+                ensemble=self.plan.ensemble,
+                base=self.plan.base.version_hex,
+                steps=0,
+                titles=[],
+            )
         )
         return self
 
     def record_intent(self, what: str) -> None:
         """Record the next change. Raises NotRecorded if the journal cannot be written."""
-        self._events.emit("act", what=what)
+        self._events.emit(Acting(what=what))
         self._done += 1
 
     def __exit__(
@@ -107,15 +110,16 @@ class GrantRecord:
         stands = f"up to {self._done} of {len(self.plan.notes)} ACLs were changed, and remain so" if error else ""
         self._journal.finish(self.plan.id, state, time.time())
         self._events.emit(
-            "run.ended",
-            state=str(state),
-            exit_code=code if error else 0,
-            headline=(str(error) or type(error).__name__) if error else "",
-            evidence=[],
-            undone="",
-            stands=stands,
-            next=["zkprov grant"] if error else [],
-            longest_pause_s=0.0,
+            RunEnded(
+                state=str(state),
+                exit_code=code if error else ExitCode.DONE,
+                headline=(str(error) or type(error).__name__) if error else "",
+                evidence=[],
+                undone="",
+                stands=stands,
+                next=["zkprov grant"] if error else [],
+                longest_pause_s=0.0,
+            )
         )
 
 

@@ -23,9 +23,12 @@ from zkprov.checks.incidents.sides import Side
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import SideSeen, SideServer
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.proposal import identity_text, in_words
@@ -171,25 +174,33 @@ class Fencing:
         if stranger := next((n for n in self.request.attested if n not in names), None):
             to_fence = f"servers to fence: {', '.join(sorted(names))}"
             rest = (self._command(without=stranger), f"leaves {stranger} out")
-            yield Refusal("", f"{stranger} is not a server to fence.", (to_fence,), (rest,), exit_code=2)
+            yield Refusal(
+                Rule.NONE, f"{stranger} is not a server to fence.", (to_fence,), (rest,), exit_code=ExitCode.WRONG_USAGE
+            )
         if up := next((x for x in self.losers if x.gone and x.up), None):
             answers = "it answers, although --fenced confirms that it is off"
             ways = [("", f"stop {up.name} first, then:"), (self._command(), "")]
             if up.host:
                 ways.append((self._command(without=up.name), f"or let zkprov stop {up.name}"))
-            yield Refusal("R1", f"{up.name} is still running.", (answers,), tuple(ways))
+            yield Refusal(Rule.ONE_QUORUM, f"{up.name} is still running.", (answers,), tuple(ways))
         if lacking := [(x, why) for x in self.losers if not x.gone and (why := self._why_not_fenced(x))]:
             evidence = tuple(f"{x.name}: {why}" for x, why in lacking)
             reach = ("", "add these servers to the inventory and make them reachable; or, if all of them are off:")
             confirm = (self._command(*(x.name for x, _ in lacking)), "confirms that; the plan shows your reason")
             headline = "zkprov cannot fence a server of the other side."
-            yield Refusal("R1", headline, evidence, (reach, confirm), exit_code=4)
+            yield Refusal(Rule.ONE_QUORUM, headline, evidence, (reach, confirm), exit_code=ExitCode.NOT_HEALTHY)
         kept = [f for f in self.survey.servers if f.name in self.kept.servers]
         if unread := [f for f in kept if self.inventory.host(f.name) is not None and f.disk.value is None]:
             evidence = tuple(f"{f.name}: {f.disk}" for f in unread)
             read = ("", "make them readable: every disk is copied before a server is stopped")
             headline = "a disk of the side to keep cannot be copied."
-            yield Refusal("R8", headline, evidence, (read, (self._command(), AGAIN)), exit_code=4)
+            yield Refusal(
+                Rule.ASK_EVERY_SERVER,
+                headline,
+                evidence,
+                (read, Suggestion(self._command(), AGAIN)),
+                exit_code=ExitCode.NOT_HEALTHY,
+            )
 
     def _why_not_fenced(self, server: SideServer) -> str:
         if not server.host:
@@ -201,43 +212,51 @@ class Fencing:
         """The kept side must be the only quorum, with the servers that come back."""
         seeds = {x.server.id for x in self.seeds}
         names = names_in(self.health.topology)
-        again = (self._command(), AGAIN)
-        prove_it = ("zkprov prove", "shows which servers could elect a leader")
+        again = Suggestion(self._command(), AGAIN)
+        prove_it = Suggestion("zkprov prove", "shows which servers could elect a leader")
         evidence: tuple[str, ...]
         if not self.members.quorums.contains_quorum(self.here | seeds):
             present = f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.here, names)}"
             gone = f"zkprov cannot bring back {listed(self.members.voters - self.here - seeds, names)}"
             headline = f"side {self.kept.name} is not a quorum of its configuration."
             back = ("", "bring one of them back with its old disk, or keep another side")
-            yield Refusal("R4", headline, (present, gone), (back, again))
+            yield Refusal(Rule.SPARE_VOTER, headline, (present, gone), (back, again))
         if seeds and (violated := newcomers_rule(self.members, seeds)):
             back = ("", "bring one of them back with its old disk")
-            yield Refusal("R2", "servers without data would be a quorum.", (str(violated),), (back, again))
+            yield Refusal(Rule.NEWCOMERS, "servers without data would be a quorum.", (str(violated),), (back, again))
         if self.alone.verdict is not Verdict.PASS:
             unsafe = self.alone.verdict is Verdict.FAIL
             evidence = (self.alone.summary, *(str(e) for e in self.alone.evidence))
             missing = () if unsafe or not self.alone.remedy else (("", self.alone.remedy),)
             headline = "a second quorum could exist even after the repair."
-            yield Refusal("R1", headline, evidence, (*missing, prove_it, again), 3 if unsafe else 4)
+            yield Refusal(
+                Rule.ONE_QUORUM,
+                headline,
+                evidence,
+                (*missing, prove_it, again),
+                ExitCode.UNSAFE if unsafe else ExitCode.NOT_HEALTHY,
+            )
         # the run can correct a static configuration, but only ZooKeeper may change a dynamic one (R10)
         if committed := {name: m for name, m in self.other_list.items() if m.version}:
             evidence = tuple(f"{name}: {m.version_hex} {m}" for name, m in committed.items())
             headline = "a server of the side to keep has another dynamic configuration."
-            yield Refusal("R10", headline, evidence, (("zkprov prove", "shows where it comes from"), again))
+            yield Refusal(
+                Rule.LIVE_CONFIG, headline, evidence, (Suggestion("zkprov prove", "shows where it comes from"), again)
+            )
         for before in list(self.other_list.values())[:1]:
             proved = prove_new_lists(self.without_losers(), before, self.members, {x.id for x in self.losers})
             if not proved.safe:
                 evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
                 headline = f"two quorums could exist while side {self.kept.name} gets one configuration."
                 stop = ("", "stop the server that is on no side, and move its zoo.cfg aside")
-                yield Refusal("R1", headline, evidence, (prove_it, stop, again))
+                yield Refusal(Rule.ONE_QUORUM, headline, evidence, (prove_it, stop, again))
         # servers that come back empty must not vote (R5)
         releases = running_releases(topology_of(self.survey, self.members))
         if self.back and (old := sorted(i for i, r in releases.items() if not r.has_autocreate)):
             running = (f"{listed([i], names)} runs {releases[i]}" for i in old)
             evidence = (*running, "only 3.6 and newer keep an empty server from voting (db.autocreate=false)")
             way = ("", "bring these servers back manually, one at a time, while the others are a quorum in sync")
-            yield Refusal("R5", "a server that comes back could vote without data.", evidence, (way,))
+            yield Refusal(Rule.EMPTY_JOINER, "a server that comes back could vote without data.", evidence, (way,))
 
     @property
     def other_list(self) -> dict[str, Members]:

@@ -18,8 +18,11 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import Side, possible_sides
 from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import Split, Weighed
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.heal.fencing import Fencing, HealRequest
@@ -50,7 +53,7 @@ def plan_heal(
         headline = "the configuration of the side to keep is unknown."
         others = [s for s in sides if s.members is not None and s.members.servers]
         ways = (("", "make the files of its servers readable, or keep another side:"), *map(_way_to_keep, others))
-        return Refusal("R8", headline, (evidence,), ways, exit_code=4)
+        return Refusal(Rule.ASK_EVERY_SERVER, headline, (evidence,), ways, exit_code=ExitCode.NOT_HEALTHY)
     planner = _HealPlanner(health, sides, kept, members, inventory, request)
     return planner.refusal or planner.plan(proposal)
 
@@ -67,11 +70,19 @@ def _side_to_keep(survey: Survey, sides: Sequence[Side], proposal: Proposal, req
     ways = tuple(map(_way_to_keep, sides))
     facts = survey.by_name(request.keep)
     if facts is None:
-        return Refusal("", f"there is no side {request.keep}.", (all_sides,), ways, exit_code=2)
+        return Refusal(
+            Rule.NONE, f"there is no side {request.keep}.", (all_sides,), ways, exit_code=ExitCode.WRONG_USAGE
+        )
     possible = () if facts.serving else possible_sides(facts, sides)
     if len(possible) == 1:
         return possible[0]
-    return Refusal("", f"{facts.name} is on no side.", (_why_on_no_side(facts, possible), all_sides), ways, exit_code=2)
+    return Refusal(
+        Rule.NONE,
+        f"{facts.name} is on no side.",
+        (_why_on_no_side(facts, possible), all_sides),
+        ways,
+        exit_code=ExitCode.WRONG_USAGE,
+    )
 
 
 def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
@@ -87,7 +98,7 @@ def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
 
 
 def _way_to_keep(side: Side) -> tuple[str, str]:
-    return f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}"
+    return Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}")
 
 
 def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Survey | None = None) -> Refusal:
@@ -95,7 +106,7 @@ def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Surve
     ways = []
     for side in sorted(sides, key=lambda s: s.name != proposal.side):
         why = f"; supported by: {proposal.by}" * (side.name == proposal.side)
-        ways.append((f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{why}"))
+        ways.append(Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{why}"))
     if not proposal.side and survey is not None:
         on_sides = {name for side in sides for name in side.servers}
         if away := [f.name for f in topology_of(survey).members if not f.serving and f.name not in on_sides]:
@@ -105,7 +116,7 @@ def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Surve
         each = "; ".join(f"{name}: {text}" for name, text in row.each.items())
         evidence.append(f"{row.what}: {each}" + (f" (favours {row.favours})" if row.favours else ""))
     headline = "choose which side to keep." if proposal.side else "the evidence is a tie, so choose which side to keep."
-    return Refusal("", headline, tuple(evidence), tuple(ways), exit_code=2)
+    return Refusal(Rule.NONE, headline, tuple(evidence), tuple(ways), exit_code=ExitCode.WRONG_USAGE)
 
 
 class _HealPlanner(Fencing):

@@ -11,6 +11,7 @@ from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import member_at, own_list
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import how_to_reach
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import GATE as DIGESTS
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
@@ -74,7 +75,7 @@ def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Hea
         digests = health.gate(DIGESTS)
         what = f"cannot determine whether all servers have the same data: {digests.summary}"
         raise NotHealthyError(what, place="sides", remedy=digests.remedy)
-    what = f"there is an incident, but only one side is visible: {health.gate('no incident').summary}"
+    what = f"there is an incident, but only one side is visible: {health.gate(Gate.NO_INCIDENT).summary}"
     raise NotHealthyError(what, place="sides", remedy="zkprov status\nzkprov heal")
 
 
@@ -84,7 +85,7 @@ def one_side(health: Health) -> bool:
     if alone is not None:
         steps = "\n".join(alone.next)
         raise NotHealthyError(f"{alone}; there is no other side to fence", place="sides", remedy=steps)
-    return health.gate("no incident").verdict is Verdict.PASS
+    return health.gate(Gate.NO_INCIDENT).verdict is Verdict.PASS
 
 
 def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered: Set[str]) -> HealSurvey | None:

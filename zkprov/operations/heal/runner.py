@@ -8,9 +8,11 @@ from functools import partial
 import msgspec
 
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.admission.write_access import paused
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, only_without_leader
+from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
@@ -22,6 +24,7 @@ from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.operations.heal.brokers import keep_brokers
 from zkprov.operations.heal.request import look_at_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
@@ -67,7 +70,9 @@ class HealRun(HealSteps):
         evidence: tuple[str, ...] = ()
         with contextlib.suppress(ZkprovError):  # the next heal names these disks too
             evidence = tuple(f"data moved to {d}" for d in set_aside_by(record, self.ensemble, self.journal))
-        result = Result(plan.id, State.ABORTED, 4, f"Aborted run {plan.id}.", evidence, stands=stands)
+        result = Result(
+            plan.id, State.ABORTED, ExitCode.NOT_HEALTHY, f"Aborted run {plan.id}.", evidence, stands=stands
+        )
         if stays_in_ledger:
             remains = "there is no quorum, so the ledger may still list this run as unfinished"
             following: tuple[str, ...] = (
@@ -80,7 +85,7 @@ class HealRun(HealSteps):
             # `heal` needs a leader, and a member that was fenced may be all that is left to repair
             following = ("zkprov status    shows what is left to repair", "zkprov heal    if there is still a split")
             return msgspec.structs.replace(result, next=following)
-        return msgspec.structs.replace(result, exit_code=0, undone="no server was stopped")
+        return msgspec.structs.replace(result, exit_code=ExitCode.DONE, undone="no server was stopped")
 
     def _end_in_ledger(self, record: Run) -> bool:
         """Returns False without a quorum. The run must end even then, because it blocks the commands that restore one."""
@@ -114,7 +119,7 @@ class HealRun(HealSteps):
         gate = wrong.gate if isinstance(wrong, GateFailed) else None
         why = gate.summary if gate else str(wrong)
         remedy, self.events.step = remedy_of(wrong), step.number
-        self.events.try_emit("step.failed", step=step.name, host=step.host, why=why, gate=gate.gate if gate else "")
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=why, gate=gate.name if gate else ""))
         headline, evidence = stop_text(plan, step, gate or why)
         if isinstance(wrong, GateFailed) and wrong.limit is not None:
             evidence = (*evidence, str(wrong.limit))
@@ -152,7 +157,7 @@ DIGEST_S = 2.0
 def confirm(run: ActiveRun, step: Step) -> str:
     """Confirm a repair: one leader, one history, equal digests, and a write through every server."""
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
-    if health.gate("digests").verdict is not Verdict.PASS and any(f.hash.value for f in health.topology.members):
+    if health.gate(Gate.DIGESTS).verdict is not Verdict.PASS and any(f.hash.value for f in health.topology.members):
         _write_until_digest(run)
         health = run.gates.wait_until_passed(expect=step.after)
     live = live_of(health)
@@ -172,11 +177,11 @@ def confirm(run: ActiveRun, step: Step) -> str:
             raise
         except ZkprovError as problem:
             what = f"a write through {name} failed: {problem}"
-            raise GateFailed(GateResult("write", Verdict.FAIL, what, remedy="zkprov status")) from None
+            raise GateFailed(GateResult(Gate.WRITE, Verdict.FAIL, what, remedy="zkprov status")) from None
     keep_brokers(run)
     run.record_intent(step)
     confirm_on_disks(run, health, live)
-    digests = health.gate("digests")
+    digests = health.gate(Gate.DIGESTS)
     equal = "digests equal" if digests.verdict is Verdict.PASS else f"digests unknown ({digests.summary})"
     result = f"one leader, one history, {equal}; a write through each of {len(served)} servers succeeded"
     if unlisted:
@@ -191,7 +196,7 @@ def _write_until_digest(run: ActiveRun) -> None:
         if number % 32 == 0:
             run.checkpoint()
     deadline = run.clock.monotonic() + run.gates.patience_s(DIGEST_S)
-    while run.gates.health().gate("digests").verdict is Verdict.UNKNOWN and run.clock.monotonic() < deadline:
+    while run.gates.health().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and run.clock.monotonic() < deadline:
         run.gates.pause(0.05)
 
 

@@ -24,8 +24,9 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups, data_copy
-from zkprov.hosts.host import checked_label, folders_of, place_aside
+from zkprov.hosts.paths import checked_label, folders_of, place_aside
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.backup import name_of
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.plan import split_of
@@ -270,7 +271,7 @@ def nothing_to_heal(headline: str, ensemble: Ensemble, journal: Journal, run: st
     """The result if there is only one side. It names the disks of aborted repairs. Raises what `Journal` raises."""
     lost = still_lost(ensemble, journal)
     evidence = tuple(f"data moved to {d}" for one in lost for d in one.disks)
-    return Result(run, State.DONE, 0, headline, evidence, next=tuple(one.salvage for one in lost))
+    return Result(run, State.DONE, ExitCode.DONE, headline, evidence, next=tuple(one.salvage for one in lost))
 
 
 def whole_copies(copies: Iterable[SetAsideDisk], ensemble: Ensemble) -> tuple[SetAsideDisk, ...]:

@@ -15,12 +15,14 @@ import msgspec
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.topology import release_of, topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import leaders_of
 from zkprov.checks.gates.one_quorum import one_quorum
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict
+from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
@@ -31,7 +33,8 @@ from zkprov.engine.steps.reconfiguration import check_one_quorum
 from zkprov.engine.steps.server_start import log_of
 from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts import backups
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
@@ -106,7 +109,7 @@ class HealSteps(QuorumlessRun):
         survey = self._unchanged()
         name = name_of(self.plan.made_at, self.plan.id)
         hosts = {n: self.ensemble.host(n) for n in step.hosts}
-        self.events.emit("act", what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts")
+        self.events.emit(Acting(what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts"))
         try:
             with copy_progress(list(hosts.values()), name, self.meters, self.ensemble.tasks):
                 copy_disks(hosts, name, self.plan.id, at_once(self.ensemble, hosts), self.stop, self.ensemble.tasks)
@@ -123,7 +126,7 @@ class HealSteps(QuorumlessRun):
             # raises now if a later step could not change a configuration
             self._corrected_zoo_cfgs({n: hosts[n] for n in later.hosts if later.files and n in hosts})
         size = sum(b.size for b in saved.values())
-        self.events.emit("backup", name=name, hosts={n: b.what for n, b in saved.items()}, size=size, zxid="")
+        self.events.emit(BackupCompleted(name=name, hosts={n: b.what for n, b in saved.items()}, size=size, zxid=""))
         return f"{name}: configs, epochs and data of {', '.join(hosts)} ({size / 1_000_000:.1f} MB)"
 
     def _backup_info(self, survey: Survey, name: str) -> BackupInfo:
@@ -142,18 +145,18 @@ class HealSteps(QuorumlessRun):
         take_fence(self, host, step)
         self.checkpoint()
         self.acted = True
-        self.events.emit("act", what=f"{step.host}: disable, stop, move its data aside")
-        host.disable()
-        host.stop(STOP_S)
-        if host.is_active():
+        self.events.emit(Acting(what=f"{step.host}: disable, stop, move its data aside"))
+        host.service.disable()
+        host.service.stop(STOP_S)
+        if host.service.is_active():
             what = f"{step.host} still runs a server after its stop"
             remedy = f"find out which server runs on {step.host}"
-            raise GateFailed(GateResult("stopped", Verdict.FAIL, what, remedy=remedy))
+            raise GateFailed(GateResult(Gate.STOPPED, Verdict.FAIL, what, remedy=remedy))
         return f"stopped and disabled; its data was moved to {self._move_aside(host)}"
 
     def _move_aside(self, host: Host) -> str:
-        where = host.set_aside(self.split.label)
-        self.events.emit("act", what=f"{host.name}: its data was moved to {where}", host=host.name, where=where)
+        where = host.data.set_aside(self.split.label)
+        self.events.emit(Acting(what=f"{host.name}: its data was moved to {where}", host=host.name, where=where))
         return where
 
     def complete_fence(self) -> None:
@@ -166,11 +169,11 @@ class HealSteps(QuorumlessRun):
         if step.kind is not StepKind.FENCE or not any(acts):
             return
         host = self.ensemble.host(step.host)
-        if host.fenced_by() != self.plan.id or host.is_active():
+        if host.fence.held_by() != self.plan.id or host.service.is_active():
             return
         self.events.step = step.number
-        host.fence(self.plan.id, self.attempt)
-        host.disable()
+        host.fence.take(self.holder)
+        host.service.disable()
         self._move_aside(host)
         self.current_step = self.plan.steps[step.number]
 
@@ -183,7 +186,9 @@ class HealSteps(QuorumlessRun):
             gate = self._check_alone(fenced)
             if gate.verdict is Verdict.PASS:
                 return f"{gate.summary}; {len(fenced)} fenced"
-            self.events.emit("gate", gate=gate.gate, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s)
+            self.events.emit(
+                GateBlocking(gate=gate.name, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s)
+            )
             if limit.is_over:
                 raise GateFailed(gate, limit)
             self.pause(LOOK_S)
@@ -191,16 +196,20 @@ class HealSteps(QuorumlessRun):
     def _check_alone(self, fenced: list[Step]) -> GateResult:
         for step in fenced:
             host = self.ensemble.host(step.host)
-            if host.is_active() or host.exists():
-                what = f"{step.host} has {'a running server' if host.is_active() else 'files of a server'} again"
-                return GateResult("fenced", Verdict.FAIL, what, remedy="find out who started it, then: zkprov resume")
+            if host.service.is_active() or host.data.has_folders():
+                what = (
+                    f"{step.host} has {'a running server' if host.service.is_active() else 'files of a server'} again"
+                )
+                return GateResult(
+                    Gate.FENCED, Verdict.FAIL, what, remedy="find out who started it, then: zkprov resume"
+                )
         topology = topology_of(self.ensemble.survey(clients=False), self.members)
         kept = {x.name for x in self.split.kept.servers}
         others = [x.name for x in leaders_of(topology) if not x.stranger and x.name not in kept]
         if others:
             seen = tuple(Evidence(name, "claims to lead") for name in others)
             said = f"{', '.join(others)} leads, but is not on side {self.split.keep}"
-            return GateResult("one leader", Verdict.FAIL, said, seen, remedy="zkprov status")
+            return GateResult(Gate.ONE_LEADER, Verdict.FAIL, said, seen, remedy="zkprov status")
         return one_quorum(topology, Purpose.CHANGE)
 
     def _seed(self, step: Step) -> str:
@@ -208,7 +217,7 @@ class HealSteps(QuorumlessRun):
         host = self.ensemble.host(step.host)
         meant = self.plan.server(step.server)
         take_fence(self, host, step)
-        if not (host.is_active() and host.exists()):
+        if not (host.service.is_active() and host.data.has_folders()):
             topology = topology_of(self.ensemble.survey(clients=False), self.members)
             check_one_quorum(topology, self.members, self.members, meant)
             if take_members_release(self.ensemble, step.host, topology):
@@ -221,14 +230,14 @@ class HealSteps(QuorumlessRun):
         release = release or self.ensemble.inventory_host(step.host).release or ""
         files = render_member(self.ensemble, step.host, self.plan.server(step.server), self.members, release)
         files["initialize"] = ""  # lets it vote without data
-        if host.exists():
-            host.stop(STOP_S)
-            where = host.set_aside(f"set-aside-{self.plan.id}-{self.attempt}")
-            self.events.emit("act", what=f"{step.host}: files of an earlier attempt were moved to {where}")
-        self.events.emit("act", what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start")
+        if host.data.has_folders():
+            host.service.stop(STOP_S)
+            where = host.data.set_aside(f"set-aside-{self.plan.id}-{self.attempt}")
+            self.events.emit(Acting(what=f"{step.host}: files of an earlier attempt were moved to {where}"))
+        self.events.emit(Acting(what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start"))
         self.meters.start("installing", step.host)
-        host.install()
-        host.configure_and_start(dict(files), self.plan.id, self.attempt)
+        host.new_server.install()
+        host.new_server.configure_and_start(dict(files), self.holder)
 
     def _elect(self, step: Step) -> str:
         """Wait until a quorum of the kept side follows one leader. Start its servers again if necessary."""
@@ -246,16 +255,18 @@ class HealSteps(QuorumlessRun):
             names = ", ".join(x.name for x in leaders)
             if len(leaders) == 1 and leaders[0].has_quorum:
                 for name in step.hosts if step.files else ():
-                    self.ensemble.host(name).drop_replaced_files(self.plan.id, self.attempt)
+                    self.ensemble.host(name).files.drop_replaced(self.holder)
                 return f"{names} leads a quorum of {self.members}"
             said = f"{names} leads without a quorum of {self.members}" if leaders else "no server leads"
             if said != reported:
                 reported = said
-                self.events.emit("gate", gate="one leader", verdict=str(Verdict.FAIL), summary=said, limit_s=limit_s)
+                self.events.emit(
+                    GateBlocking(gate="one leader", verdict=str(Verdict.FAIL), summary=said, limit_s=limit_s)
+                )
             if limit.is_over:
                 logs = "; ".join(log_of(self.ensemble.inventory_host(n)) for n in step.hosts[:3])
-                raise GateFailed(GateResult("one leader", Verdict.FAIL, said, remedy=logs), limit)
-            stopped = [n for n in step.hosts if not self.ensemble.host(n).is_active()]
+                raise GateFailed(GateResult(Gate.ONE_LEADER, Verdict.FAIL, said, remedy=logs), limit)
+            stopped = [n for n in step.hosts if not self.ensemble.host(n).service.is_active()]
             if stopped or (self.clock.monotonic() > patience and not restarted):
                 restarted = restarted or not stopped
                 self._start_again(step, topology.survey, stopped)
@@ -281,11 +292,11 @@ class HealSteps(QuorumlessRun):
             check_start(self, topology, PlannedStart(name), self.ensemble.next_start_of(name))
         corrected = self._corrected_zoo_cfgs({n: hosts[n] for n in wrong})
         for host in (hosts[n] for n in step.hosts) if wrong else ():
-            self.events.emit("act", what=f"{host.name}: stop, until all have the configuration {self.members}")
-            host.stop(STOP_S)
+            self.events.emit(Acting(what=f"{host.name}: stop, until all have the configuration {self.members}"))
+            host.service.stop(STOP_S)
         for host in (hosts[n] for n in wrong):
-            self.events.emit("act", what=f"{host.name}: write the configuration {self.members} into zoo.cfg")
-            host.replace_files({"zoo.cfg": corrected[host.name]}, self.plan.id, self.attempt)
+            self.events.emit(Acting(what=f"{host.name}: write the configuration {self.members} into zoo.cfg"))
+            host.files.replace({"zoo.cfg": corrected[host.name]}, self.holder)
 
     def _corrected_zoo_cfgs(self, hosts: Mapping[str, Host]) -> dict[str, str]:
         """Host → its zoo.cfg from the backup, with the kept configuration. Raises NotHealthyError."""
@@ -315,11 +326,11 @@ class HealSteps(QuorumlessRun):
             host = self.ensemble.host(name)
             take_fence(self, host, step)
             act = "start it" if name in stopped else "stop and start it"
-            self.events.emit("act", what=f"{name} does not serve: {act}")
+            self.events.emit(Acting(what=f"{name} does not serve: {act}"))
             report_other_release(self, name, self.plan.releases.get(meant.id, ""))
             if name not in stopped:
-                host.stop(STOP_S)
-            host.start()
+                host.service.stop(STOP_S)
+            host.service.start()
 
     def _unchanged(self) -> Survey:
         """A new survey. Raises StaleError if it shows other sides than the plan."""

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.engine.journal.event_kinds import RunEnded
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.recover.progress import hosts_moved_aside
 from zkprov.operations.recover.steps import RecoverRun
@@ -42,10 +44,23 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     if record is not None:
         runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
         events = Events(record.id, runner.clock.now, [runner.journal.record])
-        events.try_emit("run.ended", state=str(State.ABORTED), exit_code=4 if left else 0, headline=headline, next=[])
+        events.try_emit(
+            RunEnded(
+                state=str(State.ABORTED),
+                exit_code=ExitCode.NOT_HEALTHY if left else ExitCode.DONE,
+                headline=headline,
+                next=[],
+            )
+        )
     stands = "its backups remain, and servers that it has stopped are still down"
     return Result(
-        begun.id, State.ABORTED, 4 if left else 0, headline, tuple(left), stands=stands, next=("zkprov status",)
+        begun.id,
+        State.ABORTED,
+        ExitCode.NOT_HEALTHY if left else ExitCode.DONE,
+        headline,
+        tuple(left),
+        stands=stands,
+        next=("zkprov status",),
     )
 
 

@@ -22,10 +22,13 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
@@ -42,9 +45,9 @@ from zkprov.plan.server_lines import lost_address_notes
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
-STATUS = ("zkprov status", "shows all servers")
-RECOVER = ("zkprov recover", AGAIN)
-BACKUPS = ("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
+STATUS = Suggestion("zkprov status", "shows all servers")
+RECOVER = Suggestion("zkprov recover", AGAIN)
+BACKUPS = Suggestion("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
 TRIED = 5000
 """How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""
 
@@ -65,7 +68,13 @@ def plan_recovery(
     if base is None:
         evidence = tuple(f"{f.name}: {f.disk}" for f in survey.servers)
         ways = (("", "make the files on these hosts readable"), RECOVER, BACKUPS)
-        return Refusal("R8", "no disk has a readable configuration.", evidence, ways, exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "no disk has a readable configuration.",
+            evidence,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     voters = [s for s in base.servers if s.votes]
     hosts = {s.id: next((h for h in inventory.hosts if h.is_server(s)), None) for s in base.servers}
     survivors = []
@@ -92,18 +101,18 @@ def plan_recovery(
         # no confirmation could lead to a recovery
         seen = tuple(f"{name}: its disk is empty" for name in empty)
         mount = ("", "if a disk is only not mounted, mount it")
-        return Refusal("R8", "no voter has any data left.", seen, (mount, BACKUPS))
+        return Refusal(Rule.ASK_EVERY_SERVER, "no voter has any data left.", seen, (mount, BACKUPS))
     if isinstance(gone, Refusal):
         return gone
     if not survivors:
-        return Refusal("R8", "no voter has any data left.", tuple(map(str, gone)), (BACKUPS,))
+        return Refusal(Rule.ASK_EVERY_SERVER, "no voter has any data left.", tuple(map(str, gone)), (BACKUPS,))
     survivors.sort(key=lambda s: _rank(s, survey), reverse=True)
     best = survivors[0]
     if (newer := next((s for s in survivors if s.members.version > best.members.version), None)) is not None:
         evidence = (str(best), str(newer), f"the newest known configuration is {base.version_hex}")
         headline = f"{best.host} has the newest data, but an older configuration than {newer.host}."
         choose = ("", 'choose one of them, and move the disk of the other aside: docs/incidents.md, "No quorum"')
-        return Refusal("R8", headline, evidence, (choose, RECOVER))
+        return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, (choose, RECOVER))
     return _plan(base, survivors, gone, hosts, inventory, survey)
 
 
@@ -138,13 +147,19 @@ def _still_serves(health: Health, serving: list[ServerFacts]) -> Refusal | None:
         bad = next(g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL)
         evidence = tuple(str(e) for e in (incident.evidence if incident else bad.evidence)[:5])
         headline = f"the ensemble has a quorum, but is unsafe: {incident or f'{bad.gate}: {bad.summary}'}."
-        ways = (("zkprov heal --plan", "compares the sides and shows the repair"), STATUS)
-        return Refusal("R1", headline, evidence, ways)
+        ways = (Suggestion("zkprov heal --plan", "compares the sides and shows the repair"), STATUS)
+        return Refusal(Rule.ONE_QUORUM, headline, evidence, ways)
     if health.spare >= 0:
         return None
     evidence = tuple(f"{f.name} serves" + (f" as {f.srvr.value.mode}" if f.srvr.value else "") for f in serving[:5])
     headline = "a server still serves, so the quorum is not lost for good."
-    return Refusal("R8", headline, evidence, (STATUS, ("zkprov heal --plan", "repairs a split")), exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        headline,
+        evidence,
+        (STATUS, Suggestion("zkprov heal --plan", "repairs a split")),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _groups(
@@ -165,7 +180,9 @@ def _groups(
         names = ", ".join(h.name if (h := hosts[s.id]) else f"server {s.id}" for s in without if s.id in fewest)
         result = "that completes a quorum, and nothing is lost"
         ways.insert(0, ("", f"if possible, bring {names} back with their disks: {result}"))
-    return Refusal("R12", "zkprov cannot rebuild an ensemble with quorum groups.", tuple(evidence), tuple(ways))
+    return Refusal(
+        Rule.DYNAMIC_CONFIG, "zkprov cannot rebuild an ensemble with quorum groups.", tuple(evidence), tuple(ways)
+    )
 
 
 def _not_lost(base: Members, survivors: list[Survivor]) -> Refusal:
@@ -173,14 +190,20 @@ def _not_lost(base: Members, survivors: list[Survivor]) -> Refusal:
     headline = f"a quorum still has its data: {names}."
     command = f"zkprov restart --only {','.join(s.host for s in survivors)}"
     start = (command, f"starts those that are down; they are a quorum of {base}")
-    return Refusal("R8", headline, tuple(str(s) for s in survivors), (start, STATUS), exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        headline,
+        tuple(str(s) for s in survivors),
+        (start, STATUS),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_half_disk(server: Server, host: InventoryHost, disk: Disk) -> Refusal:
     headline = f"{host.name} has data of another server, or only part of its own."
     evidence = (f"its myid is {'missing' if disk.my_id is None else disk.my_id}, not {server.id}", *disk.problems)
     aside = ("", f"find out which: restore its files, or move {_folders(host)} aside")
-    return Refusal("R8", headline, evidence, (aside, RECOVER), exit_code=4)
+    return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, (aside, RECOVER), exit_code=ExitCode.NOT_HEALTHY)
 
 
 def _folders(host: InventoryHost) -> str:
@@ -191,7 +214,7 @@ def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
     headline = f"cannot determine the last write on the disk of {host.name}."
     look = ("", f"make {host.data_dir} on {host.name} readable; if it is damaged, look at it first")
     aside = ("", f"if its data is lost, move {_folders(host)} aside")
-    return Refusal("R8", headline, (why,), (look, aside, RECOVER), exit_code=4)
+    return Refusal(Rule.ASK_EVERY_SERVER, headline, (why,), (look, aside, RECOVER), exit_code=ExitCode.NOT_HEALTHY)
 
 
 def _lost_voters(
@@ -216,7 +239,7 @@ def _lost_voters(
         return found
     evidence = (*map(str, missing), "with their data, they could elect another leader")
     again = ("zkprov recover" + confirming_options(found, missing), REPLACE_WHY)
-    return Refusal("R1", "confirm that the missing voters will not come back.", evidence, (again,))
+    return Refusal(Rule.ONE_QUORUM, "confirm that the missing voters will not come back.", evidence, (again,))
 
 
 def _plan(
@@ -237,8 +260,8 @@ def _plan(
     if not proved.safe:
         evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
         aside = ("", "find out which configuration is right, and move the disk with the other one aside")
-        ways = (("zkprov prove", "shows which"), aside, RECOVER)
-        return Refusal("R1", "other servers could elect a second leader.", evidence, ways)
+        ways = (Suggestion("zkprov prove", "shows which"), aside, RECOVER)
+        return Refusal(Rule.ONE_QUORUM, "other servers could elect a second leader.", evidence, ways)
     # voters come first, because observers do not help to survive a failure
     here = [h for h in inventory.hosts if any(h.is_server(s) for s in base.servers) and h.name != best.host]
     present = {h.name for h in here if (f := survey.by_name(h.name)) and f.disk.outcome in (Outcome.OK, Outcome.ABSENT)}

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 
 from zkprov import __version__
+from zkprov.engine.journal.event_kinds import Acting, RunEnded, RunResumed
 from zkprov.engine.journal.events import Events
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
@@ -24,7 +25,7 @@ def recorded(runner: Runner, run: str, recovery: Recovery, options: Options) -> 
     runner.begin(plan, 1, attempt)
     events = Events(run, runner.clock.now, [runner.journal.record])
     if before:
-        events.emit("run.resumed", head=1, attempt=attempt, first_by=plan.made_by)
+        events.emit(RunResumed(head=1, attempt=attempt, first_by=plan.made_by))
     else:
         about = {"who": runner.who, "ensemble": plan.ensemble, "base": plan.base.version_hex}
         events.emit("run.begun", plan=run, kind_of=plan.kind, steps=0, titles=[], **about)
@@ -33,10 +34,10 @@ def recorded(runner: Runner, run: str, recovery: Recovery, options: Options) -> 
         with contextlib.suppress(ZkprovError):
             runner.journal.finish(run, state, runner.clock.now())
         following = [recovery.command] if code else []
-        events.try_emit("run.ended", state=str(state), exit_code=code, headline=headline, next=following)
+        events.try_emit(RunEnded(state=str(state), exit_code=code, headline=headline, next=following))
 
     try:
-        yield lambda what: events.emit("act", what=what)
+        yield lambda what: events.emit(Acting(what=what))
     except ZkprovError as problem:
         can_continue = bool(runner.journal.documents(UNFINISHED, recovery.ensemble))
         end(State.STOPPED if can_continue else State.ABORTED, problem.exit_code, str(problem))

@@ -7,10 +7,12 @@ import msgspec
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups, data_copy
-from zkprov.hosts.host import Host, folders_of, place_aside
+from zkprov.hosts.host import Host
+from zkprov.hosts.paths import folders_of, place_aside
 from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
+from zkprov.model.rules import Rule
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
 from zkprov.operations.recover.plan import plan_recovery
@@ -37,9 +39,9 @@ def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
         if facts is None or facts.serving or facts.disk.value is None or not facts.disk.value.has_data:
             continue
         try:
-            holder = ensemble.host(host.name).fenced_by()
+            holder = ensemble.host(host.name).fence.held_by()
             if holder is not None:
-                refuse_fenced(holder, host.name, ensemble.host(host.name).fence_file, "zkprov recover")
+                refuse_fenced(holder, host.name, ensemble.host(host.name).fence.path, "zkprov recover")
             reached[host.name] = backups.read_data_extent(ensemble.host(host.name))
         except BusyError:
             raise
@@ -67,7 +69,7 @@ def look_again(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
         (shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
     )
     evidence = (f"its backup {begun.backup} can be restored again; later writes are then lost",)
-    return Refusal("R5", f"{name} has lost the data that the recovery has restored.", evidence, ways)
+    return Refusal(Rule.EMPTY_JOINER, f"{name} has lost the data that the recovery has restored.", evidence, ways)
 
 
 def has_data_aside(host: Host, label: str) -> bool:
@@ -91,7 +93,7 @@ def release_on(ensemble: Ensemble, name: str) -> str:
     if ensemble.inventory_host(name).why_no_switch:
         return ""
     try:
-        return ensemble.host(name).current()
+        return ensemble.host(name).releases.current()
     except NotSwitchable:
         return ""  # the host has no unit yet, or one that zkprov has never switched
 

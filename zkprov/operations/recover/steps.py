@@ -22,7 +22,10 @@ from zkprov.engine.runner import Runner
 from zkprov.ensemble.hosts.server_files import render_first_server
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import drop_received
-from zkprov.hosts.host import STOP_S, Host, place_aside
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.paths import place_aside
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
@@ -85,7 +88,7 @@ class RecoverRun(BaseRun):
         if not self.begun.restored:
             self._current_survey()
         for host in hosts.values():
-            host.fence(self.recovery.run, self.attempt)
+            host.fence.take(FenceHolder(self.recovery.run, self.attempt))
         self._record()
         if not self.begun.restored:
             self._back_up(hosts)
@@ -126,8 +129,8 @@ class RecoverRun(BaseRun):
         for name in reversed(self.recovery.hosts):
             try:
                 host = self.ensemble.host(name)
-                if host.fenced_by() == self.recovery.run:
-                    host.unfence(self.recovery.run, self.attempt)
+                if host.fence.held_by() == self.recovery.run:
+                    host.fence.release(FenceHolder(self.recovery.run, self.attempt))
                     # once data is moved, the copy may be all that is left of the backup
                     if self.recovery.restore and not self.begun.moving:
                         drop_received(host)
@@ -141,7 +144,7 @@ class RecoverRun(BaseRun):
 
     def _end(self, hosts: dict[str, Host]) -> None:
         for host in reversed(hosts.values()):
-            host.unfence(self.recovery.run, self.attempt)
+            host.fence.release(FenceHolder(self.recovery.run, self.attempt))
         for gone in self.recovery.gone:
             if gone.fate == "wiped" and gone.host not in hosts:
                 self._remove_earlier_fence(gone.host)
@@ -151,8 +154,8 @@ class RecoverRun(BaseRun):
         """An aborted recovery may have left its fence on an emptied host, which could then not be added again."""
         with contextlib.suppress(ZkprovError):
             host = self.ensemble.host(name)
-            if host.fenced_by() == self.recovery.run:
-                host.unfence(self.recovery.run, self.attempt)
+            if host.fence.held_by() == self.recovery.run:
+                host.fence.release(FenceHolder(self.recovery.run, self.attempt))
 
     def _back_up(self, hosts: dict[str, Host]) -> None:
         recovery = self.recovery
@@ -164,7 +167,7 @@ class RecoverRun(BaseRun):
             name = survivor.host
             if any(b.name == backup and b.state == "whole" and b.data for b in backups.list_backups(host)):
                 continue
-            if not host.has_data():
+            if not host.data.has_content():
                 if not has_data_aside(host, self.begun.label):
                     raise self._end_as_outdated(f"{name} has lost its data before it was backed up")
                 what = f"its backup {backup} is missing, and its data was moved aside"
@@ -182,10 +185,10 @@ class RecoverRun(BaseRun):
             self.say(f"{name}: backed up as {backup}, up to {saved.zxid:#x}")
 
     def _stop_server(self, host: Host, name: str) -> None:
-        if host.is_active():
+        if host.service.is_active():
             self.say(f"{name}: stop")
             self.meters.start("stopping", name)
-            host.stop(STOP_S)
+            host.service.stop(STOP_S)
 
     def _checked_files(self, host: Host) -> dict[str, str]:
         """The configuration files of the first server. Its backup is checked too, before any disk is moved."""
@@ -195,7 +198,7 @@ class RecoverRun(BaseRun):
         if wrong := backups.damaged_files(host, self.begun.backup):
             again = f"move {saved} away on {name}: then it is backed up again"
             aside = f"its data is at {place_aside(host.host, self.begun.label)}"
-            remedy = again if host.has_data() else aside
+            remedy = again if host.data.has_content() else aside
             raise NotHealthyError(f"its backup {self.begun.backup} is damaged: {wrong[0]}", place=name, remedy=remedy)
         return self._first_files()
 
@@ -215,14 +218,14 @@ class RecoverRun(BaseRun):
         for name in (*(n for n in self.recovery.hosts if n != self.recovery.host), self.recovery.host):
             self.checkpoint()
             host = hosts[name]
-            host.fence(self.recovery.run, self.attempt)
-            host.disable()
+            host.fence.take(FenceHolder(self.recovery.run, self.attempt))
+            host.service.disable()
             self._stop_server(host, name)
-            if not host.exists():
+            if not host.data.has_folders():
                 continue
             # an earlier attempt may have left an unfinished copy, which is not the original data
             is_copy = name == self.recovery.host and has_unfinished_copy(self.recovery, survey)
-            where = host.set_aside(f"unfinished-{self.attempt}" if is_copy else self.begun.label)
+            where = host.data.set_aside(f"unfinished-{self.attempt}" if is_copy else self.begun.label)
             self.say(f"{name}: data moved to {where}")
 
     def _restore(self, host: Host, files: dict[str, str]) -> None:
@@ -230,9 +233,9 @@ class RecoverRun(BaseRun):
         self.checkpoint()
         self.say(f"{name}: install, configure ({', '.join(sorted(files))}), restore its data from {self.begun.backup}")
         self.meters.start("installing", name)
-        host.install()
-        host.configure(files, self.recovery.run, self.attempt)
-        host.fence(self.recovery.run, self.attempt)
+        host.new_server.install()
+        host.new_server.configure(files, FenceHolder(self.recovery.run, self.attempt))
+        host.fence.take(FenceHolder(self.recovery.run, self.attempt))
         self.meters.start("restoring its data", name)
         backups.restore(host, self.begun.backup)
         self.begun = msgspec.structs.replace(self.begun, restored=True)
@@ -240,12 +243,12 @@ class RecoverRun(BaseRun):
 
     def _start(self, host: Host) -> None:
         self.checkpoint()
-        host.fence(self.recovery.run, self.attempt)
-        host.enable()
-        if not host.is_active():
+        host.fence.take(FenceHolder(self.recovery.run, self.attempt))
+        host.service.enable()
+        if not host.service.is_active():
             self.say(f"{self.recovery.host}: start the first server")
             self.meters.start("starting", self.recovery.host)
-            host.start()
+            host.service.start()
 
     def _write_ledger(self, hosts: dict[str, Host]) -> None:
         """Record the first server and the lost ones, and abort the run that the lost quorum interrupted."""
@@ -253,7 +256,7 @@ class RecoverRun(BaseRun):
         season_s = self.begun.season_s
         self.meters.start("writing the ledger")
         with first_ledger(self, recovery.host, recovery.founder) as (_, live, ledger):
-            mark = hosts[recovery.host].mark_disk()
+            mark = hosts[recovery.host].data.mark_disk()
             run = ledger.read_run()
             if run is not None and run.state in OPEN_STATES:
                 ledger.claim(msgspec.structs.replace(run, state=State.ABORTED))

@@ -24,13 +24,17 @@ from zkprov.checks.changes.stop_or_remove import (
 )
 from zkprov.checks.changes.stop_or_remove import Leaver as Asked
 from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import how_to_find_server, why_not_its_disk
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import first_stop
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
 from zkprov.plan.kinds import PlanKind
@@ -62,7 +66,12 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
     leavers = in_removal_order(member_named(health.topology, name) for name in request.names)
     stop = why_state_forbids(health, request.command)
     dead = [f.name for f in health.topology.members if not f.up and f.name not in request.names]
-    if stop and dead and health.gate("members answer") == first_stop(health.gates) and not all(x.up for x in leavers):
+    if (
+        stop
+        and dead
+        and health.gate(Gate.MEMBERS_ANSWER) == first_stop(health.gates)
+        and not all(x.up for x in leavers)
+    ):
         # if the hosts of both are lost, neither can be started, nor removed without the other
         both = (f"{request.command} {' '.join(dead)}", "removes these too, if they will not come back")
         return msgspec.structs.replace(stop, next=(*stop.next, both))
@@ -75,7 +84,7 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
         return refusal_for(last_voter(last.name), request.command)
     walk = RemovePlanner(health, live, request.options)
     if why_not := walk.remove_all(leavers, inventory):
-        if why_not.rule == "R2":
+        if why_not.rule == Rule.NEWCOMERS:
             # a reason that remains when nobody is a newcomer any more is more important
             later = RemovePlanner(health, live, request.options)
             later.newcomers = frozenset()
@@ -116,26 +125,34 @@ def why_not_remove(leaver: Asked, health: Health, inventory: Inventory, command:
     server = live.get(leaver.id) if live is not None and leaver.id is not None else None
     if server is None:
         return None
-    again = (command, AGAIN)
+    again = Suggestion(command, AGAIN)
     host = inventory.host(leaver.name)
     known = ledger_in(topology)
     before = next((r for r in known.retired if r.id == server.id and r.fate not in GONE), None) if known else None
     if before is not None:
         evidence = (f"{before.host}: {before.fate}" + (f", {before.where}" if before.where else ""),)
-        attest = (f"zkprov retired attest {server.id} --wiped --reason …", ATTEST_WHEN)
-        return Refusal("R7", f"an older disk with id {server.id} could still vote.", evidence, (attest, again))
+        attest = Suggestion(f"zkprov retired attest {server.id} --wiped --reason …", ATTEST_WHEN)
+        return Refusal(
+            Rule.COMPLETE_REMOVAL, f"an older disk with id {server.id} could still vote.", evidence, (attest, again)
+        )
     if not leaver.up and (why := why_may_be_up(topology, leaver)):
         ways = (("", f"make sure that {leaver.name} is stopped, or that it answers"), again)
-        return Refusal("R8", f"cannot determine whether {leaver.name} is down.", (why,), ways, exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"cannot determine whether {leaver.name} is down.",
+            (why,),
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if leaver.up and host is None:
         evidence = (f"it is running, and it is not in the group {inventory.ensemble}",)
         first = (
             ("", f"add it to {inventory.path}, so that zkprov can stop it and move its data aside"),
-            (f"zkprov ok-to-stop {leaver.name}", "or, if this says yes, stop it manually"),
+            Suggestion(f"zkprov ok-to-stop {leaver.name}", "or, if this says yes, stop it manually"),
         )
         then = (command, "after that; zkprov remembers a disk that it did not move aside")
         headline = f"zkprov cannot stop {leaver.name}, because it is not in the inventory."
-        return Refusal("R7", headline, evidence, (*first, then))
+        return Refusal(Rule.COMPLETE_REMOVAL, headline, evidence, (*first, then))
     facts = topology.survey.by_name(leaver.name)
     disk = topology.survey.disk(leaver.name)
     if leaver.up and (why := why_not_its_disk(disk, server)):
@@ -144,7 +161,7 @@ def why_not_remove(leaver: Asked, health: Health, inventory: Inventory, command:
             why = str(facts.disk)
             correct = f"check the access to {leaver.name}, and its zkprov_config_dir and zkprov_data_dir"
         ways = (("", how_to_find_server(disk, correct)), again)
-        return Refusal("R7", f"the files on {leaver.name} may belong to another server.", (why,), ways)
+        return Refusal(Rule.COMPLETE_REMOVAL, f"the files on {leaver.name} may belong to another server.", (why,), ways)
     return None
 
 
@@ -178,7 +195,7 @@ class RemovePlanner:
     def remove(self, asked: Asked, inventory: Inventory) -> Reason | None:
         server = self.list.get(asked.id) if asked.id is not None else None
         if server is None:
-            return Reason("", f"{asked.name} is not a member of {self.list}")
+            return Reason(Rule.NONE, f"{asked.name} is not a member of {self.list}")
         before = self.list
         after = self.list.without(server.id)
         here = self.here
@@ -216,7 +233,7 @@ class RemovePlanner:
                 seat = step.before.seat(step.server)
                 if seat is not None and seat.weight > 1:
                     bad += (f"its weight is {seat.weight}, so that many votes would be removed at once",)
-                return Reason("R1", f"two quorums could exist in step {step.number} ({step.title})", bad)
+                return Reason(Rule.ONE_QUORUM, f"two quorums could exist in step {step.number} ({step.title})", bad)
         return None
 
     def _step(self, kind: StepKind, leaver: Leaver, before: Members, after: Members, about: Server | None) -> None:

@@ -10,11 +10,13 @@ from zkprov.checks.changes.removed_servers import was_checked_before
 from zkprov.checks.changes.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
+from zkprov.engine.journal.event_kinds import Acting, Draining
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
@@ -24,7 +26,9 @@ from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement, await_reconfig, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.write import reconfig
-from zkprov.hosts.host import STOP_S, Host, place_aside
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.paths import place_aside
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
@@ -95,12 +99,12 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         tries += 1
         if tries > TRIES:
             what = f"{server_name(run.plan, step.server)} is still {'a voter' if present.votes else 'an observer'} after {TRIES} tries"
-            raise GateFailed(GateResult("reconfig", Verdict.FAIL, what, remedy="zkprov status"))
+            raise GateFailed(GateResult(Gate.RECONFIG, Verdict.FAIL, what, remedy="zkprov status"))
         if gives_up:
             send_reconfig(run, step, observer, live)
         else:
             what = f"reconfig leaving {step.server} from config {live.version_hex}"
-            run.events.emit("act", what=what, from_config=live.version_hex)
+            run.events.emit(Acting(what=what, from_config=live.version_hex))
             await_reconfig(run, step, reconfig.leave(run.client, step.server, live, stop=run.stop, clock=run.clock))
 
 
@@ -156,32 +160,32 @@ def retire(run: ActiveRun, step: Step) -> str:
     if host is None or why_not:
         if host is not None and facts is not None and facts.up:
             stop = GateResult(
-                "its own disk", Verdict.FAIL, f"{leaver.host}: {why_not}", remedy=f"zkprov render {leaver.host} --diff"
+                Gate.OWN_DISK, Verdict.FAIL, f"{leaver.host}: {why_not}", remedy=f"zkprov render {leaver.host} --diff"
             )
             raise GateFailed(stop)
         gone = f"zkprov retired attest {step.server} --destroyed --reason …"
         if host is None and leaver.up and leaver.host:
             what = f"{leaver.host} cannot be reached, but it served when the plan was made: its server may still run"
             remedy = f"zkprov resume  when {leaver.host} can be reached again; if it never can, first: {gone}"
-            raise GateFailed(GateResult("stopped", Verdict.UNKNOWN, what, remedy=remedy))
+            raise GateFailed(GateResult(Gate.STOPPED, Verdict.UNKNOWN, what, remedy=remedy))
         why = f" ({why_not})" if host is not None else ""
         return f"recorded{why}; its disk can vote until you confirm that it is gone: {gone}"
     take_fence(run, host, step)
     drained = _drain(run, leaver) if facts is not None and facts.serving else ""
     _check_still_removed(run, step)
-    run.events.emit("act", what=f"{leaver.host}: disable, stop, move its data aside")
-    host.disable()
-    host.stop(STOP_S)
+    run.events.emit(Acting(what=f"{leaver.host}: disable, stop, move its data aside"))
+    host.service.disable()
+    host.service.stop(STOP_S)
     seen = run.ensemble.survey([leaver.host], clients=False).servers[0]
     if seen.up:
         what = f"{leaver.host} still answers after its stop: {seen.srvr}"
         remedy = f"find out which server runs on {leaver.host}"
-        raise GateFailed(GateResult("stopped", Verdict.FAIL, what, remedy=remedy))
+        raise GateFailed(GateResult(Gate.STOPPED, Verdict.FAIL, what, remedy=remedy))
     last = _config_on(seen.disk.value) or last
     label = f"retired-{step.server}-{run.plan.id}"
     run.ledger.retire(msgspec.structs.replace(record, where=place_aside(host.host, label), last_list=last))
     _check_still_removed(run, step)
-    where = host.set_aside(label)
+    where = host.data.set_aside(label)
     run.ledger.retire(msgspec.structs.replace(record, where=where, fate=SET_ASIDE, last_list=last))
     if last is not None:
         # otherwise the version last confirmed there is all that is known about the configuration on this disk
@@ -229,13 +233,13 @@ def _host_of(run: ActiveRun, leaver: Leaver) -> Host | None:
         return None
     try:
         host = run.ensemble.host(leaver.host)
-        host.fenced_by()
+        host.fence.held_by()
     except (InterruptedRun, BusyError):
         raise
     except ZkprovError as problem:
         if run.ensemble.quick_look(leaver.host).up:
             raise
-        run.events.emit("act", what=f"{leaver.host} remains as it is: {problem.problem}")
+        run.events.emit(Acting(what=f"{leaver.host} remains as it is: {problem.problem}"))
         return None
     return host
 
@@ -253,7 +257,7 @@ def _drain(run: ActiveRun, leaver: Leaver) -> str:
         if left_s <= 0:
             sessions = f"{len(cons.value)} client session{'s' if len(cons.value) > 1 else ''}"
             return f"; {sessions} still open after {short_duration(run.plan.options.drain_s)}"
-        run.events.emit("draining", clients=len(cons.value), left_s=round(left_s, 1), of_s=run.plan.options.drain_s)
+        run.events.emit(Draining(clients=len(cons.value), left_s=round(left_s, 1), of_s=run.plan.options.drain_s))
         run.checkpoint()
         run.gates.pause(min(left_s, DRAIN_POLL_S))
 

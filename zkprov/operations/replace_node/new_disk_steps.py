@@ -17,6 +17,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
@@ -25,7 +26,8 @@ from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
 from zkprov.engine.steps.reconfiguration import agreement, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving
 from zkprov.ensemble.hosts.server_files import render_member
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.text.durations import short_duration
@@ -48,7 +50,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
     began = run.clock.monotonic()
     facts = health.topology.survey.by_name(step.host)
     # a server that an earlier attempt has started may serve already
-    if not (facts is not None and facts.serving and host.fenced_by() == run.plan.id):
+    if not (facts is not None and facts.serving and host.fence.held_by() == run.plan.id):
         _configure_and_start(run, host, step, meant, health)
         await_serving(run, host, step)
     run.stands = f"{step.host} runs on its new disk"
@@ -66,7 +68,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
 
 
 def _configure_and_start(run: ActiveRun, host: Host, step: Step, meant: Server, health: Health) -> None:
-    if host.fenced_by() != run.plan.id and (why := why_not_new(health.topology.survey.by_name(step.host), meant)):
+    if host.fence.held_by() != run.plan.id and (why := why_not_new(health.topology.survey.by_name(step.host), meant)):
         remedy = f"check the files on {step.host}, move away what is not needed, then plan again"
         raise GateFailed(GateResult("R5 disk", Verdict.FAIL, f"{step.host}: {why}", remedy=remedy))
     _check_rules(run, health, step, meant)
@@ -74,20 +76,20 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, meant: Server, 
     run.checkpoint()
     if not run.gates.fresh:
         health = run.gates.wait_until_passed()
-    if host.exists():
-        host.stop(STOP_S)
+    if host.data.has_folders():
+        host.service.stop(STOP_S)
         run.fence(step.number)
-        where = host.set_aside(f"set-aside-{run.plan.id}" + (f"-{run.attempt}" if run.attempt else ""))
-        run.events.emit("act", what=f"{step.host}: its former files were moved to {where}")
+        where = host.data.set_aside(f"set-aside-{run.plan.id}" + (f"-{run.attempt}" if run.attempt else ""))
+        run.events.emit(Acting(what=f"{step.host}: its former files were moved to {where}"))
     live = live_of(health)
     check_one_quorum(health.topology, live, live, meant)
     preflight(run, step, health, meant, excused_ids(run.plan, step.number))
     files = render_member(run.ensemble, step.host, meant, live, release_of(health.topology))
-    run.events.emit("act", what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start")
+    run.events.emit(Acting(what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start"))
     run.meters.start("installing", step.host)
-    host.install()
+    host.new_server.install()
     run.fence(step.number)
-    host.configure_and_start(dict(files), run.plan.id, run.attempt)
+    host.new_server.configure_and_start(dict(files), run.holder)
 
 
 def _check_rules(run: ActiveRun, health: Health, step: Step, meant: Server) -> None:

@@ -24,7 +24,10 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.cluster.server import Server
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddPlanner, AddRequest, joiner_notes, joiners_of, plan_add
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
@@ -148,7 +151,11 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
     if server is None:
         evidence = (f"the members are {live}",)
         return Refusal(
-            "", f"{request.name} is not a member.", evidence, (("zkprov status", "shows the members"),), exit_code=2
+            Rule.NONE,
+            f"{request.name} is not a member.",
+            evidence,
+            (Suggestion("zkprov status", "shows the members"),),
+            exit_code=ExitCode.WRONG_USAGE,
         )
     if refusal := _why_not_start(health, inventory, server, request) or why_state_forbids(health, request.command):
         return refusal
@@ -158,31 +165,43 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
 def _why_not_start(health: Health, inventory: Inventory, server: Server, request: NewDiskRequest) -> Refusal | None:
     """Refuse a member that is not down, that zkprov cannot start, or whose disk is not new."""
     member = member_named(health.topology, request.name)
-    again = (request.command, AGAIN)
+    again = Suggestion(request.command, AGAIN)
     evidence: tuple[str, ...]
     ways: tuple[tuple[str, str], ...]
     if member.up:
         evidence = ("a server that runs has no new disk",)
-        ways = ((f"zkprov replace-node {request.name} NEW", "replaces it by another host"),)
-        return Refusal("R5", f"{request.name} is running.", evidence, ways)
+        ways = (Suggestion(f"zkprov replace-node {request.name} NEW", "replaces it by another host"),)
+        return Refusal(Rule.EMPTY_JOINER, f"{request.name} is running.", evidence, ways)
     if why := why_may_be_up(health.topology, member):
         ways = (("", f"make sure that {request.name} is stopped, or that it answers"), again)
-        return Refusal("R8", f"cannot determine whether {request.name} is down.", (why,), ways, exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"cannot determine whether {request.name} is down.",
+            (why,),
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     host = inventory.host(request.name)
     if host is None:
         ways = (("", f"add it to {inventory.path}, so that zkprov can install and start it"), again)
         evidence = (f"it is not in the group {inventory.ensemble}",)
         return Refusal(
-            "R8",
+            Rule.ASK_EVERY_SERVER,
             f"zkprov cannot start {request.name}, because it is not in the inventory.",
             evidence,
             ways,
-            exit_code=4,
+            exit_code=ExitCode.NOT_HEALTHY,
         )
     facts = health.topology.survey.by_name(request.name)
     if why := why_unread(facts):
         ways = (("", f"make its folders on {request.name} readable, or move its old configuration aside"), again)
-        return Refusal("R8", f"cannot determine whether the disk of {request.name} is new.", (why,), ways, exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"cannot determine whether the disk of {request.name} is new.",
+            (why,),
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if why := why_not_new(facts, server):
         disk = facts.disk.value if facts is not None else None
         if disk is not None and disk.active:
@@ -190,9 +209,9 @@ def _why_not_start(health: Health, inventory: Inventory, server: Server, request
             ways = (("", stop), again)
         else:
             move = f"if its files are not needed, move them aside on {request.name}, then:"
-            start = (f"zkprov restart --only {request.name}", "starts it with its present data")
+            start = Suggestion(f"zkprov restart --only {request.name}", "starts it with its present data")
             ways = (*([start] if not why_not_start(disk, server) else []), ("", move), (request.command, ""))
-        return Refusal("R5", f"{request.name} has no new disk.", (why,), ways)
+        return Refusal(Rule.EMPTY_JOINER, f"{request.name} has no new disk.", (why,), ways)
     old = {
         f"{listed([i], names_in(health.topology))} runs {r}"
         for i, r in running_releases(health.topology).items()
@@ -202,10 +221,10 @@ def _why_not_start(health: Health, inventory: Inventory, server: Server, request
         evidence = (*sorted(old), "only 3.6 and newer keep an empty server from voting (db.autocreate=false)")
         role = f" --role {server.role}" if host.role is not server.role else ""
         ways = (
-            (f"zkprov remove-node {request.name}", "first"),
-            (f"zkprov add-node {request.name}{role}", "then adds it as a new server"),
+            Suggestion(f"zkprov remove-node {request.name}", "first"),
+            Suggestion(f"zkprov add-node {request.name}{role}", "then adds it as a new server"),
         )
-        return Refusal("R5", f"{request.name} could vote without data.", evidence, ways)
+        return Refusal(Rule.EMPTY_JOINER, f"{request.name} could vote without data.", evidence, ways)
     return why_other_release(host, health)
 
 
@@ -241,7 +260,7 @@ def _plan(
         evidence = (f"{quorum_size(live)}; in sync without {request.name}: {listed(blocker.in_sync, names)}",)
         missing = listed(live.voters - here - {server.id}, names)
         ways = (("", f"bring {missing} back first, then:"), (request.command, ""))
-        return Refusal("R4", f"without {request.name}, the others are not a quorum.", evidence, ways)
+        return Refusal(Rule.SPARE_VOTER, f"without {request.name}, the others are not a quorum.", evidence, ways)
     if blocker is not None:
         awaited = newcomers_to_await(live, found, server.id)
         evidence = (
@@ -250,14 +269,14 @@ def _plan(
             f"{request.name} counts as one, because its data is new",
         )
         ways = ((request.command, f"again, in {short_duration(awaited[-1].left_s)}"),)
-        return Refusal("R2", "the newest voters could elect a leader on their own.", evidence, ways)
+        return Refusal(Rule.NEWCOMERS, "the newest voters could elect a leader on their own.", evidence, ways)
     host = request.name
     undo = f"stop {request.name}, move its new files aside"
     proofs = prove_step(health.topology, live, live, server)
     step = make_step(health, StepKind.RETURN, server.id, host, live, live, here | {server.id}, proofs, undo)
     if states := unproved(step.proofs):
-        ways = (("zkprov prove", "shows which servers could elect a leader"),)
-        return Refusal("R1", f"two quorums could exist while {host} comes back.", states, ways)
+        ways = (Suggestion("zkprov prove", "shows which servers could elect a leader"),)
+        return Refusal(Rule.ONE_QUORUM, f"two quorums could exist while {host} comes back.", states, ways)
     steps = with_wait(step, request.options.settle_s)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.NEW_DISK, steps=steps)
     notes = [f"until {host} is in sync, the ensemble tolerates {failures(tolerated_failures(live.quorums, here))}"]

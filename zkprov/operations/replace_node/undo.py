@@ -6,10 +6,12 @@ from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.health import check_health
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
+from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.server_start import log_of
-from zkprov.hosts.host import STOP_S
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.plan.step import Step
 
@@ -28,28 +30,28 @@ def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     run_id = run.plan.id
     host = run.ensemble.host(step.host)
     try:
-        if host.fenced_by() != run_id:
+        if host.fence.held_by() != run_id:
             return NOTHING_CHANGED
-        host.fence(run_id, run.attempt)
+        host.fence.take(FenceHolder(run_id, run.attempt))
 
         def needed() -> bool:
             return not ok_to_stop(check_health(run.ensemble.survey(clients=False)), [step.host]).ok
 
         # the hook may take long, so look again after it
-        if host.is_active() and (needed() or (host.before_stop() and needed())):
+        if host.service.is_active() and (needed() or (host.service.run_hook_before_stop() and needed())):
             run.report_not_undone(f"{step.host} keeps running: without it the others are no quorum (R4)")
             return None
-        if not host.exists():
+        if not host.data.has_folders():
             return NOTHING_CHANGED
         run.fence(step.number)
-        host.stop(STOP_S)
+        host.service.stop(STOP_S)
         run.fence(step.number)
-        where = host.set_aside(f"set-aside-{run_id}" + (f"-{run.attempt}" if run.attempt else "") + ".u")
+        where = host.data.set_aside(f"set-aside-{run_id}" + (f"-{run.attempt}" if run.attempt else "") + ".u")
     except (InterruptedRun, BusyError):
         raise
     except ZkprovError as problem:
         run.report_not_undone(f"{step.host} remains as it is: {problem.problem}")
         return None
     done = f"{step.host} is stopped again; its files were moved to {where}"
-    run.events.emit("undo", what=done)
+    run.events.emit(Undoing(what=done))
     return done

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Mapping
 
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.run.active_run import ActiveRun
@@ -33,11 +34,11 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
     if disk is None or live is None or disk.acting is None or disk.acting.members.version > live.version:
         found = disk.acting.members if disk and disk.acting else "not read"
         what = f"{step.host}: the configuration on its disk may not be the current one: {found}"
-        raise GateFailed(GateResult("files", Verdict.FAIL, what, remedy="zkprov status"))
+        raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy="zkprov status"))
     made = render_files(run.ensemble, health, host)
     if made.violations:
         what = f"{step.host}: " + "; ".join(str(v) for v in made.violations[:3])
-        raise GateFailed(GateResult("files", Verdict.FAIL, what, remedy=f"zkprov render {step.host}"))
+        raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy=f"zkprov render {step.host}"))
     files = {name: made.files[name] for name in step.files if name in made.files}
     if UNIT in step.files:
         files[UNIT] = unit
@@ -60,12 +61,12 @@ class RenderedFiles:
 
     def check(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> None:
         """Called before the server is stopped. Raises what `lay` would raise, so that it is not stopped in vain."""
-        host.check_files(checked_files(run, health, step, unit), run.plan.id, run.attempt)
+        host.files.check_replaceable(checked_files(run, health, step, unit), run.holder)
 
     def lay(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         """Write the files. The server is down, because it writes zoo.cfg itself with each new configuration."""
         health = check_health(run.gates.look())
-        host.replace_files(checked_files(run, health, step, unit), run.plan.id, run.attempt)
+        host.files.replace(checked_files(run, health, step, unit), run.holder)
 
 
 RENDERED = RenderedFiles()

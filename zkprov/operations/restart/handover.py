@@ -8,17 +8,21 @@ from concurrent.futures import Future
 
 from zkprov.checks.changes.leader_handover import why_no_transfer
 from zkprov.checks.changes.stop_or_remove import ok_to_stop, voters_in_sync
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.engine.steps.server_start import GLANCE_S
 from zkprov.ensemble.write import reconfig
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S, ObserverWatch
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import InterruptedRun, ZkprovError
+from zkprov.model.rules import Rule
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.step import Step
 
@@ -35,7 +39,7 @@ ENDED_S = 1.0
 def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     """Raises `GateFailed` if the others are not a quorum of a configuration that they may use, unless R4 is overridden."""
     reason = next(iter(ok_to_stop(health, [step.host]).reasons), None)
-    if reason is None or (reason.rule == "R4" and "R4" in run.plan.options.overrides):
+    if reason is None or (reason.rule == Rule.SPARE_VOTER and Rule.SPARE_VOTER in run.plan.options.overrides):
         return
     summary = "; ".join((reason.what, *reason.evidence))
     raise GateFailed(GateResult(f"{reason.rule} stop", Verdict.FAIL, summary, remedy="zkprov status"))
@@ -58,27 +62,27 @@ def hand_over(run: ActiveRun, host: Host, step: Step, live: Members, meant: Serv
         _check_may_hand_over(run, step)
         watched = not ending.done()
         what = f"reconfig joining {observer.line} from config {live.version_hex}"
-        run.events.emit("act", what=what + "; then its host stops it" * watched, from_config=live.version_hex)
+        run.events.emit(Acting(what=what + "; then its host stops it" * watched, from_config=live.version_hex))
         run.stands = f"{step.host} may be an observer now" + ", and may be down" * watched
         outcome = reconfig.join(run.client, observer, live, patience_s=BACK_S, stop=run.stop, clock=run.clock)
-        run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
+        run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
         # the host stops the leader only after the reconfig, whose answer is often lost
         applied = outcome.answer is reconfig.Answer.APPLIED or _has_ended(ending)
         if run.stop.is_set():
             raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
         if outcome.answer is reconfig.Answer.REFUSED and not applied:
             run.stands = ""
-            raise GateFailed(GateResult("reconfig", Verdict.FAIL, outcome.why, remedy="zkprov status"))
+            raise GateFailed(GateResult(Gate.RECONFIG, Verdict.FAIL, outcome.why, remedy="zkprov status"))
         if not applied and not _others_run(run, step, health):
             # after the wait for an answer, the last survey is too old for a stop
             check_may_stop(run, reboot_steps.await_others(run, step), step)
-        run.events.emit("act", what=f"{step.host}: stop; reconfig joining {meant.line} meanwhile")
+        run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {meant.line} meanwhile"))
         run.stands = f"{step.host} was stopped, and may be an observer now"
         voting = beside.submit(_give_vote_back, run, meant, shorter, live.seat(meant.id))
         if not _has_ended(ending):
-            host.stop(STOP_S)
+            host.service.stop(STOP_S)
         back = voting.result()
-    run.events.emit("answer", answer=str(back.answer), why=back.why)
+    run.events.emit(Answered(answer=str(back.answer), why=back.why))
     if back.answer is reconfig.Answer.APPLIED:
         run.stands = f"{step.host} was stopped"
     if run.stop.is_set():
@@ -94,13 +98,13 @@ def _check_may_hand_over(run: ActiveRun, step: Step) -> None:
     health = run.gates.survey_again()
     if why_not := why_no_transfer(health, step.server, voters_in_sync(health)):
         summary = f"{step.host} cannot hand over leadership: {why_not}"
-        raise GateFailed(GateResult("hand-over", Verdict.FAIL, summary, remedy="zkprov status"))
+        raise GateFailed(GateResult(Gate.HAND_OVER, Verdict.FAIL, summary, remedy="zkprov status"))
 
 
 def _stop_observer(host: Host, observer: Server, live: Members, ready: threading.Event) -> bool:
-    """See `Host.stop_observer`. After an error, which may be a lost connection, `Host.stop` is called."""
+    """See `Service.stop_observer`. After an error, which may be a lost connection, `Service.stop` is called."""
     try:
-        return host.stop_observer(observer.id, live.version, WATCH_S, STOP_S, ready)
+        return host.service.stop_observer(ObserverWatch(observer.id, live.version, WATCH_S), STOP_S, ready)
     except ZkprovError:
         return False
 

@@ -17,14 +17,18 @@ from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_its_disk, why_not_new, why_not_start
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot, one_machine
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import CHANGING
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.tls_rounds import Round
@@ -88,7 +92,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
         command = msgspec.structs.replace(request, names=tuple(others), every=False).command
         ways += [(command, "restarts the others")] if others else []
         headline = f"zkprov cannot restart {strange[0]}, because it is not in the inventory."
-        return Refusal("R8", headline, evidence, tuple(ways), exit_code=4)
+        return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, tuple(ways), exit_code=ExitCode.NOT_HEALTHY)
     if unfit := _unfit(health, live, asked, request.command):
         return unfit
     leader = next((x for x in asked if x.part == "leader"), None)
@@ -100,7 +104,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     if refusal := why_no_quorum_left(health, live, asked, request):
         return refusal
     if request.options.reboot:
-        overridden = "R4" in request.options.overrides
+        overridden = Rule.SPARE_VOTER in request.options.overrides
         names = [x.name for x in asked]
         if refusal := may_reboot(names, request.boots, request.command, overridden=overridden):
             return refusal
@@ -192,32 +196,40 @@ def _unfit(health: Health, live: Members, asked: Sequence[Leaver], command: str)
         if server is None or not (why := why_not_start(disk, server, Release.read(release_of(health.topology)))):
             continue
         new = not why_not_new(facts, server)
-        back = (f"zkprov replace-node {member.name} --same-host", "starts it on its new, empty disk")
+        back = Suggestion(f"zkprov replace-node {member.name} --same-host", "starts it on its new, empty disk")
         if new:
             found = ("its disk is empty" if facts is None or facts.disk.value is None else why,)
-            out = (f"zkprov remove-node {member.name}", "or removes it")
-            return Refusal("R5", f"{member.name} is down and has no data.", found, (back, out))
+            out = Suggestion(f"zkprov remove-node {member.name}", "or removes it")
+            return Refusal(Rule.EMPTY_JOINER, f"{member.name} is down and has no data.", found, (back, out))
         if corrected := how_to_correct_id(member.name, disk, server):
             ids = (f"{why}; its id in the configuration is {server.id}",)
             ways = [
                 corrected,
-                (f"zkprov restart --only {member.name}", "then starts it"),
-                (f"zkprov remove-node {member.name}", "otherwise; add-node then adds it as a new server"),
+                Suggestion(f"zkprov restart --only {member.name}", "then starts it"),
+                Suggestion(f"zkprov remove-node {member.name}", "otherwise; add-node then adds it as a new server"),
             ]
-            return Refusal("R5", f"{member.name} is down and has a wrong id.", ids, tuple(ways))
+            return Refusal(Rule.EMPTY_JOINER, f"{member.name} is down and has a wrong id.", ids, tuple(ways))
         unread_yet = facts is None or facts.disk.value is None
         evidence = (f"{member.name}: {why}", *([str(facts.disk)] if facts is not None and unread_yet else []))
-        again = (command, AGAIN)
+        again = Suggestion(command, AGAIN)
         if unread_yet:
             ways = [("", f"make {member.name} reachable, and its files readable for zkprov"), again]
         elif disk is not None and disk.has_data and not why_not_its_disk(disk, server):
             ways = [("", "correct the lines of its files that are named above"), again]
         else:
-            ways = [("zkprov status", "shows all servers")]
+            ways = [Suggestion("zkprov status", "shows all servers")]
         if not unread_yet:
-            ways.append((f"zkprov remove-node {member.name}", "removes it; add-node then adds it as a new server"))
+            ways.append(
+                Suggestion(f"zkprov remove-node {member.name}", "removes it; add-node then adds it as a new server")
+            )
         headline = f"{member.name} is down and cannot be started safely."
-        return Refusal("R8" if unread_yet else "R5", headline, evidence, tuple(ways), exit_code=4 if unread_yet else 3)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER if unread_yet else Rule.EMPTY_JOINER,
+            headline,
+            evidence,
+            tuple(ways),
+            exit_code=ExitCode.NOT_HEALTHY if unread_yet else ExitCode.UNSAFE,
+        )
     return None
 
 
@@ -225,7 +237,7 @@ def why_no_quorum_left(
     health: Health, live: Members, asked: Sequence[Leaver], request: RestartRequest
 ) -> Refusal | None:
     """R4: a server is stopped only if the others that are in sync are a quorum."""
-    if "R4" in request.options.overrides:
+    if Rule.SPARE_VOTER in request.options.overrides:
         return None
     here = voters_in_sync(health)
     names = names_in(health.topology)
@@ -233,12 +245,12 @@ def why_no_quorum_left(
         rest = here - {member.id}
         if member.id in live.voters and member.up and not live.quorums.contains_quorum(rest):
             evidence = (f"{quorum_size(live)}; in sync without {member.name}: {listed(rest, names)}",)
-            one_voter = (("zkprov add-node HOST HOST", "adds two voters first"),)
+            one_voter = (Suggestion("zkprov add-node HOST HOST", "adds two voters first"),)
             ways = (
                 *(one_voter if len(live.voters) == 1 else bring_back(live.voters - here, names, request.command)),
                 (f"{request.command} --override R4 --reason …", "stops all writes meanwhile"),
             )
-            return Refusal("R4", f"without {member.name} there would be no quorum.", evidence, ways)
+            return Refusal(Rule.SPARE_VOTER, f"without {member.name} there would be no quorum.", evidence, ways)
         here |= {member.id} & live.voters if member.id is not None else set()
     return None
 
@@ -284,7 +296,7 @@ def notes_of(
         yield f"while a voter restarts, {state}"
     if why_not:
         yield f"the leader restarts last without a handover, so the others elect ({why_not}); writes pause meanwhile"
-    mixed = health.gate("release")
+    mixed = health.gate(Gate.RELEASE)
     if mixed.stops:
         yield f"release: {mixed.summary}"
     if request.unrecorded:
@@ -330,18 +342,20 @@ def may_reboot(
         again = (command, "again, when the hosts of all members answer")
         first = next(iter(unread))
         return Refusal(
-            "R8",
+            Rule.ASK_EVERY_SERVER,
             f"cannot determine whether {first} shares a machine with another member.",
             evidence,
             (again,),
-            exit_code=4,
+            exit_code=ExitCode.NOT_HEALTHY,
         )
     known = {name: boot for name, boot in boots.items() if isinstance(boot, Boot)}
     for name in hosts:
         if same := one_machine(known, name):
             evidence = (f"{', '.join((name, *same))} run on one machine (boot id {known[name].boot})",)
             way = (command.replace(" --reboot", ""), "restarts them one at a time, without a reboot")
-            return Refusal("R4", f"rebooting {name} would stop {len(same) + 1} members at once.", evidence, (way,))
+            return Refusal(
+                Rule.SPARE_VOTER, f"rebooting {name} would stop {len(same) + 1} members at once.", evidence, (way,)
+            )
     busy = {name: known[name].others for name in hosts if known[name].others}
     if busy and not overridden:
         evidence = tuple(f"{name}: {', '.join(others)}" for name, others in busy.items())
@@ -351,7 +365,9 @@ def may_reboot(
             (f"{command} --override R4 --reason …", "stops them with the host"),
         )
         first = next(iter(busy))
-        return Refusal("R4", f"rebooting {first} would also stop servers of other ensembles.", evidence, ways)
+        return Refusal(
+            Rule.SPARE_VOTER, f"rebooting {first} would also stop servers of other ensembles.", evidence, ways
+        )
     return None
 
 

@@ -10,8 +10,10 @@ import contextlib
 from collections.abc import Callable, Sequence
 
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
@@ -19,6 +21,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.reboot import this_machine
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.boot import Boot
+from zkprov.model.rules import Rule
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.restart.plan import may_reboot
 from zkprov.plan.step import Step
@@ -45,7 +48,7 @@ def read_boots(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Boot | str
 
     def one(name: str) -> Boot | str:
         try:
-            return ensemble.host(name).boot()
+            return ensemble.host(name).machine.boot()
         except NotHealthyError as problem:
             return problem.problem
 
@@ -70,7 +73,7 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     boots = read_boots(run.ensemble, tuple(names))
     check_not_this_machine(run.ensemble, boots, [step.host])
     boot = boots[step.host]
-    overridden = "R4" in run.plan.options.overrides
+    overridden = Rule.SPARE_VOTER in run.plan.options.overrides
     if refusal := may_reboot([step.host], boots, "zkprov status", overridden=overridden):
         what = "; ".join((refusal.headline, *refusal.evidence))
         raise GateFailed(GateResult(f"{refusal.rule} reboot", Verdict.FAIL, what, remedy="zkprov status"))
@@ -107,14 +110,14 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, asks: bool) -> None:
         run.record_intent(step)
     ordered_at = run.clock.monotonic()
     # an earlier attempt's request may just have been carried out
-    if seen.boot == was and host.note_reboot(run.plan.id, run.attempt, step.server):
-        run.events.emit("act", what=f"{step.host}: reboot", boot=was)
+    if seen.boot == was and host.machine.note_reboot(step.server, run.holder):
+        run.events.emit(Acting(what=f"{step.host}: reboot", boot=was))
         run.stands = f"{step.host} was stopped, and its host was told to reboot"
         _order(run, host, was, limit_s)
         seen = _until(run, host, step, lambda now: "it has not rebooted yet" if now.boot == was else "")
     if seen.boot != was:
         took_s = round(run.clock.monotonic() - ordered_at, 1)
-        run.events.emit("rebooted", host=step.host, was=was, boot=seen.boot, took_s=took_s)
+        run.events.emit(HostRebooted(host=step.host, was=was, boot=seen.boot, took_s=took_s))
     run.stands = f"{step.host} was stopped, and its host was rebooted"
     await_server(run, host, step)
 
@@ -133,7 +136,7 @@ def await_others(run: ActiveRun, step: Step) -> Health:
 def cannot_be_taken_back(run: ActiveRun, step: Step) -> bool:
     """Whether this run has rebooted the step's host, or that is unknown."""
     try:
-        seen = run.ensemble.host(step.host).boot()
+        seen = run.ensemble.host(step.host).machine.boot()
     except NotHealthyError:
         return True
     done = seen.was_rebooted(run.plan.id, step.server)
@@ -145,9 +148,9 @@ def cannot_be_taken_back(run: ActiveRun, step: Step) -> bool:
 def _order(run: ActiveRun, host: Host, was: str, limit_s: float) -> None:
     """Request the reboot. If the connection was lost, the boot shows whether it happens. Raises the error if it does not."""
     try:
-        host.reboot(was, limit_s)
+        host.machine.reboot(was, limit_s)
     except NotHealthyError as problem:
-        run.events.emit("answer", answer="unknown", why=str(problem))
+        run.events.emit(Answered(answer="unknown", why=str(problem)))
         deadline = run.clock.monotonic() + GRACE_S
         while _goes_on(host, was):
             if run.clock.monotonic() > deadline:
@@ -157,7 +160,7 @@ def _order(run: ActiveRun, host: Host, was: str, limit_s: float) -> None:
 
 def _goes_on(host: Host, was: str) -> bool:
     try:
-        seen = host.boot()
+        seen = host.machine.boot()
     except NotHealthyError:
         return False
     return seen.boot == was and seen.state != "stopping"
@@ -168,17 +171,17 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
     _hook(run, "after", step)
 
     def up(seen: Boot) -> str:
-        return f"it is {seen.state}" if seen.under_way and not host.is_active() else ""
+        return f"it is {seen.state}" if seen.under_way and not host.service.is_active() else ""
 
     _until(run, host, step, up)
-    if not host.is_active():
-        run.events.emit("act", what=f"{step.host}: start, because it did not start with its host")
-        host.start()
+    if not host.service.is_active():
+        run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
+        host.service.start()
 
 
 def _hook(run: ActiveRun, when: str, step: Step) -> None:
     if run.ensemble.hooks(when, "reboot", step.host, run.plan.id, limit_s=run.plan.options.reboot_timeout_s):
-        run.events.emit("hook", hook=f"{when}-reboot", host=step.host)
+        run.events.emit(HookDone(hook=f"{when}-reboot", host=step.host))
 
 
 def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str]) -> Boot:
@@ -187,7 +190,7 @@ def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str])
     began = told_at = run.clock.monotonic()
     while True:
         try:
-            seen = host.boot()
+            seen = host.machine.boot()
             why = lacks(seen)
             if not why:
                 return seen
@@ -197,9 +200,9 @@ def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str])
         if now - began > limit_s:
             what = f"{step.host} is not back after {short_duration(limit_s)}: {why} (the limit is --reboot-timeout)"
             remedy = f"bring {step.host} back, then: zkprov resume"
-            raise GateFailed(GateResult("reboot", Verdict.FAIL, what, remedy=remedy))
+            raise GateFailed(GateResult(Gate.REBOOT, Verdict.FAIL, what, remedy=remedy))
         if now - told_at >= TOLD_S:
             left_s = round(limit_s - (now - began), 1)
-            run.events.emit("rebooting", host=step.host, left_s=left_s, of_s=limit_s, why=why)
+            run.events.emit(HostRebooting(host=step.host, left_s=left_s, of_s=limit_s, why=why))
             told_at = now
         run.gates.pause(LOOK_S)

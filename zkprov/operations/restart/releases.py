@@ -36,7 +36,7 @@ def runs_now(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, str]:
     found = releases_before(plan, step.number)
     if step.kind is StepKind.RESTART and step.server not in reported:
         with contextlib.suppress(ZkprovError):
-            found[step.server] = ensemble.host(step.host).current() or found[step.server]
+            found[step.server] = ensemble.host(step.host).releases.current() or found[step.server]
     return {**found, **reported}
 
 

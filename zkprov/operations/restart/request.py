@@ -13,6 +13,8 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.ensemble.write.reconfig import REFUSALS, why_no_reconfig, why_no_right
 from zkprov.ensemble.write.write_session import acting_session
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
 from zkprov.operations.remove_node.request import live_members, present_members
 from zkprov.operations.restart.plan import BEFORE, RestartRequest, excused_in_restart, plan_restart
@@ -55,8 +57,10 @@ def request_restart(
         rounds = rounds_of(drift, files)
         if len(rounds) > 1 and (servers or options.reboot):
             evidence = ("zkprov_posture differs from the zoo.cfg of the members",)
-            way = ("zkprov restart --config", "changes all members, one at a time")
-            return Refusal("R8", "servers with and without TLS cannot connect to each other.", evidence, (way,))
+            way = Suggestion("zkprov restart --config", "changes all members, one at a time")
+            return Refusal(
+                Rule.ASK_EVERY_SERVER, "servers with and without TLS cannot connect to each other.", evidence, (way,)
+            )
     boots = {}
     patched = False
     if options.reboot:

@@ -37,7 +37,7 @@ def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:
         if step.release and not next_start_differs(host, step, former_release_of(run.plan, step), run.plan.id):
             return False
         if step.files or step.settings:
-            return step.files_written and host.has_replaced_files(run.plan.id)
+            return step.files_written and host.files.has_replaced(run.plan.id)
     except NotHealthyError:
         return False
     return True

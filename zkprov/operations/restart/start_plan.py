@@ -15,12 +15,16 @@ from zkprov.checks.changes.lost_quorum import Part, ids_with, parts_of, ways_to_
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.cluster.members import Members
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.restart.start_rule import STATUS, Extent, Start, why_data_could_be_lost
 from zkprov.plan.kinds import PlanKind
@@ -56,9 +60,15 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     # the same command may be repeated after it has started some of them
     wanted = asked - ids_with(parts, Part.WAITS)
     if not wanted or request.every or request.options.configure or request.options.reboot:
-        ways = ways_to_quorum(topology) or (as_command(health.gate("one leader").remedy),)
+        ways = ways_to_quorum(topology) or (as_command(health.gate(Gate.ONE_LEADER).remedy),)
         evidence = ("without a quorum, zkprov only starts members that are down and named in --only",)
-        return Refusal("R8", "the ensemble has no quorum.", evidence, (*ways, STATUS), exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "the ensemble has no quorum.",
+            evidence,
+            (*ways, STATUS),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if unfit := sorted(wanted - ids_with(parts, Part.STARTABLE)):
         return _refuse_unfit(topology, live, unfit[0], parts[unfit[0]])
 
@@ -78,12 +88,12 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
 def gate_against_start(health: Health) -> GateResult | None:
     """The gate that forbids starting a member: a danger, an overwritten zoo.cfg, or no proof of one quorum (R1)."""
     # a server that has stopped because of a full disk must be started again
-    harmless = {"no incident"} if all(i.shape is Shape.FULL_DISK for i in health.incidents) else set()
+    harmless = {Gate.NO_INCIDENT} if all(i.shape is Shape.FULL_DISK for i in health.incidents) else set()
     for gate in health.gates:
         if gate.unsafe and gate.verdict is Verdict.FAIL and gate.gate not in harmless:
             return gate
     overwritten = next((gate for gate in health.gates if gate.remedy == REPAIR), None)
-    proof = health.gate("one quorum")
+    proof = health.gate(Gate.ONE_QUORUM)
     return overwritten or (proof if proof.verdict is not Verdict.PASS else None)
 
 
@@ -91,7 +101,9 @@ def _refuse_by(gate: GateResult, command: str) -> Refusal:
     if not (gate.unsafe and gate.verdict is Verdict.FAIL):
         return refuse_by_gate(gate, command)
     ways = (as_command(gate.remedy), STATUS) if gate.remedy else (STATUS,)
-    return Refusal("R1", f"the ensemble is unsafe: {gate.summary}.", tuple(map(str, gate.evidence[:8])), ways)
+    return Refusal(
+        Rule.ONE_QUORUM, f"the ensemble is unsafe: {gate.summary}.", tuple(map(str, gate.evidence[:8])), ways
+    )
 
 
 def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part) -> Refusal:
@@ -102,7 +114,7 @@ def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part)
     disk = facts.disk.value if facts else None
     ways = [*ways_to_quorum(topology), STATUS]
     if part is Part.EMPTY:
-        return Refusal("R5", f"{name} is down and has no data.", ("its disk is empty",), tuple(ways))
+        return Refusal(Rule.EMPTY_JOINER, f"{name} is down and has no data.", ("its disk is empty",), tuple(ways))
     if facts is None or disk is None or server is None:
         why = str(facts.disk) if facts else "it is not in the inventory"
         ways.insert(0, ("", f"make {name} reachable, and its files readable for zkprov"))
@@ -111,8 +123,8 @@ def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part)
             why_not_start(disk, server) or "it does not answer: it may be loading its data, hang, or have a new address"
         )
         if corrected := how_to_correct_id(name, disk, server):
-            ways[:0] = [corrected, (f"zkprov restart --only {name}", AGAIN)]
-    rule, code = ("R8", 4) if part is Part.UNREAD else ("R5", 3)
+            ways[:0] = [corrected, Suggestion(f"zkprov restart --only {name}", AGAIN)]
+    rule, code = (Rule.ASK_EVERY_SERVER, 4) if part is Part.UNREAD else (Rule.EMPTY_JOINER, 3)
     return Refusal(rule, f"{name} is down and cannot be started safely.", (f"{name}: {why}",), tuple(ways), code)
 
 

@@ -52,7 +52,7 @@ def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, tuple[int,
             return None
         try:
             # a survey does not read the transaction log of a running server
-            logged = ensemble.host(name).logged_transaction() if disk.history.last is None else None
+            logged = ensemble.host(name).data.logged_transaction() if disk.history.last is None else None
         except ZkprovError:
             return None
         return disk.history.current or 0, max(disk.history.end or 0, logged[0] if logged else 0)

@@ -19,11 +19,13 @@ from zkprov.checks.changes.lost_quorum import (
 )
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.plan.plan import Refusal
 
 Extent = tuple[int, int]
 """The epoch and the last zxid on a disk. An election compares them in this order."""
-STATUS = ("zkprov status", "shows all servers")
+STATUS = Suggestion("zkprov status", "shows all servers")
 
 
 class Start:
@@ -111,12 +113,12 @@ def why_step_could_lose_data(
     topology = start.topology
     if fallen := earlier - start.running:
         headline = f"the run has started {topology.names_of(fallen)}, which no longer runs with its data."
-        return Refusal("R5", headline, ("a quorum without it could lack acknowledged writes",), (STATUS,))
+        return Refusal(Rule.EMPTY_JOINER, headline, ("a quorum without it could lack acknowledged writes",), (STATUS,))
     first = start.running | {server_id}
     is_overtaken = start.newest_of(start.intact - first) > start.newest_of(start.intact & first)
     if is_overtaken and start.is_quorum(first | start.empty):
         headline = f"{topology.name_of(server_id)} would complete a quorum before the newest data runs."
-        return Refusal("R5", headline, start.extent_lines(start.intact), (STATUS,))
+        return Refusal(Rule.EMPTY_JOINER, headline, start.extent_lines(start.intact), (STATUS,))
     return why_data_could_be_lost(start, accepted)
 
 
@@ -126,7 +128,7 @@ def _empty_completes_quorum(start: Start) -> Refusal | None:
     names_of = start.topology.names_of
     evidence = (f"running without data: {names_of(start.empty)}", f"with data: {names_of(start.together)}")
     ways = (*ways_to_quorum(start.topology), STATUS)
-    return Refusal("R5", "a server without data would complete the quorum.", evidence, ways)
+    return Refusal(Rule.EMPTY_JOINER, "a server without data would complete the quorum.", evidence, ways)
 
 
 def _empty_wins_election(start: Start) -> Refusal | None:
@@ -137,7 +139,7 @@ def _empty_wins_election(start: Start) -> Refusal | None:
         if disk is not None and (disk.history.current or 0) > best_epoch:
             evidence = (f"{name}: epoch {disk.history.current}, no transaction", *start.extent_lines(start.together))
             ways = (("", f"stop the server on {name}"), STATUS)
-            return Refusal("R5", "a server without data would win the election.", evidence, ways)
+            return Refusal(Rule.EMPTY_JOINER, "a server without data would win the election.", evidence, ways)
     return None
 
 
@@ -154,7 +156,9 @@ def _data_in_doubt(start: Start) -> Refusal | None:
         ways.insert(0, (start_command(topology, startable), "starts the intact data") if startable else STATUS)
     if start.is_quorum(start.intact) and (winners := risky & start.running):
         ways.insert(0, ("", f"first stop the server on {topology.names_of(winners)}: it would win the election"))
-    return Refusal("R5", f"the data on {topology.names_of(risky)} may be incomplete.", evidence, tuple(ways))
+    return Refusal(
+        Rule.EMPTY_JOINER, f"the data on {topology.names_of(risky)} may be incomplete.", evidence, tuple(ways)
+    )
 
 
 def _newer_stays_down(start: Start) -> Refusal | None:
@@ -170,7 +174,9 @@ def _newer_stays_down(start: Start) -> Refusal | None:
         unfit = topology.names_of(newer - ids_with(start.parts, Part.STARTABLE))
         ways.insert(0, ("", f"bring {unfit} back; if a server hangs, stop it; then: zkprov status"))
     evidence = start.extent_lines((start.together & start.live.voters) | newer)
-    return Refusal("R5", f"newer data is on {topology.names_of(newer)}, which would stay down.", evidence, tuple(ways))
+    return Refusal(
+        Rule.EMPTY_JOINER, f"newer data is on {topology.names_of(newer)}, which would stay down.", evidence, tuple(ways)
+    )
 
 
 def _extent_text(reached: Extent | None) -> str:

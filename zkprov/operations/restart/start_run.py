@@ -17,6 +17,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.engine.admission.left_fences import holder_after_release
 from zkprov.engine.admission.open_run import idle_run_on
+from zkprov.engine.journal.event_kinds import Acting, StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
@@ -27,7 +28,9 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.engine.steps.server_start import StartWatch
 from zkprov.hosts.host import Host
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import read_extents, request_start
@@ -47,7 +50,7 @@ class StartRun(QuorumlessRun):
         """The run may begin if the same plan would be made now."""
         plan = self.plan
         if all(facts.serving for facts in self.ensemble.quick_looks(plan.hosts)):
-            return Result(plan.id, State.DONE, 0, f"nothing to do: {', '.join(plan.hosts)} already started")
+            return Result(plan.id, State.DONE, ExitCode.DONE, f"nothing to do: {', '.join(plan.hosts)} already started")
         self.ensemble.forget_survey()
         made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         fresh = request_start(self.ensemble, plan.hosts, plan.options, made)
@@ -61,15 +64,15 @@ class StartRun(QuorumlessRun):
 
     def give_up(self, record: Run) -> Result:
         """End the run. Servers that it has started keep running."""
-        return self._end(Result(self.plan.id, State.ABORTED, 0, f"Aborted run {self.plan.id}."))
+        return self._end(Result(self.plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {self.plan.id}."))
 
     def act(self, step: Step) -> tuple[str, float]:
         host = self._fenced_host(step.host)
         topology = self._check_safe(step)
         since = self.clock.monotonic()
-        if not host.is_active():
-            self.events.emit("act", what=f"{step.host}: start")
-            host.start()
+        if not host.service.is_active():
+            self.events.emit(Acting(what=f"{step.host}: start"))
+            host.service.start()
         self._await(host, lambda facts: facts.up, since)
 
         running = ids_with(parts_of(topology), Part.WAITS) | {step.server}
@@ -89,16 +92,16 @@ class StartRun(QuorumlessRun):
             self._await_all()
         except (GateFailed, ZkprovError) as error:
             return self._end(self._failed(error))
-        return self._end(Result(plan.id, State.DONE, 0, f"Done: started {', '.join(plan.hosts)}."))
+        return self._end(Result(plan.id, State.DONE, ExitCode.DONE, f"Done: started {', '.join(plan.hosts)}."))
 
     def _fenced_host(self, name: str) -> Host:
         """The host, with this run's fence, or with that of a run which cannot continue until the server is back."""
         host = self.ensemble.host(name)
         holder = holder_after_release(host, self.ensemble.last, self.journal, self.runner.handlers)
         if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
-            host.fence(idle.id, idle.attempt)
+            host.fence.take(FenceHolder(idle.id, idle.attempt))
         else:
-            host.fence(self.plan.id, self.attempt)
+            host.fence.take(self.holder)
         return host
 
     def _check_safe(self, step: Step) -> Topology:
@@ -139,7 +142,7 @@ class StartRun(QuorumlessRun):
 
     def _failed(self, wrong: GateFailed | ZkprovError) -> Result:
         step = self.current_step or self.plan.steps[0]
-        self.events.try_emit("step.failed", step=step.name, why=str(wrong), gate="")
+        self.events.try_emit(StepFailed(step=step.name, why=str(wrong), gate=""))
         if isinstance(wrong, GateFailed):
             headline, evidence = stop_text(self.plan, step, wrong.gate)
             evidence += (str(wrong.limit),) if wrong.limit is not None else ()
@@ -163,7 +166,7 @@ class StartRun(QuorumlessRun):
             topology = topology_of(self.ensemble.survey(clients=False))
             if result.state is State.DONE and not any(facts.serving for facts in topology.members):
                 headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
-                result = msgspec.structs.replace(result, exit_code=4, headline=headline)
+                result = msgspec.structs.replace(result, exit_code=ExitCode.NOT_HEALTHY, headline=headline)
             following = result.next or [f"{way}    {what}".strip() for way, what in ways_to_quorum(topology)]
             result = msgspec.structs.replace(
                 result,

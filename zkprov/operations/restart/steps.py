@@ -21,6 +21,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
+from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone, StepsReordered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
@@ -31,7 +32,8 @@ from zkprov.engine.steps.reconfiguration import agreement, await_reconfig, check
 from zkprov.engine.steps.server_start import await_serving, log_of, start_server
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.write import reconfig
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import NotHealthyError, ZkprovError
@@ -65,7 +67,7 @@ def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
     if reordered == run.plan or runs_it_already(run, step, health) or was_restarted(run, step, health):
         return step
     run.plan = reordered
-    run.events.emit("turned", leader=leader, steps=[s.title for s in reordered.steps[step.number - 1 :]])
+    run.events.emit(StepsReordered(leader=leader, steps=[s.title for s in reordered.steps[step.number - 1 :]]))
     return reordered.steps[step.number - 1]
 
 
@@ -103,15 +105,15 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
         if boot is not None:
             reboot_steps.reboot(run, host, step, asks=asks)
         elif not runs_again:
-            run.events.emit("act", what=f"{step.host}: start")
-            start_server(run, step, host.start)
+            run.events.emit(Acting(what=f"{step.host}: start"))
+            start_server(run, step, host.service.start)
             if asks and (step.files or step.settings):
                 # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
                 with contextlib.suppress(NotHealthyError):
                     run.record_intent(step)
     await_serving(run, host, step, stopped_at)
     if step.writes_drop_in:
-        host.confirm_layout(run.plan.id, run.attempt)
+        host.layout.confirm(run.holder)
     served = "was restarted before"
     if stopped_at is not None:
         served = f"serves again after {short_duration(round(run.clock.monotonic() - stopped_at, 1))}"
@@ -126,9 +128,9 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     run.record_intent(step)
     confirm_on_disks(run, health, live_of(health))
     if step.settings == (TRUST_EMPTY,):
-        host.put_back(run.plan.id, run.attempt, running=True)
+        host.files.put_back(run.holder, running=True)
     elif step.files or step.settings:
-        host.drop_replaced_files(run.plan.id, run.attempt)
+        host.files.drop_replaced(run.holder)
     run.stands = ""
     leader = leader_in(health)
     led = f"{member_name(health.topology, leader)} leads; " if hands_over and leader is not None else ""
@@ -191,10 +193,10 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
             check_proofs(transfer_proofs(health, live, step.server))
         if not still_fresh_after_intent(run, step, deadline, health):
             continue
-        if not host.before_stop():
+        if not host.service.run_hook_before_stop():
             break
         # a hook may take long, so the survey before it is too old for a stop
-        run.events.emit("hook", hook="before-stop", host=step.host)
+        run.events.emit(HookDone(hook="before-stop", host=step.host))
         run.gates.leaving = run.gates.leaving | {step.server}  # it may have taken the server out of service
         deadline = time_limit(run).deadline
     stopped_at = run.clock.monotonic()
@@ -202,12 +204,12 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
     if hands_over:
         hand_over(run, host, step, live, meant, health)
     else:
-        run.events.emit("act", what=f"{step.host}: stop" + " and start" * (not between))
+        run.events.emit(Acting(what=f"{step.host}: stop" + " and start" * (not between)))
         run.stands = f"{step.host} was stopped"
         if between:
-            host.stop(STOP_S)
+            host.service.stop(STOP_S)
         else:
-            start_server(run, step, partial(host.restart, STOP_S))
+            start_server(run, step, partial(host.service.restart, STOP_S))
     asks = live.quorums.contains_quorum(voters_in_sync(health) - {step.server})
     return _Stopped(stopped_at, hands_over, asks, not hands_over and not between)
 
@@ -215,21 +217,21 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
 def _change_files(run: ActiveRun, host: Host, step: Step, unit: str, files: RenderedFiles) -> None:
     """Switch the release and write the files, while the server is down."""
     if step.release:
-        run.events.emit("act", what=f"{step.host}: switch to {step.release}")
+        run.events.emit(Acting(what=f"{step.host}: switch to {step.release}"))
         if step.writes_drop_in:
-            host.take_layout(step.release, run.plan.id, run.attempt)
+            host.layout.take(step.release, run.holder)
         elif step.layout:
-            host.leave_layout(run.plan.base, run.plan.id, run.attempt)
+            host.layout.leave(run.plan.base, run.holder)
         else:
-            host.switch(step.release, run.plan.id, run.attempt)
+            host.releases.switch(step.release, run.holder)
         run.stands = f"{step.host} may be restarting with {step.release}: see zkprov status"
     if step.files:
-        run.events.emit("act", what=f"{step.host}: write {', '.join(step.files)}")
+        run.events.emit(Acting(what=f"{step.host}: write {', '.join(step.files)}"))
         files.lay(run, host, step, unit)
         run.stands = f"{step.host} may be restarting with the new {', '.join(step.files)}: see zkprov status"
     if step.settings:
-        run.events.emit("act", what=f"{step.host}: write {', '.join(step.settings)} into zoo.cfg")
-        host.edit_zoo_cfg(dict(line.split("=", 1) for line in step.settings), run.plan.id, run.attempt)
+        run.events.emit(Acting(what=f"{step.host}: write {', '.join(step.settings)} into zoo.cfg"))
+        host.files.edit_zoo_cfg(dict(line.split("=", 1) for line in step.settings), run.holder)
     if step.files or step.settings:
         noted = run.plan.steps[step.number - 1]
         run.plan = run.plan.with_step(msgspec.structs.replace(noted, files_written=True))
@@ -242,7 +244,7 @@ def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
         why_not = why_no_transfer(health, step.server, voters_in_sync(health))
     if why_not:
         summary = f"{step.host} is stopped without handing over leadership: {why_not}"
-        run.events.emit("gate", gate="hand-over", verdict="fail", summary=summary)
+        run.events.emit(GateBlocking(gate="hand-over", verdict="fail", summary=summary))
     return not why_not
 
 
@@ -280,7 +282,7 @@ def _restore_vote(run: ActiveRun, step: Step, meant: Server) -> None:
         check_one_quorum(health.topology, live, live.with_server(meant, seat), meant)
         if still_fresh_after_intent(run, step, deadline, health):
             what = f"reconfig joining {meant.line} from config {live.version_hex}"
-            run.events.emit("act", what=what, from_config=live.version_hex)
+            run.events.emit(Acting(what=what, from_config=live.version_hex))
             await_reconfig(run, step, reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock))
         present = config_line_of(run.plan, run.ledger.live(), step.server)
 
@@ -301,7 +303,7 @@ class RollingHandler(Handler):
         if step.kind is not StepKind.RESTART:
             return ""
         try:
-            if run.ensemble.host(step.host).is_active():
+            if run.ensemble.host(step.host).service.is_active():
                 return ""
             return restart_as_before(run, step, asked=False, back=self.puts_files_back) or ""
         except (ZkprovError, GateFailed):

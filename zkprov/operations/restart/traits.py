@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.gate_names import Gate
 from zkprov.plan.plan import Plan
 from zkprov.plan.traits import Permit, Traits
 
@@ -47,6 +48,6 @@ RESTART = Traits(
     rolls=True,
     fits_later_versions=True,
     # members with a static configuration or an old release can be restarted too
-    needs_only_to_reconfigure=frozenset({"dynamic", "release"}),
+    needs_only_to_reconfigure=frozenset({Gate.DYNAMIC, Gate.RELEASE}),
 )
 START = Traits(command_words=_start)

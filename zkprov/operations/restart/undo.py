@@ -8,14 +8,18 @@ from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.engine.handler import UndoCause
+from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.server_start import serves_in_time
 from zkprov.engine.steps.undo import config_line_of, give_vote_back
-from zkprov.hosts.host import STOP_S, Host
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
+from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import cannot_be_taken_back
 from zkprov.plan.kinds import PlanKind
@@ -51,13 +55,13 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
     run_id = run.plan.id
     host = run.ensemble.host(step.host)
     try:
-        if _was_never_stopped(run, step) or host.fenced_by() != run_id:
+        if _was_never_stopped(run, step) or host.fence.held_by() != run_id:
             return NOTHING_CHANGED
-        host.fence(run_id, run.attempt)
-        written, active = host.has_replaced_files(run_id), host.is_active()
+        host.fence.take(FenceHolder(run_id, run.attempt))
+        written, active = host.files.has_replaced(run_id), host.service.is_active()
         former = former_release_of(run.plan, step)
         switched = bool(former) and next_start_differs(host, step, former, run_id)
-        installed = not switched or bool(step.layout) or former in host.releases()
+        installed = not switched or bool(step.layout) or former in host.releases.installed()
     except (InterruptedRun, BusyError):
         raise
     except ZkprovError as problem:
@@ -73,34 +77,34 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
             return _with_its_vote(run, step, f"{step.host} serves" + (f" with {former}" if former else ""))
         # it serves with the new files
         if asked:
-            host.drop_replaced_files(run_id, run.attempt)
+            host.files.drop_replaced(FenceHolder(run_id, run.attempt))
         return None
     said = []
     written = written and back
     if written or switched:
         gone = "" if installed or not switched else f"{former} is no longer installed there, so it keeps {step.release}"
         stays = gone or (_why_it_runs_on(run, step, survey, written=written) if active else "")
-        if active and not stays and host.before_stop():
+        if active and not stays and host.service.run_hook_before_stop():
             # the hook may have taken long, so look again
             stays = _why_it_runs_on(run, step, run.ensemble.survey(clients=False), written=written)
         if stays:
             _not_undone(run, step, stays)
             return None
-        host.stop(STOP_S)
+        host.service.stop(STOP_S)
         if switched:
             # this comes first, because it may return zoo.cfg to its place
             live = topology_of(survey).live or run.plan.base
             restore_next_start(host, step, former, live, run_id, run.attempt)
-            run.events.emit("undo", what=f"{step.host}: switched back to {former}")
+            run.events.emit(Undoing(what=f"{step.host}: switched back to {former}"))
             said.append(f"is back on {former}")
         if written:
-            host.put_back(run_id, run.attempt)
-            run.events.emit("undo", what=f"{step.host} has its former {', '.join(step.files) or 'zoo.cfg'} again")
+            host.files.put_back(FenceHolder(run_id, run.attempt))
+            run.events.emit(Undoing(what=f"{step.host} has its former {', '.join(step.files) or 'zoo.cfg'} again"))
             said.append("has its former files")
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
         survey = run.ensemble.survey(clients=False)
         facts = survey.by_name(step.host)
-    if not host.is_active():
+    if not host.service.is_active():
         if why := why_not_start(facts.disk.value if facts else None, run.plan.server(step.server)):
             _not_undone(run, step, f"{why} (R5)")
             return None
@@ -115,7 +119,7 @@ def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -
 def _try_start(run: ActiveRun, host: Host, step: Step, *, asked: bool) -> bool:
     """Returns whether the server was started. One that cannot be must not keep an operator from ending the run."""
     try:
-        host.start()
+        host.service.start()
     except NotHealthyError as problem:
         if not asked:
             raise
@@ -127,10 +131,10 @@ def _try_start(run: ActiveRun, host: Host, step: Step, *, asked: bool) -> bool:
 def _why_it_runs_on(run: ActiveRun, step: Step, survey: Survey, *, written: bool) -> str:
     """Why a running server is not stopped, in words; empty if it may be. Even if it does not serve, it may vote."""
     reasons = ok_to_stop(check_health(survey), [step.host]).reasons
-    if not reasons or "R4" in run.plan.options.overrides:
+    if not reasons or Rule.SPARE_VOTER in run.plan.options.overrides:
         return ""
     new = "the new files" if written else step.release
-    quorum = any(r.rule == "R4" for r in reasons)
+    quorum = any(r.rule == Rule.SPARE_VOTER for r in reasons)
     why = "without it the others are no quorum (R4)" if quorum else str(reasons[0])
     return f"it runs with {new}, and {why}"
 

@@ -16,11 +16,14 @@ from zkprov.checks.cluster.server_reports import list_on_disk
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
 from zkprov.model.repair.backup import BackupContent
 from zkprov.model.repair.recovery import Recovery, Restore
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Identity, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
@@ -49,8 +52,8 @@ from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 RESERVE = 100_000_000
 """Bytes that must stay free, because a full disk can cause a split (ZOOKEEPER-3701)."""
-STATUS = ("zkprov status", "shows all servers")
-OTHER_BACKUPS = ("zkprov backup list", "shows other backups")
+STATUS = Suggestion("zkprov status", "shows all servers")
+OTHER_BACKUPS = Suggestion("zkprov backup list", "shows other backups")
 
 
 def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Refusal:
@@ -58,22 +61,35 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     content = request.content
     survey = health.topology.survey
     if content.damaged:
-        return Refusal("R8", "the backup is damaged.", content.damaged[:5], (OTHER_BACKUPS,), exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "the backup is damaged.",
+            content.damaged[:5],
+            (OTHER_BACKUPS,),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if len(health.leaders) > 1:
-        ways = (("zkprov heal --plan", "shows the sides; repair the split first"), (request.command, AGAIN))
-        return Refusal("R1", "cannot restore while there is more than one leader.", (health.headline,), ways)
+        ways = (
+            Suggestion("zkprov heal --plan", "shows the sides; repair the split first"),
+            Suggestion(request.command, AGAIN),
+        )
+        return Refusal(Rule.ONE_QUORUM, "cannot restore while there is more than one leader.", (health.headline,), ways)
     foreign = _why_other_ensemble(request, inventory)
     if foreign and not request.other_history:
         accept = msgspec.structs.replace(request, other_history=True).command
         ways = (OTHER_BACKUPS, (accept, "if you do want this data, as for an ensemble that was created again"))
-        return Refusal("R8", "the backup belongs to another ensemble.", foreign, ways)
+        return Refusal(Rule.ASK_EVERY_SERVER, "the backup belongs to another ensemble.", foreign, ways)
 
     base = todays_members(health, request, is_foreign=bool(foreign))
     if base is None:
-        return Refusal("R8", "neither a disk nor the backup names the members.", (), (STATUS, OTHER_BACKUPS))
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", (), (STATUS, OTHER_BACKUPS)
+        )
     if base.hierarchical:
         manually = ("", 'restore it manually: docs/backup.md, "Restore manually"')
-        return Refusal("R12", "zkprov cannot restore an ensemble with quorum groups.", (str(base),), (manually,))
+        return Refusal(
+            Rule.DYNAMIC_CONFIG, "zkprov cannot restore an ensemble with quorum groups.", (str(base),), (manually,)
+        )
     members = [seat_of(server, inventory, survey) for server in base.servers]
     former = former_seats(health, inventory, base, request, is_foreign=bool(foreign))
     former = [seat for seat in former if seat.name not in {member.name for member in members}]
@@ -92,7 +108,9 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     returning = sorted((seat for seat in members if seat.is_reachable), key=_order_of_start)
     if not returning or not returning[0].server.votes:
         create = ("", 'create a new ensemble, and restore into it: docs/backup.md, "All hosts are gone"')
-        return Refusal("R8", "no voter is left that could load the backup.", tuple(map(str, gone)), (create,))
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, "no voter is left that could load the backup.", tuple(map(str, gone)), (create,)
+        )
     first = returning[0]
     refusal = _why_unreadable(first, request) or _why_no_space(returning, request)
     if refusal:
@@ -102,8 +120,11 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     proved = prove.prove(_state_after(health, founder, base, seats))
     if not proved.safe:
         evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
-        ways = (("", "stop these servers, and move their configuration and data aside"), (request.command, AGAIN))
-        return Refusal("R1", "other servers could elect a second leader.", evidence, ways)
+        ways = (
+            ("", "stop these servers, and move their configuration and data aside"),
+            Suggestion(request.command, AGAIN),
+        )
+        return Refusal(Rule.ONE_QUORUM, "other servers could elect a second leader.", evidence, ways)
     return Recovery(
         ensemble=inventory.ensemble,
         base=base,
@@ -161,7 +182,13 @@ def why_name_needed(request_command: str, recovery: Recovery) -> Refusal:
     """The refusal for `--yes` without NAME while the ensemble serves."""
     evidence = recovery.notes[:1]
     ways = ((f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS)
-    return Refusal("", "the ensemble serves, so --yes needs the name of the backup.", evidence, ways, exit_code=2)
+    return Refusal(
+        Rule.NONE,
+        "the ensemble serves, so --yes needs the name of the backup.",
+        evidence,
+        ways,
+        exit_code=ExitCode.WRONG_USAGE,
+    )
 
 
 def _order_of_start(seat: Seat) -> tuple[bool, int]:
@@ -197,8 +224,14 @@ def _why_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
     installed = Release.read(request.releases.get(first.name) or listed or "")
     written = Release.read(content.backup.release)
     if installed is None:
-        ways = (("", f"set zkprov_release of {first.name} in the inventory"), (request.command, AGAIN))
-        return Refusal("R8", "cannot determine which release would load the backup.", (), ways, exit_code=4)
+        ways = (("", f"set zkprov_release of {first.name} in the inventory"), Suggestion(request.command, AGAIN))
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "cannot determine which release would load the backup.",
+            (),
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if not installed.has_reconfig:
         why = f"{installed} cannot add members while it runs"
     elif content.compressed and not installed.has_multi_address:
@@ -208,7 +241,9 @@ def _why_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
     else:
         return None
     ways = (OTHER_BACKUPS, ("", "or upgrade the members first"))
-    return Refusal("R8", "the installed release cannot restore this backup.", (f"{first.name}: {why}",), ways)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER, "the installed release cannot restore this backup.", (f"{first.name}: {why}",), ways
+    )
 
 
 def needs_sending(restore: BackupContent | Restore, first: str) -> bool:
@@ -229,8 +264,14 @@ def _why_no_space(returning: list[Seat], request: RestoreRequest) -> Refusal | N
             evidence.append(f"{seat.name}: needs {need / 1e6:.0f} MB for its data; {free / 1e6:.0f} MB are free")
     if not evidence:
         return None
-    ways = (("", "free disk space there; the present data is kept, and frees none"), (request.command, AGAIN))
-    return Refusal("R8", "there is not enough disk space for the restore.", tuple(evidence), ways, exit_code=4)
+    ways = (("", "free disk space there; the present data is kept, and frees none"), Suggestion(request.command, AGAIN))
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "there is not enough disk space for the restore.",
+        tuple(evidence),
+        ways,
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _state_after(health: Health, founder: Server, base: Members, seats: list[Seat]) -> tuple[ServerUnderProof, ...]:

@@ -56,7 +56,7 @@ def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
         _check_may_change(ensemble, health, made)
     for name, holder in read_fences(ensemble, made, survey).items():
         if holder and not (earlier and holder == earlier.run):
-            refuse_fenced(holder, name, ensemble.host(name).fence_file, request.command)
+            refuse_fenced(holder, name, ensemble.host(name).fence.path, request.command)
     made = with_release(made, request.releases, ensemble.inventory_host(made.host).release or "")
     made = complete_first_host(ensemble, health.topology, made)
     if serves(health) or ensemble.has_credentials:
@@ -67,7 +67,7 @@ def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
 
 def read_fences(ensemble: Ensemble, recovery: Recovery, survey: Survey) -> dict[str, str | None]:
     """Host → the run that has its fence, for the hosts of the restore that the survey has reached."""
-    return {name: ensemble.host(name).fenced_by() for name in reachable_hosts(recovery, survey)}
+    return {name: ensemble.host(name).fence.held_by() for name in reachable_hosts(recovery, survey)}
 
 
 def check_replaceable(begun: UnfinishedRecovery, health: Health, fences: dict[str, str | None]) -> None:

@@ -11,8 +11,11 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.recovery import LostVoter
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.confirmations import (
@@ -148,9 +151,9 @@ def why_of_others(seats: Iterable[Seat], base: Members, topology: Topology, requ
     ways = (
         ("", "remove the hosts of the other ensemble from the inventory"),
         ("", "if it is former data of this ensemble, stop the server and move its data aside"),
-        (request.command, AGAIN),
+        Suggestion(request.command, AGAIN),
     )
-    return Refusal("R8", "a host may belong to another ensemble now.", tuple(evidence), ways)
+    return Refusal(Rule.ASK_EVERY_SERVER, "a host may belong to another ensemble now.", tuple(evidence), ways)
 
 
 def _shares_members(server: Server, own: Members, base: Members) -> bool:
@@ -164,12 +167,21 @@ def why_not_stoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal
     running = [(seat, seat.facts) for seat in seats if seat.facts and (seat.facts.up or may_serve_unseen(seat.facts))]
     if unreachable := [(seat, facts) for seat, facts in running if not seat.is_reachable]:
         evidence = tuple(f"{seat.name}: its disk was not read ({facts.disk})" for seat, facts in unreachable)
-        ways = (("", "add its host to the inventory, and make it reachable"), (request.command, AGAIN))
-        return Refusal("R1", "a server runs that zkprov cannot stop.", evidence, ways)
+        ways = (("", "add its host to the inventory, and make it reachable"), Suggestion(request.command, AGAIN))
+        return Refusal(Rule.ONE_QUORUM, "a server runs that zkprov cannot stop.", evidence, ways)
     if silent := [facts for _, facts in running if may_serve_unseen(facts)]:
         evidence = tuple(f"{facts.name}: {facts.srvr}" for facts in silent)
-        ways = (("", "let zkprov reach its client port; if the server hangs, stop it"), (request.command, AGAIN))
-        return Refusal("R8", "a server runs, but does not say whether it serves.", evidence, ways, exit_code=4)
+        ways = (
+            ("", "let zkprov reach its client port; if the server hangs, stop it"),
+            Suggestion(request.command, AGAIN),
+        )
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "a server runs, but does not say whether it serves.",
+            evidence,
+            ways,
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     return None
 
 
@@ -184,9 +196,9 @@ def why_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal |
             evidence.append(f"{facts.name}: its server runs, but its folders do not exist")
     if not evidence:
         return None
-    ways = (("", "correct the folders of these hosts in the inventory"), (request.command, AGAIN))
+    ways = (("", "correct the folders of these hosts in the inventory"), Suggestion(request.command, AGAIN))
     headline = "a server has its files elsewhere than the inventory says."
-    return Refusal("R8", headline, tuple(evidence), ways, exit_code=4)
+    return Refusal(Rule.ASK_EVERY_SERVER, headline, tuple(evidence), ways, exit_code=ExitCode.NOT_HEALTHY)
 
 
 def why_members_unknown(
@@ -198,8 +210,8 @@ def why_members_unknown(
     if not unread:
         return None
     evidence = tuple(f"{name} cannot be reached, and may have become a member since the backup" for name in unread)
-    ways = (("", "make these hosts reachable, or remove them from the inventory"), (request.command, AGAIN))
-    return Refusal("R1", "cannot determine today's members.", evidence, ways, exit_code=4)
+    ways = (("", "make these hosts reachable, or remove them from the inventory"), Suggestion(request.command, AGAIN))
+    return Refusal(Rule.ONE_QUORUM, "cannot determine today's members.", evidence, ways, exit_code=ExitCode.NOT_HEALTHY)
 
 
 def lost_servers(seats: Iterable[Seat], request: RestoreRequest) -> list[LostVoter] | Refusal:
@@ -225,4 +237,4 @@ def lost_servers(seats: Iterable[Seat], request: RestoreRequest) -> list[LostVot
         (request.command, "when these hosts can be reached, and their disks are mounted"),
         (request.unconfirmed_command + confirming_options(found, missing), REPLACE_WHY),
     )
-    return Refusal("R1", "a server could come back with its data.", tuple(map(str, missing)), ways)
+    return Refusal(Rule.ONE_QUORUM, "a server could come back with its data.", tuple(map(str, missing)), ways)

@@ -19,7 +19,9 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
 from zkprov.engine.runner import Runner
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
-from zkprov.hosts.host import Host, place_aside
+from zkprov.hosts.host import Host
+from zkprov.hosts.paths import place_aside
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
 from zkprov.model.repair.backup import name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
@@ -83,7 +85,7 @@ class RestoreRun(RecoverRun):
         self._end(hosts)
         self.unreachable = tuple(name for name in self.recovery.hosts if name not in hosts)
         for name in self.unreachable:
-            remove = shell_command("rm {}", self.ensemble.host(name).fence_file)
+            remove = shell_command("rm {}", self.ensemble.host(name).fence.path)
             self.say(f"{name} cannot be reached, and keeps its fence; before you add it, run there: {remove}")
 
     def _current_health(self) -> Health:
@@ -105,11 +107,11 @@ class RestoreRun(RecoverRun):
         """End the restore, and return the error that says so. `has_first`: whether the first host still has our fence."""
         remedy = []
         name = self.recovery.host
-        if self.begun.restored and has_first and self.ensemble.host(name).is_active():
+        if self.begun.restored and has_first and self.ensemble.host(name).service.is_active():
             remedy.append(f"{name} runs alone with the data of the backup; stop it if other servers serve")
         elif self.begun.restored and has_first:
             # after a reboot, it would lead alone
-            self.ensemble.host(name).disable()
+            self.ensemble.host(name).service.disable()
             remedy.append(f"{name} has the data of the backup, and is disabled")
         if self.begun.moving:
             remedy.append(f"the data that the restore has moved aside is in <folder>.{self.begun.label}")
@@ -144,7 +146,7 @@ class RestoreRun(RecoverRun):
         self._record()
         try:
             for host in hosts.values():
-                host.fence(self.recovery.run, self.attempt)
+                host.fence.take(FenceHolder(self.recovery.run, self.attempt))
         except BusyError:
             if not self.begun.moving:
                 self.give_up()
@@ -196,7 +198,7 @@ class RestoreRun(RecoverRun):
         leaders = {facts.name for facts in before.servers if leads(facts)}
         for name in sorted(hosts, key=lambda name: name in leaders):
             self.checkpoint()
-            hosts[name].fence(self.recovery.run, self.attempt)
+            hosts[name].fence.take(FenceHolder(self.recovery.run, self.attempt))
             self._stop_server(hosts[name], name)
         after = self.ensemble.survey(clients=False)
         if running := [facts.name for facts in after.servers if facts.name in hosts and facts.up]:
@@ -210,21 +212,21 @@ class RestoreRun(RecoverRun):
         for name, host in hosts.items():
             self.checkpoint()
             # also without folders: a disk that is mounted later must not start a server
-            host.disable()
-            if host.exists():
-                self.say(f"{name}: data moved to {host.set_aside(self.begun.label)}")
+            host.service.disable()
+            if host.data.has_folders():
+                self.say(f"{name}: data moved to {host.data.set_aside(self.begun.label)}")
         self._advance(moved=True)
 
     def _load(self, first: Host, copy: BackupCopy, files: dict[str, str]) -> None:
         self.checkpoint()
-        if first.exists():
-            where = first.set_aside(f"unfinished-{self.attempt}")
+        if first.data.has_folders():
+            where = first.data.set_aside(f"unfinished-{self.attempt}")
             self.say(f"{first.name}: files of an earlier attempt were moved to {where}")
         self.say(f"{first.name}: install, configure, restore the data of {copy.name}")
         self.meters.start("installing", first.name)
-        first.install()
-        first.configure(files, self.recovery.run, self.attempt)
-        first.fence(self.recovery.run, self.attempt)
+        first.new_server.install()
+        first.new_server.configure(files, FenceHolder(self.recovery.run, self.attempt))
+        first.fence.take(FenceHolder(self.recovery.run, self.attempt))
         self.meters.start("restoring its data", first.name)
         copy.restore(self.restore.epoch)
         self._advance(restored=True)
@@ -236,7 +238,7 @@ class RestoreRun(RecoverRun):
         season_s = self.begun.season_s
         self.meters.start("writing the ledger")
         with first_ledger(self, recovery.host, founder) as (topology, live, ledger):
-            mark = hosts[recovery.host].mark_disk()
+            mark = hosts[recovery.host].data.mark_disk()
             ledger.forget_runs()
             ledger.ensure(live, live.voters, {founder.id: mark}, season_s, confirmed=live.voters)
             ledger.end_founding()

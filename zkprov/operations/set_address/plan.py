@@ -30,8 +30,11 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, printed
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
@@ -114,11 +117,15 @@ def why_not_now(health: Health, live: Members, server: Server, to: Server, optio
     name = listed([server.id], names)
     if leader_in(health) == server.id and _between_servers(server) != _between_servers(to):
         what = f"{name} is the leader, and would lose its followers"
-        return Reason("R8", what, ("the others would need an election (measured: 0.3 to 0.6 s without a leader)",))
+        return Reason(
+            Rule.ASK_EVERY_SERVER,
+            what,
+            ("the others would need an election (measured: 0.3 to 0.6 s without a leader)",),
+        )
     rest = voters_in_sync(health) - {server.id}
-    if server.votes and "R4" not in options.overrides and not live.quorums.contains_quorum(rest):
+    if server.votes and Rule.SPARE_VOTER not in options.overrides and not live.quorums.contains_quorum(rest):
         state = f"{quorum_size(live)}; in sync without {name}: {listed(rest, names)}"
-        return Reason("R4", f"if {name} cannot be reached at its new address, there is no quorum", (state,))
+        return Reason(Rule.SPARE_VOTER, f"if {name} cannot be reached at its new address, there is no quorum", (state,))
     return None
 
 
@@ -161,7 +168,9 @@ def _cannot(
         evidence = (server.line, f"in the inventory: only {to.address}")
         name_all = ("", f"name its other addresses in zkprov_further_addresses of {request.host}; [] drops them")
         what = f"cannot determine which address of {request.host} changes."
-        return Refusal("R8", what, evidence, (name_all, (request.command, AGAIN)), 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, what, evidence, (name_all, Suggestion(request.command, AGAIN)), ExitCode.NOT_HEALTHY
+        )
     if refusal := refuse_several_addresses(request.host, to, health.topology):
         return refusal
     if to.client is not None and (port := _static_client_port(server, health.topology.survey.disk(request.host))):
@@ -169,41 +178,75 @@ def _cannot(
         edit = ("", f"then change clientPort in zoo.cfg on {request.host}, and restart that server manually")
         keep = ("", f"for now, set zkprov_client_port of {request.host} back to {port}")
         what = f"the client port of {request.host} is in its zoo.cfg, and changes only at a restart."
-        return Refusal("R8", what, evidence, (keep, (f"zkprov ok-to-stop {request.host}", ""), edit), 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            what,
+            evidence,
+            (keep, Suggestion(f"zkprov ok-to-stop {request.host}", ""), edit),
+            ExitCode.NOT_HEALTHY,
+        )
     if (server.client is None) is not (to.client is None):
         evidence = (f"now: {server.line}", f"in the inventory: {to.line}")
         leave = (("", "set zkprov_posture back: this command does not change whether clients use TLS"),)
-        return Refusal("R8", f"{request.host} would start or stop serving clients without TLS.", evidence, leave, 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"{request.host} would start or stop serving clients without TLS.",
+            evidence,
+            leave,
+            ExitCode.NOT_HEALTHY,
+        )
     up = member_named(health.topology, request.host).up
     if up and _is_open_already(server, to):
         evidence = (f"now: {server.line}", f"in the inventory: {to.line}")
         way = ("", f"give {request.host} another zkprov_client_port as well")
         what = f"ZooKeeper cannot change the client address of {request.host} and keep its port."
-        return Refusal("R8", what, evidence, (way, (request.command, AGAIN)), 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, what, evidence, (way, Suggestion(request.command, AGAIN)), ExitCode.NOT_HEALTHY
+        )
     if up and host is not None and (why := _known_by_place(host.at(server), host.at(to))):
         evidence = (f"clients reach it at {host.at(server).client} now, and then at {host.at(to).client}", why)
         ways = (
             ("", f"keep the host name and the client port of {request.host}"),
-            (f"zkprov replace-node {request.host} NEW", "puts a new server in its place"),
+            Suggestion(f"zkprov replace-node {request.host} NEW", "puts a new server in its place"),
         )
-        return Refusal("R8", f"zkprov could not reach {request.host} during the change.", evidence, ways, 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"zkprov could not reach {request.host} during the change.",
+            evidence,
+            ways,
+            ExitCode.NOT_HEALTHY,
+        )
     if taken := _lines_in_the_way(live, to):
         way = ("", f"give {request.host} its own ports or host name in the inventory")
-        return Refusal("R8", f"another member already uses the new address of {request.host}.", taken, (way,), 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"another member already uses the new address of {request.host}.",
+            taken,
+            (way,),
+            ExitCode.NOT_HEALTHY,
+        )
     if (reason := why_not_now(health, live, server, to, request.options)) is None:
         return None
-    if reason.rule == "R8":
-        over = (f"zkprov restart --only {request.host}", "hands over leadership first")
+    if reason.rule == Rule.ASK_EVERY_SERVER:
+        over = Suggestion(f"zkprov restart --only {request.host}", "hands over leadership first")
         if client_of(to) is None or client_of(to) in server.client_endpoints:
-            return Refusal("R8", f"{reason.what}.", reason.evidence, (over, (request.command, "again, after that")), 4)
+            return Refusal(
+                Rule.ASK_EVERY_SERVER,
+                f"{reason.what}.",
+                reason.evidence,
+                (over, (request.command, "again, after that")),
+                ExitCode.NOT_HEALTHY,
+            )
         # `restart` looks for the server only where the inventory has it
         back = f"for now, write its former address into the inventory again: {former_variables(server, to)}"
         again = (("", "write its new address into the inventory, then:"), (request.command, ""))
-        return Refusal("R8", f"{reason.what}.", reason.evidence, (("", back), over, *again), 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, f"{reason.what}.", reason.evidence, (("", back), over, *again), ExitCode.NOT_HEALTHY
+        )
     missing = live.voters - voters_in_sync(health)
     forced = (f"{request.command} --override R4 --reason …", "if it cannot be reached there, writes stop")
     following = (*bring_back(missing, names_in(health.topology), request.command), forced)
-    return Refusal("R4", f"{reason.what}.", reason.evidence, following)
+    return Refusal(Rule.SPARE_VOTER, f"{reason.what}.", reason.evidence, following)
 
 
 def _why_not_start(
@@ -214,30 +257,34 @@ def _why_not_start(
     `moved`: whether it gets another address
     """
     name = request.host
-    again = (request.command, AGAIN)
+    again = Suggestion(request.command, AGAIN)
     disk = health.topology.survey.disk(name)
     host = inventory.host(name)
     runs = "a server runs on its files" if disk is not None and disk.active else ""
     if why := why_may_be_up(health.topology, member) or runs:
         ways = (("", f"make sure that {name} is stopped, or that it answers"), again)
-        return Refusal("R8", f"cannot determine whether {name} is down.", (why,), ways, 4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, f"cannot determine whether {name} is down.", (why,), ways, ExitCode.NOT_HEALTHY
+        )
     own = disk.acting.members.get(request.to.id) if disk is not None and disk.acting is not None else None
     if disk is not None and not disk.has_data:
-        back = [(f"zkprov replace-node {name} --same-host", "starts it on its new, empty disk")]
+        back = [Suggestion(f"zkprov replace-node {name} --same-host", "starts it on its new, empty disk")]
         if moved:
             # that command keeps the address in the configuration
             role = f" --role {request.to.role}" if host is not None and host.role is not request.to.role else ""
-            add = (f"zkprov add-node {name}{role}", "then adds it at its new address")
-            back = [(f"zkprov remove-node {name}", "first"), add]
-        return Refusal("R5", f"{name} is down and has no data.", ("its data is gone",), tuple(back))
+            add = Suggestion(f"zkprov add-node {name}{role}", "then adds it at its new address")
+            back = [Suggestion(f"zkprov remove-node {name}", "first"), add]
+        return Refusal(Rule.EMPTY_JOINER, f"{name} is down and has no data.", ("its data is gone",), tuple(back))
     why = why_not_start(disk, own or request.to)
     file = disk.settings.get(POINTER, "") if disk is not None else ""
     if not why and (host is None or posixpath.dirname(file) not in host.dynamic_file_dirs):
         why = f"its configuration is in {file or 'zoo.cfg'}, not in a dynamic file beside zoo.cfg"
     if not why:
         return None
-    new = (f"zkprov remove-node {name}", "removes it; add-node then adds it as a new server")
-    return Refusal("R5", f"{name} is down and cannot be started safely.", (f"{name}: {why}",), (again, new))
+    new = Suggestion(f"zkprov remove-node {name}", "removes it; add-node then adds it as a new server")
+    return Refusal(
+        Rule.EMPTY_JOINER, f"{name} is down and cannot be started safely.", (f"{name}: {why}",), (again, new)
+    )
 
 
 def _is_open_already(server: Server, to: Server) -> bool:

@@ -14,7 +14,10 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, Survey
 from zkprov.operations.add_node.request import check_resolves, named_host
 from zkprov.operations.remove_node.request import live_members
@@ -49,7 +52,13 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
         return made
     evidence = tuple(str(e) for e in stop.evidence)
     headline = f"{host.name} and the members cannot use its new address yet."
-    return Refusal("R8", headline, evidence, (as_command(stop.remedy), (request.command, AGAIN)), exit_code=4)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        headline,
+        evidence,
+        (as_command(stop.remedy), Suggestion(request.command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _on_disk(survey: Survey, host: InventoryHost, hosts: Sequence[InventoryHost], live: Members) -> Server:

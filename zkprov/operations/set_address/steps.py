@@ -5,11 +5,13 @@ from __future__ import annotations
 import contextlib
 
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
@@ -24,6 +26,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import StaleError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.rules import Rule
 from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
@@ -89,7 +92,7 @@ def _check_may_move(run: ActiveRun, health: Health, live: Members, step: Step, m
     if (reason := why_not_now(health, live, moved.server, moved.to, run.plan.options)) is None:
         return
     remedy = "zkprov status"
-    if reason.rule == "R8":
+    if reason.rule == Rule.ASK_EVERY_SERVER:
         remedy = f"zkprov restart --only {step.host}  hands over leadership"
         if client_of(moved.server) != client_of(moved.to):
             # `restart` looks for the server only where the inventory has it
@@ -107,7 +110,7 @@ def _check_ports_free(run: ActiveRun, step: Step, moved: Moved) -> None:
     if taken:
         what = f"{step.host}: something listens at {', '.join(map(str, sorted(taken)))} already"
         remedy = "free the port, or set another one in the inventory, then plan again"
-        raise GateFailed(GateResult("place", Verdict.FAIL, what, remedy=remedy))
+        raise GateFailed(GateResult(Gate.PLACE, Verdict.FAIL, what, remedy=remedy))
 
 
 def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
@@ -119,7 +122,7 @@ def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
     while missing := silent_places(run, step, to):
         if run.clock.monotonic() > deadline:
             what = f"{step.host} does not listen at {', '.join(map(str, sorted(missing)))}"
-            gate = GateResult("place", Verdict.FAIL, what, remedy=log_of(run.ensemble.inventory_host(step.host)))
+            gate = GateResult(Gate.PLACE, Verdict.FAIL, what, remedy=log_of(run.ensemble.inventory_host(step.host)))
             raise GateFailed(gate)
         run.gates.pause(GLANCE_S)
 
@@ -128,21 +131,21 @@ def start_there(run: ActiveRun, step: Step, health: Health) -> None:
     """Write the live configuration to the member's disk, and start it. Returns when it serves."""
     host = run.ensemble.host(step.host)
     take_fence(run, host, step)
-    if not host.is_active():
+    if not host.service.is_active():
         disk = health.topology.survey.disk(step.host)
         if disk is None or POINTER not in disk.settings:
             what = f"the files of {step.host} could not be read"
-            raise GateFailed(GateResult("files", Verdict.FAIL, what, remedy="zkprov status"))
+            raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy="zkprov status"))
         check_start(run, health.topology, PlannedStart(step.host), run.ensemble.next_start_of(step.host))
         lines = "".join(f"{line}\n" for line in live_of(health).lines)
         settings = _with_address(disk, step.server, run.plan.moved_server(step.server).to)
-        run.events.emit("act", what=f"{step.host}: write its new address to its files, start")
-        host.write_list(disk.settings[POINTER], lines, run.plan.id, run.attempt)
+        run.events.emit(Acting(what=f"{step.host}: write its new address to its files, start"))
+        host.files.rewrite_dynamic_file(disk.settings[POINTER], lines, run.holder)
         if settings:
-            host.edit_zoo_cfg(settings, run.plan.id, run.attempt)
-        host.start()
+            host.files.edit_zoo_cfg(settings, run.holder)
+        host.service.start()
     await_serving(run, host, step)
-    host.drop_replaced_files(run.plan.id, run.attempt)
+    host.files.drop_replaced(run.holder)
 
 
 def _with_address(disk: Disk, server_id: int, to: Server) -> dict[str, str]:

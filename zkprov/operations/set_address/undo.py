@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
+from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
@@ -49,16 +50,16 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         if present is None or present.canonical != moved.to.canonical or _exited_after_move(run, moved):
             return None
         what = f"reconfig joining {moved.server.line} from config {live.version_hex}"
-        run.events.emit("undo", what=what, from_config=live.version_hex)
+        run.events.emit(Undoing(what=what, from_config=live.version_hex))
         outcome = reconfig.join(run.client, moved.server, live, stop=run.stop, clock=run.clock)
-        run.events.emit("answer", answer=str(outcome.answer), why=outcome.why)
+        run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
         if run.stop.is_set():
             raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
     return None
 
 
 def _exited_after_move(run: ActiveRun, moved: Moved) -> bool:
-    if run.ensemble.host(moved.host).is_active():
+    if run.ensemble.host(moved.host).service.is_active():
         return False
     disk = run.ensemble.survey([moved.host], clients=False).disk(moved.host)
     own = disk.acting.members.get(moved.server.id) if disk is not None and disk.acting is not None else None
@@ -69,7 +70,7 @@ def _serves(run: ActiveRun, step: Step, at: Server) -> bool:
     """Wait until the member serves and listens at its address `at`. False if it does not in time."""
     deadline = time_limit(run).deadline
     while not run.ensemble.quick_look(step.host).serving or silent_places(run, step, at):
-        if run.clock.monotonic() > deadline or not run.ensemble.host(step.host).is_active():
+        if run.clock.monotonic() > deadline or not run.ensemble.host(step.host).service.is_active():
             return False
         run.gates.pause(GLANCE_S)
     return True

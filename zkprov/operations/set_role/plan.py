@@ -11,6 +11,8 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
@@ -84,10 +86,10 @@ def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRe
     if len(live.voters) == 1:
         evidence = (f"members {live}", "ZooKeeper does not count an observer towards the new quorum (error -13)")
         ways = (
-            (f"zkprov remove-node {request.name}", "first"),
-            (f"zkprov add-node {request.name} --role participant", "then adds it as a voter at once"),
+            Suggestion(f"zkprov remove-node {request.name}", "first"),
+            Suggestion(f"zkprov add-node {request.name} --role participant", "then adds it as a voter at once"),
         )
-        return Refusal("R4", "an observer cannot become the second voter.", evidence, ways)
+        return Refusal(Rule.SPARE_VOTER, "an observer cannot become the second voter.", evidence, ways)
     after = live.with_server(voter, joiner.seat)
     if refusal := refuse_id_with_ttl(request.name, voter, health.topology):
         return refusal
@@ -105,9 +107,9 @@ def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRe
             f"with {request.name} {quorum_size(after)}",
             f"{len(violated.unseasoned)} of them are newcomers: {listed(violated.unseasoned, names)}",
         )
-        waits = ("zkprov status", "shows how long they remain newcomers")
+        waits = Suggestion("zkprov status", "shows how long they remain newcomers")
         again = (request.command, "again, after that")
-        return Refusal("R2", "the newest voters could elect a leader on their own.", evidence, (waits, again))
+        return Refusal(Rule.NEWCOMERS, "the newest voters could elect a leader on their own.", evidence, (waits, again))
     return refuse_early_vote(promotion, request.options, {**names, voter.id: joiner.host}, request.command)
 
 

@@ -15,6 +15,8 @@ from zkprov.checks.health import Health
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.upgrade.release_switch import (
     ReleasePath,
     SwitchRequest,
@@ -57,10 +59,12 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
                 continue
             concern, members = found
             line = f"add {concern.unless} to zoo.cfg of each member; the upgrade restarts it with that line"
-            ways = [("", line), (self.command, AGAIN)]
+            ways = [("", line), Suggestion(self.command, AGAIN)]
             if concern.accept:
                 ways.append((f"{self.command} --accept {concern.accept}", "if this affects none of your clients"))
-            return Refusal("", f"{release} needs a line in zoo.cfg first.", (str(concern), *members), tuple(ways))
+            return Refusal(
+                Rule.NONE, f"{release} needs a line in zoo.cfg first.", (str(concern), *members), tuple(ways)
+            )
         return hops
 
     def _direct_path(self, health: Health, running: Mapping[int, Release], rest: Sequence[Release]) -> ReleasePath:
@@ -68,11 +72,11 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
         target = self.target
         if rest[-1] > target:
             told_why = (*who, "an older release may not read what a newer one has written")
-            ways = ((f"zkprov plan downgrade --to {target} --reason …", "shows whether that is possible"),)
-            return Refusal("", f"{target} is older than the running release.", told_why, ways)
+            ways = (Suggestion(f"zkprov plan downgrade --to {target} --reason …", "shows whether that is possible"),)
+            return Refusal(Rule.NONE, f"{target} is older than the running release.", told_why, ways)
         if (bad := why_refused(target)) is not None:
-            better = (f"zkprov upgrade --to {TABLE.best}", "a release without that problem")
-            return Refusal("", f"zkprov does not upgrade to {target}.", (str(bad), *who), (better,))
+            better = Suggestion(f"zkprov upgrade --to {TABLE.best}", "a release without that problem")
+            return Refusal(Rule.NONE, f"zkprov does not upgrade to {target}.", (str(bad), *who), (better,))
         if len(rest) > 1:
             return refuse_mixed(health, running)
         hops = upgrade_path(rest[0], target, self.known)
@@ -80,13 +84,13 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
             step = may_upgrade(rest[0], target)
             instead = ("", "choose a release that this zkprov knows, or install a newer zkprov")
             if step.via:
-                instead = (f"zkprov upgrade --to {step.via[0]}", "the next step; add it to zkprov_releases")
-            return Refusal("", f"{step.reason}.", who, (instead,))
+                instead = Suggestion(f"zkprov upgrade --to {step.via[0]}", "the next step; add it to zkprov_releases")
+            return Refusal(Rule.NONE, f"{step.reason}.", who, (instead,))
         if len(set(running.values())) > 1:
             if may_upgrade(rest[0], target).allowed:
                 return (target,)
             headline = f"some members already run {target}, and {may_upgrade(rest[0], target).reason}."
-            return Refusal("R8", headline, who, ways_to_one_release(health, running))
+            return Refusal(Rule.ASK_EVERY_SERVER, headline, who, ways_to_one_release(health, running))
         return hops
 
 
@@ -127,20 +131,22 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
         who = who_runs(health, running)
         target = self.target
         if rest[0] < target:
-            ways = ((f"zkprov upgrade --to {target}", "upgrades to it"),)
-            return Refusal("", f"{target} is newer than the running release.", who, ways)
+            ways = (Suggestion(f"zkprov upgrade --to {target}", "upgrades to it"),)
+            return Refusal(Rule.NONE, f"{target} is newer than the running release.", who, ways)
         if len(rest) > 1:
             return refuse_mixed(health, running)
         step = may_downgrade(rest[0], target)
         if why_refused(target) is not None:
-            return Refusal("", f"{step.reason}.", who, (("", "choose a release without that problem"),))
+            return Refusal(Rule.NONE, f"{step.reason}.", who, (("", "choose a release without that problem"),))
         if not step.allowed:
-            restore = ("zkprov backup list", "shows backups of the older release, which can read them")
-            nearer = [(f"zkprov downgrade --to {r} --reason …", "one step back") for r in step.via[:1]]
-            return Refusal("", f"{step.reason}.", who, (*nearer, restore))
+            restore = Suggestion("zkprov backup list", "shows backups of the older release, which can read them")
+            nearer = [Suggestion(f"zkprov downgrade --to {r} --reason …", "one step back") for r in step.via[:1]]
+            return Refusal(Rule.NONE, f"{step.reason}.", who, (*nearer, restore))
         if unread := dict(unreadable_features(health, target)):
-            fixes = (*dict.fromkeys(("", fix) for fix in unread.values()), (self.command, AGAIN))
-            return Refusal("", f"{target} cannot read the data or configuration of the members.", tuple(unread), fixes)
+            fixes = (*dict.fromkeys(("", fix) for fix in unread.values()), Suggestion(self.command, AGAIN))
+            return Refusal(
+                Rule.NONE, f"{target} cannot read the data or configuration of the members.", tuple(unread), fixes
+            )
         return (target,)
 
 

@@ -17,12 +17,16 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leaver, configuration_unknown, member_named, voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY, lacks_snapshot, running_releases, why_not_installable
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release, concerns
 from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.plan import (
     RestartRequest,
@@ -81,7 +85,7 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     if live is None:
         return refusal_for(configuration_unknown(health), request.command)
     # only a handover of leadership needs a dynamic configuration, which is checked below
-    if stop := why_state_forbids(health, request.command, unneeded=frozenset({"dynamic"})):
+    if stop := why_state_forbids(health, request.command, unneeded=frozenset({Gate.DYNAMIC})):
         return stop
     running = running_releases(health.topology)
     rest = sorted({r for r in running.values() if r != request.target})
@@ -140,7 +144,7 @@ def who_runs(health: Health, running: Mapping[int, Release]) -> tuple[str, ...]:
 def refuse_mixed(health: Health, running: Mapping[int, Release]) -> Refusal:
     """Refuse because the members run different releases, and the target is none to which all of them can change."""
     ways = ways_to_one_release(health, running)
-    return Refusal("R8", "the members run different releases.", who_runs(health, running), ways)
+    return Refusal(Rule.ASK_EVERY_SERVER, "the members run different releases.", who_runs(health, running), ways)
 
 
 def ways_to_one_release(health: Health, running: Mapping[int, Release]) -> tuple[tuple[str, str], ...]:
@@ -153,7 +157,7 @@ def ways_to_one_release(health: Health, running: Mapping[int, Release]) -> tuple
     path = ", then ".join(map(str, upgrade_path(first, second))) or "a release that others run"
     return (
         ("", f"change {listed(oldest, names)} manually to {path}, one server at a time; before each stop:"),
-        (f"zkprov ok-to-stop {listed(oldest[:1], names)}", ""),
+        Suggestion(f"zkprov ok-to-stop {listed(oldest[:1], names)}", ""),
     )
 
 
@@ -163,8 +167,8 @@ def commands_to_one_release(running: Iterable[Release]) -> tuple[tuple[str, str]
     if len(releases) != 2:
         return ()
     old, new = releases
-    up = (f"zkprov upgrade --to {new}", "completes the interrupted upgrade")
-    back = (f"zkprov downgrade --to {old} --reason …", "returns to the older release")
+    up = Suggestion(f"zkprov upgrade --to {new}", "completes the interrupted upgrade")
+    back = Suggestion(f"zkprov downgrade --to {old} --reason …", "returns to the older release")
     return (up,) * may_upgrade(old, new).allowed + (back,) * may_downgrade(new, old).allowed
 
 
@@ -177,20 +181,32 @@ def _no_way(
     request: SwitchRequest,
 ) -> Refusal | None:
     """Refuse if a host cannot change its release, a release on the path is not available, or a rollback is impossible."""
-    again = (request.command, AGAIN)
+    again = Suggestion(request.command, AGAIN)
     name_it = ("", f"add it to zkprov_releases ({inventory.path})")
     hosts = {x.name: inventory.host(x.name) for x in asked}
     strange = tuple(f"{n} is not in the group {inventory.ensemble}" for n, host in hosts.items() if host is None)
     if strange:
         way_out = ("", f"add it to {inventory.path}, so that zkprov can stop and start it")
-        return Refusal("R8", "zkprov cannot upgrade every member.", strange, (way_out, again), exit_code=4)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "zkprov cannot upgrade every member.",
+            strange,
+            (way_out, again),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     known = [(x, host) for x in asked if (host := hosts[x.name]) is not None]
     if fixed := tuple(
         f"{host.name}: {why}" for _, host in known if (why := host.why_no_switch or request.fixed.get(host.name))
     ):
-        ways = [("zkprov adopt", "lets the units start releases that zkprov can switch")] if request.fixed else []
-        ways.append((f"zkprov ok-to-stop {asked[0].name}", "before you change it manually; the same for each member"))
-        return Refusal("", "zkprov cannot change the release of every member.", fixed, tuple(ways))
+        ways = (
+            [Suggestion("zkprov adopt", "lets the units start releases that zkprov can switch")]
+            if request.fixed
+            else []
+        )
+        ways.append(
+            Suggestion(f"zkprov ok-to-stop {asked[0].name}", "before you change it manually; the same for each member")
+        )
+        return Refusal(Rule.NONE, "zkprov cannot change the release of every member.", fixed, tuple(ways))
     unfit = [
         f"{x.name}: {r}: {why}"
         for x, _ in known
@@ -200,7 +216,7 @@ def _no_way(
     if unfit:
         correct = ("", "correct these lines; that needs no restart")
         headline = "a member would not start with the new release."
-        return Refusal("R8", headline, tuple(unfit), (correct, again), exit_code=4)
+        return Refusal(Rule.ASK_EVERY_SERVER, headline, tuple(unfit), (correct, again), exit_code=ExitCode.NOT_HEALTHY)
     unnamed = [
         r
         for r in map(str, hops)
@@ -210,7 +226,13 @@ def _no_way(
         others = tuple(f"the upgrade path also needs {r}" for r in unnamed[1:])
         listed = dict.fromkeys(release for _, host in known for release in host.releases)
         evidence = (f"zkprov_releases has {', '.join(listed) or 'no release'}", *others)
-        return Refusal("", f"{unnamed[0]} is not in zkprov_releases.", evidence, (name_it, again), exit_code=2)
+        return Refusal(
+            Rule.NONE,
+            f"{unnamed[0]} is not in zkprov_releases.",
+            evidence,
+            (name_it, again),
+            exit_code=ExitCode.WRONG_USAGE,
+        )
     lacking = [
         f"{host.name}: {why}"
         for _, host in known
@@ -219,7 +241,11 @@ def _no_way(
     ]
     if lacking:
         return Refusal(
-            "", "a release on the upgrade path is not available.", tuple(lacking), (name_it, again), exit_code=2
+            Rule.NONE,
+            "a release on the upgrade path is not available.",
+            tuple(lacking),
+            (name_it, again),
+            exit_code=ExitCode.WRONG_USAGE,
         )
     stuck = [
         (host, running[x.id])
@@ -235,7 +261,9 @@ def _no_way(
             else ("", f"install it as {host.install_dir}/apache-zookeeper-{r}-bin")
             for host, r in stuck
         ]
-        return Refusal("R11", "a rollback would be impossible.", evidence, (*dict.fromkeys(install), again))
+        return Refusal(
+            Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible.", evidence, (*dict.fromkeys(install), again)
+        )
     return None
 
 

@@ -9,13 +9,16 @@ import msgspec
 
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import NotSwitchable, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.restart.releases import allowed_releases, runs_now
 from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
@@ -33,7 +36,7 @@ def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> tuple[dict[s
         if host is None or host.why_no_switch:
             continue
         try:
-            laid[name] = ensemble.host(name).releases()
+            laid[name] = ensemble.host(name).releases.installed()
         except NotSwitchable as problem:
             fixed[name] = f"{problem.problem}: {problem.remedy}"
     return laid, fixed
@@ -49,9 +52,9 @@ def install_releases(run: ActiveRun, step: Step, *, any_unit: bool = False) -> s
         run.checkpoint()
         host = run.ensemble.host(name)
         take_fence(run, host, step)
-        run.events.emit("act", what=f"{name}: install {step.release}")
+        run.events.emit(Acting(what=f"{name}: install {step.release}"))
         run.meters.start("installing", name)
-        host.install_release(step.release, run.plan.id, run.attempt, any_unit=any_unit)
+        host.releases.install(step.release, run.holder, any_unit=any_unit)
     return f"{step.release} installed on {len(step.hosts)} hosts"
 
 
@@ -86,7 +89,7 @@ class UpgradeHandler(RollingHandler):
         result = msgspec.structs.replace(result, stands=f"{result.stands}; {mixed}", next=(*result.next, *again))
         if not again:
             return result
-        return msgspec.structs.replace(with_missing_members(run, result), exit_code=4)
+        return msgspec.structs.replace(with_missing_members(run, result), exit_code=ExitCode.NOT_HEALTHY)
 
 
 def _running_releases(run: ActiveRun, step: Step) -> dict[int, str]:
@@ -104,5 +107,5 @@ def _releases(plan: Plan, runs: Mapping[int, str]) -> tuple[str, tuple[str, ...]
     if len(releases) < 2:
         return text, ()
     # if no command is allowed, this one says what to do manually
-    upgrade = (f"zkprov upgrade --to {releases[-1]}", "")
+    upgrade = Suggestion(f"zkprov upgrade --to {releases[-1]}", "")
     return text, tuple(command for command, _ in commands_to_one_release(releases) or (upgrade,))

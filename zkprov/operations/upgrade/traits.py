@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.gate_names import Gate
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import target_release
 from zkprov.plan.traits import Permit, Traits
@@ -28,6 +29,6 @@ UPGRADE = Traits(
     rolls=True,
     fits_later_versions=True,
     # the gate `release` is always needed: an upgrade tells it which releases to allow
-    needs_only_to_reconfigure=frozenset({"dynamic"}),
+    needs_only_to_reconfigure=frozenset({Gate.DYNAMIC}),
 )
 DOWNGRADE = msgspec.structs.replace(UPGRADE, plan_arguments=_plan_downgrade)

@@ -38,7 +38,7 @@ class Hosts(dict[str, Any]):
             Server(folder / host.name)
             places = {f"{kind}_dir": str(folder / host.name / kind) for kind in ("config", "data", "data_log")}
             self[host.name] = here = LocalHost(msgspec.structs.replace(host, connection="local", **places))
-            here.stop = lambda _, name=host.name: self.stopped.append(name)  # type: ignore[method-assign, misc]
+            here.service.stop = lambda _, name=host.name: self.stopped.append(name)  # type: ignore[method-assign, misc]
 
 
 def runner_on(hosts: Hosts, survey: Survey) -> Runner:

@@ -1,7 +1,9 @@
-# Saves config, epochs and data beside the data, as one folder of root's; the oldest beyond zkprov_backup_keep go. The server is left alone.
+# Saves the configuration, the epochs and the data in one folder next to the data, which only root can read. The server is not affected.
+# Only the newest zkprov_backup_keep backups are kept. An existing backup of the same name stays as it is.
 #   ansible-playbook -i INVENTORY -l HOST backup.yml
-# `zkprov backup create` does it for an ensemble: the data of one server that is in sync. A name that is there already is left as it is.
-# Variables: roles/zkprov/defaults/main.yml. Look at it with `zkprov backup list`, and load it with `zkprov backup verify`.
+# For an ensemble, use `zkprov backup create`: it saves the data of one server that is in sync.
+# `zkprov backup list` shows the backup, and `zkprov backup verify` loads it.
+# Variables: roles/zkprov/defaults/main.yml.
 - name: Backup
   hosts: all
   serial: 1

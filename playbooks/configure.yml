@@ -1,8 +1,9 @@
-# Lays a new server's files, as zkprov rendered and judged them (zkprov render HOST); it renders nothing itself.
+# Writes the files of a new server, which `zkprov render HOST` has rendered and checked. It renders nothing itself.
 #   ansible-playbook -i INVENTORY -l HOST -e zkprov_files=/path/to/files configure.yml
-# Refused where data lies, a server runs, or a run of zkprov has the host. Variables: roles/zkprov/defaults/main.yml.
+# It refuses a host that has data, a running server, or the fence of a zkprov run.
+# Variables: roles/zkprov/defaults/main.yml.
 - name: Configure
-  # never all of an inventory at once: without -l it is an error
+  # -l is required, so that this never acts on a whole inventory by mistake
   hosts: "{{ ansible_limit | mandatory('name the host with -l') }}"
   serial: 1
   gather_facts: false

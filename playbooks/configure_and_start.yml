@@ -1,5 +1,6 @@
-# configure.yml, and then start.yml, by one run of Ansible, which takes a second or two to begin. Playbooks of your own of these names are taken.
+# Runs configure.yml and start.yml in one run of Ansible, because each run takes a second or two to begin.
+# If you have your own playbooks of these names, they are used.
 #   ansible-playbook -i INVENTORY -l HOST -e zkprov_files=/path/to/files configure_and_start.yml
-# With a hook `after-configure` or `before-start` zkprov runs the two one after the other instead.
+# If you have a hook `after-configure` or `before-start`, zkprov runs the two playbooks separately instead.
 - import_playbook: configure.yml
 - import_playbook: start.yml

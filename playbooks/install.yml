@@ -1,6 +1,7 @@
-# The system's user, the folders, Java, the release and the unit. A second run changes nothing.
+# Installs the system user, the folders, Java, the release and the unit. A second run changes nothing.
 #   ansible-playbook -i INVENTORY -l HOST install.yml
-# Variables: roles/zkprov/defaults/main.yml. Tested on Debian 12; written for the RHEL family, and not run there.
+# Variables: roles/zkprov/defaults/main.yml.
+# Tested on Debian 12. It is written for the RHEL family too, but was not run there.
 - name: Install
   hosts: all
   serial: 1

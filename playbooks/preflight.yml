@@ -1,6 +1,7 @@
-# Looks whether a host can be installed and started, and changes nothing. All that is missing is told at once.
+# Checks whether a server can be installed and started on a host, and changes nothing. One error names all that is missing.
 #   ansible-playbook -i INVENTORY -l HOST preflight.yml
-# Variables: roles/zkprov/defaults/main.yml. Tested on Debian 12; written for the RHEL family, and not run there.
+# Variables: roles/zkprov/defaults/main.yml.
+# Tested on Debian 12. It is written for the RHEL family too, but was not run there.
 - name: Preflight
   hosts: all
   serial: 1

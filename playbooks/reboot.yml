@@ -1,8 +1,9 @@
-# Reboots the host and waits until it answers. Its server comes back by itself, unless it was retired.
+# Reboots the host and waits until it answers. Its server starts by itself, unless it was retired.
 #   ansible-playbook -i INVENTORY -l HOST reboot.yml
-# Ask `zkprov ok-to-stop` first: this playbook does not; `zkprov restart --reboot` does. Variables: roles/zkprov/defaults/main.yml.
+# Run `zkprov ok-to-stop` first. This playbook does not check the quorum; `zkprov restart --reboot` does.
+# Variables: roles/zkprov/defaults/main.yml.
 - name: Reboot
-  # never all of an inventory at once: without -l it is an error
+  # -l is required, so that this never acts on a whole inventory by mistake
   hosts: "{{ ansible_limit | mandatory('name the host with -l') }}"
   serial: 1
   gather_facts: false
@@ -15,7 +16,7 @@
         reboot_timeout: "{{ zkprov_reboot_timeout }}"
       when: not zkprov_run
 
-    # zkprov waits by itself, and knows by the boot whether it was rebooted
+    # zkprov itself waits for the host, and recognizes the reboot by the new boot id
     - name: The host reboots
       zkprov_reboot:
         control: "{{ zkprov_control }}"
@@ -24,6 +25,6 @@
         boot: "{{ zkprov_boot }}"
       when: zkprov_run | length > 0
 
-    # what Ansible keeps of a connection to a host that went down is silent, and waited for
+    # otherwise Ansible would reuse the dead connection, and wait for an answer on it
     - name: The connection ends
       ansible.builtin.meta: reset_connection

@@ -1,6 +1,7 @@
-# Lays a release beside the one that runs; `current` is left as it is, and so is the server. A second run changes nothing.
+# Installs a release next to the one that runs. The link `current` and the server stay as they are. A second run changes nothing.
 #   ansible-playbook -i INVENTORY -l HOST -e zkprov_release=3.9.5 release.yml
-# It comes from zkprov_releases, else from zkprov_archive. Refused where a run of zkprov has the host. Variables: roles/zkprov/defaults/main.yml.
+# The archive is the one in zkprov_releases, otherwise zkprov_archive. A host with the fence of a zkprov run is refused.
+# Variables: roles/zkprov/defaults/main.yml.
 - name: Release
   hosts: all
   serial: 1

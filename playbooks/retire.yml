@@ -1,8 +1,9 @@
-# A server that has left for good: disabled, stopped, its config and data set aside (never deleted). No reboot brings it back.
+# Disables and stops a removed server, so that no reboot starts it again. Its configuration and data are moved aside, never deleted.
 #   ansible-playbook -i INVENTORY -l HOST retire.yml
-# Take it out of the ensemble first: this playbook does not. Variables: roles/zkprov/defaults/main.yml.
+# Remove the server from the ensemble first. This playbook does not do that.
+# Variables: roles/zkprov/defaults/main.yml.
 - name: Retire
-  # never all of an inventory at once: without -l it is an error
+  # -l is required, so that this never acts on a whole inventory by mistake
   hosts: "{{ ansible_limit | mandatory('name the host with -l') }}"
   serial: 1
   gather_facts: false

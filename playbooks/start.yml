@@ -2,7 +2,7 @@
 #   ansible-playbook -i INVENTORY -l HOST start.yml
 # Variables: roles/zkprov/defaults/main.yml.
 - name: Start
-  # never all of an inventory at once: without -l it is an error
+  # -l is required, so that this never acts on a whole inventory by mistake
   hosts: "{{ ansible_limit | mandatory('name the host with -l') }}"
   serial: 1
   gather_facts: false

@@ -1,8 +1,9 @@
-# Stops the server: it has zkprov_stop_timeout seconds to end by itself. A reboot starts it again; retire.yml sees to it that none does.
+# Stops the server, by force after zkprov_stop_timeout seconds. A reboot starts it again; use retire.yml to prevent that.
 #   ansible-playbook -i INVENTORY -l HOST stop.yml
-# Ask `zkprov ok-to-stop` first: this playbook does not. Variables: roles/zkprov/defaults/main.yml.
+# Run `zkprov ok-to-stop` first. This playbook does not check the quorum.
+# Variables: roles/zkprov/defaults/main.yml.
 - name: Stop
-  # never all of an inventory at once: without -l it is an error
+  # -l is required, so that this never acts on a whole inventory by mistake
   hosts: "{{ ansible_limit | mandatory('name the host with -l') }}"
   serial: 1
   gather_facts: false

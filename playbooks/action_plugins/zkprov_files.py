@@ -1,4 +1,4 @@
-"""Reads the rendered files on this machine and hands them to the module, so that they go to the host in one piece."""
+"""Reads the rendered files on this machine and passes them to the module, so that they reach the host in one transfer."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         source = str(arguments.pop("src", "") or "")
         folder = Path(source)
         if not source or not folder.is_dir():
-            what = f"{source} is not a folder" if source else "zkprov_files is not set"
-            return {**result, **_refused(what, "set zkprov_files to the folder that `zkprov render` wrote")}
+            problem = f"{source} is not a folder" if source else "zkprov_files is not set"
+            return {**result, **_refused(problem, "set zkprov_files to the folder that `zkprov render` wrote")}
         files = {}
         for path in sorted(folder.iterdir()):
             if path.is_file():
@@ -33,6 +33,6 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
 
 def _refused(text: str, remedy: str) -> dict[str, Any]:
-    """As the modules fail."""
+    """A failure in the same form as that of the modules."""
     problem = {"kind": "unhealthy", "text": text, "remedy": remedy}
     return {"failed": True, "msg": f"{text} ({remedy})", "zkprov_problem": problem}

@@ -1,4 +1,4 @@
-"""Takes an archive of this machine to the host, but only where the host lacks the release and has the room for it."""
+"""Copies an archive from this machine to the host, if the host lacks the release and has enough disk space for it."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ SPARE = 100_000_000
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
-    """Two rounds: the module says what it needs, and gets it. `free_mb`: what is free on a host that is known to lack the release; then
-    one round is enough for an archive that fits.
+    """The module runs twice: first it says whether it wants the archive, and then it gets it.
+
+    `free_mb`: the free disk space of a host that is known to lack the release. If the archive fits, the first run is skipped.
     """
 
     TRANSFERS_FILES = True
@@ -23,41 +24,63 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result: dict[str, Any] = super().run(tmp, task_vars)
         arguments = dict(self._task.args)
         archive = str(arguments.get("archive") or "")
-        keyring = str(arguments.get("keyring") or "")
-        local = bool(archive) and "://" not in archive
+        is_local = bool(archive) and "://" not in archive
         free = int(arguments.pop("free_mb", 0) or 0) * 1_000_000
-        asked = {**arguments, "size": _size(archive) if local else 0}
+        arguments["size"] = _size(archive) if is_local else 0
+
         first: dict[str, Any] = {}
-        if self._task.check_mode or not local or free < 3 * asked["size"] + SPARE:
-            first = self._execute_module("zkprov_release", module_args=asked, task_vars=task_vars)
+        surely_fits = is_local and free >= 3 * arguments["size"] + SPARE
+        if self._task.check_mode or not surely_fits:
+            first = self._execute_module("zkprov_release", module_args=dict(arguments), task_vars=task_vars)
             if first.get("failed") or not first.get("wants"):
                 return {**result, **first}
-        sent = {}
-        wanted = {"archive": archive, "signature": f"{archive}.asc"} if local else {}
-        wanted = {k: v for k, v in wanted.items() if k == "archive" or keyring}
-        if keyring:
-            wanted["keyring"] = keyring
-        for what, path in wanted.items():
-            if not Path(path).is_file():
-                variable = "zkprov_archive (or zkprov_releases)" if what == "archive" else "zkprov_archive_keyring"
-                return {**result, **_refused(f"{path} is not on this machine", f"copy it there, or correct {variable}")}
-        if local and (wrong := _wrong_sum(archive, str(arguments.get("sha512") or ""))):
-            return {**result, **_refused(wrong, "download the archive again, or correct the sum")}
+
+        files = _files_to_send(archive if is_local else "", str(arguments.get("keyring") or ""))
+        if refusal := _check_files(files, str(arguments.get("sha512") or "")):
+            return {**result, **refusal}
         if self._task.check_mode:
             return {**result, **first}
+        return {**result, **self._send_and_install(files, arguments, task_vars)}
+
+    def _send_and_install(
+        self, files: dict[str, str], arguments: dict[str, Any], task_vars: dict[str, Any] | None
+    ) -> Any:
+        shell = self._connection._shell
+        sent = {}
         try:
-            if wanted:
+            if files:
                 self._make_tmp_path()
-            for kind, path in wanted.items():
-                there = self._connection._shell.join_path(self._connection._shell.tmpdir, kind)
-                self._transfer_file(path, there)
-                sent[kind] = there
-            final = {**asked, "sent": sent}
-            second = self._execute_module("zkprov_release", module_args=final, task_vars=task_vars)
+            for kind, path in files.items():
+                sent[kind] = shell.join_path(shell.tmpdir, kind)
+                self._transfer_file(path, sent[kind])
+            return self._execute_module("zkprov_release", module_args={**arguments, "sent": sent}, task_vars=task_vars)
         finally:
-            if wanted:
-                self._remove_tmp_path(self._connection._shell.tmpdir)
-        return {**result, **second}
+            if files:
+                self._remove_tmp_path(shell.tmpdir)
+
+
+def _files_to_send(archive: str, keyring: str) -> dict[str, str]:
+    """Kind → path on this machine. `archive` is empty if the host downloads it."""
+    files = {}
+    if archive:
+        files["archive"] = archive
+    if archive and keyring:
+        files["signature"] = f"{archive}.asc"
+    if keyring:
+        files["keyring"] = keyring
+    return files
+
+
+def _check_files(files: dict[str, str], sha512: str) -> dict[str, Any]:
+    """The failure if a file is missing or the archive is damaged; otherwise empty."""
+    for kind, path in files.items():
+        if not Path(path).is_file():
+            variable = "zkprov_archive (or zkprov_releases)" if kind == "archive" else "zkprov_archive_keyring"
+            return _refused(f"{path} is not on this machine", f"copy it there, or correct {variable}")
+    if "archive" not in files:
+        return {}
+    problem = _checksum_problem(files["archive"], sha512)
+    return _refused(problem, "download the archive again, or correct the sum") if problem else {}
 
 
 def _size(archive: str) -> int:
@@ -67,16 +90,16 @@ def _size(archive: str) -> int:
         return 0
 
 
-def _wrong_sum(archive: str, want: str) -> str:
-    """Looked at before the way is paid for; the host looks again at what has arrived."""
+def _checksum_problem(archive: str, wanted: str) -> str:
+    """Empty if it matches. This avoids a useless transfer; the host checks again what has arrived."""
     with Path(archive).open("rb") as file:
-        found = hashlib.file_digest(file, "sha512").hexdigest()
-    if want and found != want.lower():
-        return f"{archive} does not match its sha512 in the inventory: its SHA-512 is {found[:16]}…"
+        actual = hashlib.file_digest(file, "sha512").hexdigest()
+    if wanted and actual != wanted.lower():
+        return f"{archive} does not match its sha512 in the inventory: its SHA-512 is {actual[:16]}…"
     return ""
 
 
 def _refused(text: str, remedy: str) -> dict[str, Any]:
-    """As the modules fail."""
+    """A failure in the same form as that of the modules."""
     problem = {"kind": "unhealthy", "text": text, "remedy": remedy}
     return {"failed": True, "msg": f"{text} ({remedy})", "zkprov_problem": problem}

@@ -1,18 +1,21 @@
 #!/usr/bin/python
-"""Saves config and epochs, and with `data` snapshots and logs: a folder that is a backup once it is sealed. The server is left alone."""
+"""Saves the configuration and the epochs, and with `data` the snapshots and logs. The server is not affected.
+
+The folder counts as a backup once it is sealed.
+"""
 
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.backup.actions import backup_problem, copy, seal
-from ansible.module_utils.zkprov.problem import Problem
+from ansible.module_utils.zkprov_failure import failing_on_problem
 
 
 def main() -> None:
-    words = ("dir", "name", "config_dir", "data_dir", "data_log_dir")
+    required = ("dir", "name", "config_dir", "data_dir", "data_log_dir")
     module = AnsibleModule(
         argument_spec={
-            **{word: {"type": "str", "required": True} for word in words},
+            **{name: {"type": "str", "required": True} for name in required},
             "zoo_cfg": {"type": "str", "default": ""},
             "data": {"type": "bool", "default": True},
             "seal": {"type": "bool", "default": True},
@@ -21,18 +24,13 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
-    p: dict[str, Any] = {**module.params, "host": str(module.params["about"].get("host", ""))}
-    try:
-        try:
-            found = copy(p, module.check_mode)
-            if p["seal"] and not module.check_mode:
-                seal(p)
-        except OSError as error:
-            raise backup_problem(error, p) from None
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
-    changed = found.pop("changed")
-    module.exit_json(changed=changed, zkprov_result=found)
+    params: dict[str, Any] = {**module.params, "host": str(module.params["about"].get("host", ""))}
+    with failing_on_problem(module, lambda error: backup_problem(error, params)):
+        saved = copy(params, module.check_mode)
+        if params["seal"] and not module.check_mode:
+            seal(params)
+    changed = saved.pop("changed")
+    module.exit_json(changed=changed, zkprov_result=saved)
 
 
 if __name__ == "__main__":

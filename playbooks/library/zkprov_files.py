@@ -1,17 +1,17 @@
 #!/usr/bin/python
-"""Lays a new server's files, which zkprov rendered and judged: all or none, durable, and only where no server has been."""
+"""Writes the files of a new server, which zkprov has rendered and checked: see `zkprov/remote/server/new_server.py`."""
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.process.host_state import disk_problem
 from ansible.module_utils.zkprov.server.new_server import write_new_files
+from ansible.module_utils.zkprov_failure import failing_on_problem
 
 
 def main() -> None:
-    words = ("config_dir", "data_dir", "data_log_dir", "log_dir", "control", "unit", "user")
+    required = ("config_dir", "data_dir", "data_log_dir", "log_dir", "control", "unit", "user")
     module = AnsibleModule(
         argument_spec={
-            **{word: {"type": "str", "required": True} for word in words},
+            **{name: {"type": "str", "required": True} for name in required},
             "zoo_cfg": {"type": "str", "default": ""},
             "run": {"type": "str", "default": ""},
             "attempt": {"type": "int", "default": 0},
@@ -19,15 +19,11 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
-    try:
+    with failing_on_problem(module):
         try:
             result = write_new_files(module.params, module.check_mode)
-        except OSError as error:
-            raise disk_problem(error) from None
         except KeyError:
             raise Problem("unhealthy", f"no user {module.params['user']}", "install first") from None
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
     module.exit_json(**result)
 
 

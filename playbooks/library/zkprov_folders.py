@@ -1,5 +1,5 @@
 #!/usr/bin/python
-"""The server's user, and its folders, each with its owner, the group of that user, and its mode; what lies in them is left alone."""
+"""Creates the server's user, and its folders with their owners and modes. The content of the folders stays as it is."""
 
 import pwd
 import shutil
@@ -8,7 +8,8 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.files.file_changes import make_folders, own_folder
 from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.process.host_state import disk_problem, run_program
+from ansible.module_utils.zkprov.process.programs import run_program
+from ansible.module_utils.zkprov_failure import failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
 
 
@@ -22,22 +23,20 @@ def main() -> None:
         supports_check_mode=True,
     )
     changes = []
-    try:
+    with failing_on_problem(module):
         if not is_user(module.params["user"]):
             changes.append({"path": "user " + module.params["user"], "before": "not there", "after": "a system user"})
             if not module.check_mode:
                 create_user(module.params["user"], module.params["home"])
-        for wish in module.params["folders"]:
-            change = differs(wish, module.params["user"])
-            if change and not module.check_mode:
-                lay(wish, module.params["user"])
-            changes += [change] if change else []
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
-    except OSError as error:
-        module.fail_json(**disk_problem(error).as_failure())
-    before = "".join(f"{c['path']}: {c['before']}\n" for c in changes)
-    after = "".join(f"{c['path']}: {c['after']}\n" for c in changes)
+        for wanted in module.params["folders"]:
+            change = differs(wanted, module.params["user"])
+            if not change:
+                continue
+            changes.append(change)
+            if not module.check_mode:
+                set_up_folder(wanted, module.params["user"])
+    before = "".join(f"{change['path']}: {change['before']}\n" for change in changes)
+    after = "".join(f"{change['path']}: {change['after']}\n" for change in changes)
     module.exit_json(changed=bool(changes), diff={"before": before, "after": after})
 
 
@@ -50,20 +49,21 @@ def is_user(name: str) -> bool:
 
 
 def create_user(name: str, home: str) -> None:
-    """A system user who cannot log in, with a group of the same name, which may be there already."""
+    """Creates a system user that cannot log in, and a group of the same name unless that exists."""
     shell = shutil.which("nologin", path="/usr/sbin:/sbin") or "/usr/sbin/nologin"
-    user = ["useradd", "--system", "--gid", name, "--home-dir", home, "--no-create-home", "--shell", shell, name]
-    for command in (["groupadd", "--force", "--system", name], user):
+    add_group = ["groupadd", "--force", "--system", name]
+    add_user = ["useradd", "--system", "--gid", name, "--home-dir", home, "--no-create-home", "--shell", shell, name]
+    for command in (add_group, add_user):
         done = run_program(command, 60.0)
         if done.returncode != 0:
-            said = done.stderr.decode(errors="replace").strip()[:200] or done.returncode
-            raise Problem("unhealthy", f"{command[0]}: {said}", "create the user manually, or correct zkprov_user")
+            reason = done.stderr.decode(errors="replace").strip()[:200] or done.returncode
+            raise Problem("unhealthy", f"{command[0]}: {reason}", "create the user manually, or correct zkprov_user")
 
 
-def lay(wish: "dict[str, Any]", user: str) -> None:
-    owner = pwd.getpwnam(wish["owner"]).pw_uid, pwd.getpwnam(user).pw_gid
-    make_folders(wish["path"])
-    own_folder(wish["path"], int(wish["mode"], 8), owner)
+def set_up_folder(wanted: "dict[str, Any]", user: str) -> None:
+    owner = pwd.getpwnam(wanted["owner"]).pw_uid, pwd.getpwnam(user).pw_gid
+    make_folders(wanted["path"])
+    own_folder(wanted["path"], int(wanted["mode"], 8), owner)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,9 @@
 #!/usr/bin/python
 # ruff: noqa: PTH110, PTH120, PTH123
-"""What a host has of what a server needs; changes nothing. With `require`, what is missing is one error that tells all of it."""
+"""Reads what a host has of the things that a server needs, and changes nothing.
+
+With `require`, the module fails if anything is missing, and its one error names all of it.
+"""
 
 import hashlib
 import os
@@ -9,19 +12,15 @@ import shutil
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.zkprov.files.data_folders import holds_data
 from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.process.host_state import (
-    at_rest,
-    disk_problem,
-    expect_server,
-    holder,
-    holds_data,
-    systemctl,
-    unit_state,
-)
+from ansible.module_utils.zkprov.process.fence import holder
 from ansible.module_utils.zkprov.process.java import heap_of, java_of, memory_kb
+from ansible.module_utils.zkprov.process.service import at_rest, expect_server
+from ansible.module_utils.zkprov.process.systemd import systemctl, unit_state
 from ansible.module_utils.zkprov.process.systemd_version import systemd_version
 from ansible.module_utils.zkprov.software.releases import current, has_release
+from ansible.module_utils.zkprov_failure import failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
 
 OURS = "Written by zkprov"
@@ -34,89 +33,108 @@ def free_mb(folder: str) -> int:
 
 
 def sha1_of(path: str) -> str:
-    """Of root's file that everybody may read; empty for any other."""
+    """The hash of a file that belongs to root and has the mode 0644; empty for any other."""
     try:
         with open(path, "rb") as file:
-            found = os.fstat(file.fileno())
-            ours = (found.st_uid, found.st_gid, found.st_mode & 0o7777) == (0, 0, 0o644)
-            # a larger file is none that zkprov wrote, and its beginning has another hash too
+            status = os.fstat(file.fileno())
+            ours = (status.st_uid, status.st_gid, status.st_mode & 0o7777) == (0, 0, 0o644)
+            # zkprov writes no larger file, so the hash of its beginning is enough to tell the difference
             return hashlib.sha1(file.read(1_000_000)).hexdigest() if ours else ""  # noqa: S324
     except OSError:
         return ""
 
 
-def folders_of(p: "dict[str, Any]", foreign: bool) -> "list[dict[str, str]]":
-    """Those that are not as they should be. Whoever wrote the unit laid the folders too: of those that are there only zoo.cfg's is
-    closed to others, for a secret will lie in it.
+def folder_changes(params: "dict[str, Any]", foreign: bool) -> "list[dict[str, str]]":
+    """The folders whose owner or mode must change.
+
+    With a `foreign` unit, the existing folders are the operator's. Only that of zoo.cfg is closed to others, because it gets a secret.
     """
-    changes = [change for wish in p["folders"] for change in [differs(wish, p["user"])] if change]
+    differences = [differs(wanted, params["user"]) for wanted in params["folders"]]
+    changes = [change for change in differences if change]
     if not foreign:
         return changes
-    ours = [c for c in changes if c["path"] == p["config_dir"] or c["before"] == "not there"]
-    return [c for c in ours if c["path"] != p["install_dir"]]
+    ours = [change for change in changes if change["path"] == params["config_dir"] or change["before"] == "not there"]
+    return [change for change in ours if change["path"] != params["install_dir"]]
 
 
-def look(p: "dict[str, Any]") -> "dict[str, Any]":
-    expect_server(p["user"], (p["data_dir"], p["data_log_dir"]))
-    state = unit_state(p["unit"])
+def read_host(params: "dict[str, Any]") -> "dict[str, Any]":
+    expect_server(params["user"], (params["data_dir"], params["data_log_dir"]))
+    state = unit_state(params["unit"])
     loaded = state.get("LoadState") == "loaded"
-    foreign = loaded and OURS not in systemctl("cat", p["unit"] + ".service")
+    foreign = loaded and OURS not in systemctl("cat", params["unit"] + ".service")
     try:
-        user = bool(pwd.getpwnam(p["user"]))
+        has_user = bool(pwd.getpwnam(params["user"]))
     except KeyError:
-        user = False
+        has_user = False
     return {
-        "java": java_of(p["java"]),
-        "heap": p["heap"] or heap_of(memory_kb()),
-        "user": user,
+        "java": java_of(params["java"]),
+        "heap": params["heap"] or heap_of(memory_kb()),
+        "user": has_user,
         "systemd": bool(state),
         "systemd_version": systemd_version(),
         "foreign_unit": foreign,
         "unit": state,
-        "unit_sha1": sha1_of(f"/etc/systemd/system/{p['unit']}.service"),
-        "folders": folders_of(p, foreign),
-        "at_rest": at_rest(f"{p['config_dir']}/zoo.cfg", p["unit"]),
-        "release_there": bool(p["release"]) and has_release(p["install_dir"], p["release"]),
-        "current": current(p["install_dir"]),
-        "data": [f for f in dict.fromkeys((p["data_dir"], p["data_log_dir"])) if holds_data(f)],
-        "disabled": os.path.exists(f"{p['control']}/disabled"),
-        "fenced_by": holder(p["control"])[0],
+        "unit_sha1": sha1_of(f"/etc/systemd/system/{params['unit']}.service"),
+        "folders": folder_changes(params, foreign),
+        "at_rest": at_rest(f"{params['config_dir']}/zoo.cfg", params["unit"]),
+        "release_there": bool(params["release"]) and has_release(params["install_dir"], params["release"]),
+        "current": current(params["install_dir"]),
+        "data": [
+            folder for folder in dict.fromkeys((params["data_dir"], params["data_log_dir"])) if holds_data(folder)
+        ],
+        "disabled": os.path.exists(f"{params['control']}/disabled"),
+        "fenced_by": holder(params["control"])[0],
         "free_mb": {
-            f: free_mb(f) for f in dict.fromkeys((p["install_dir"], p["data_dir"], p["data_log_dir"], p["log_dir"]))
+            folder: free_mb(folder)
+            for folder in dict.fromkeys(
+                (params["install_dir"], params["data_dir"], params["data_log_dir"], params["log_dir"])
+            )
         },
     }
 
 
-def missing(p: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
-    """(what, remedy) for each thing without which no server can be installed or started."""
-    if p["start_command"]:
+def missing(params: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
+    """(problem, remedy) for each thing without which no server can be installed or started."""
+    if params["start_command"]:
         return []
-    wrong = []
+    problems = []
     if not seen["systemd"]:
-        wrong.append(("no systemd", "set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"))
-    java = seen["java"]
-    get = f"install Java {p['least_java']} or later, or name it with zkprov_java"
-    if not java["path"] and not p["java_comes"]:
-        wrong.append((f"no executable {p['java']}", get))
-    elif java["path"] and java["major"] < p["least_java"]:
-        what = f"Java {java['major']}" if java["major"] else "no Java"
-        wrong.append((f"{java['path']} is {what}", get))
-    if not seen["foreign_unit"] and not p["classpath"] and not seen["release_there"]:
-        if not p["release"] and not seen["current"]:
-            wrong.append(("no release is set", "set zkprov_release"))
-        elif p["release"] and not p["archive"]:
-            what = f"ZooKeeper {p['release']} is not in {p['install_dir']}"
-            get = "set zkprov_archive to an URL, or to a path on the machine that runs Ansible"
-            own = f", or correct zkprov_unit: there is no unit {p['unit']} here"
-            wrong.append((what, get + ("" if seen["unit"].get("LoadState") == "loaded" else own)))
-    wrong += [
-        (f"less than 100 MB are free at {f}", "free disk space there") for f, mb in seen["free_mb"].items() if mb < 100
-    ]
-    return wrong
+        problems.append(("no systemd", "set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"))
+    problems += missing_java(params, seen["java"])
+    problems += missing_release(params, seen)
+    for folder, megabytes in seen["free_mb"].items():
+        if megabytes < 100:
+            problems.append((f"less than 100 MB are free at {folder}", "free disk space there"))
+    return problems
+
+
+def missing_java(params: "dict[str, Any]", java: "dict[str, Any]") -> "list[tuple[str, str]]":
+    """With `java_comes`, the playbook installs Java if there is none."""
+    remedy = f"install Java {params['least_java']} or later, or name it with zkprov_java"
+    if not java["path"]:
+        return [] if params["java_comes"] else [(f"no executable {params['java']}", remedy)]
+    if java["major"] >= params["least_java"]:
+        return []
+    version = f"Java {java['major']}" if java["major"] else "no Java"
+    return [(f"{java['path']} is {version}", remedy)]
+
+
+def missing_release(params: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
+    if seen["foreign_unit"] or params["classpath"] or seen["release_there"]:
+        return []
+    if not params["release"]:
+        return [] if seen["current"] else [("no release is set", "set zkprov_release")]
+    if params["archive"]:
+        return []
+
+    remedy = "set zkprov_archive to an URL, or to a path on the machine that runs Ansible"
+    if seen["unit"].get("LoadState") != "loaded":
+        remedy += f", or correct zkprov_unit: there is no unit {params['unit']} here"
+    return [(f"ZooKeeper {params['release']} is not in {params['install_dir']}", remedy)]
 
 
 def main() -> None:
-    words = (
+    required = (
         "config_dir",
         "data_dir",
         "data_log_dir",
@@ -128,11 +146,11 @@ def main() -> None:
         "user",
         "release",
     )
-    texts = ("heap", "classpath", "archive", "start_command")
+    optional = ("heap", "classpath", "archive", "start_command")
     module = AnsibleModule(
         argument_spec={
-            **{word: {"type": "str", "required": True} for word in words},
-            **{word: {"type": "str", "default": ""} for word in texts},
+            **{name: {"type": "str", "required": True} for name in required},
+            **{name: {"type": "str", "default": ""} for name in optional},
             "folders": {"type": "list", "elements": "dict", "default": []},
             "require": {"type": "bool", "default": False},
             "java_comes": {"type": "bool", "default": False},
@@ -141,17 +159,13 @@ def main() -> None:
         supports_check_mode=True,
         no_log=True,  # the URL of the archive may have a token, which must not reach the host's syslog
     )
-    try:
-        seen = look(module.params)
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
-    except OSError as error:
-        module.fail_json(**disk_problem(error).as_failure())
-    wrong = missing(module.params, seen) if module.params["require"] else []
-    if len(wrong) == 1:
-        module.fail_json(**Problem("unhealthy", *wrong[0]).as_failure(), **seen)
-    if wrong:
-        text = "; ".join(f"{what} ({remedy})" for what, remedy in wrong)
+    with failing_on_problem(module):
+        seen = read_host(module.params)
+    problems = missing(module.params, seen) if module.params["require"] else []
+    if len(problems) == 1:
+        module.fail_json(**Problem("unhealthy", *problems[0]).as_failure(), **seen)
+    if problems:
+        text = "; ".join(f"{problem} ({remedy})" for problem, remedy in problems)
         module.fail_json(**Problem("unhealthy", text).as_failure(), **seen)
     module.exit_json(changed=False, zkprov_result={"java": seen["java"]["path"], "current": seen["current"]}, **seen)
 

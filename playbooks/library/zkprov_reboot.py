@@ -1,32 +1,27 @@
 #!/usr/bin/python
-"""Orders a reboot for a run that has the host, in the boot that it was asked for in; it does not wait."""
+"""Orders a reboot if the run has the fence and the host is still in `boot`. It does not wait for the reboot."""
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.process.host_state import check_fence, disk_problem
+from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.server.boot import boot, order
+from ansible.module_utils.zkprov_failure import failing_on_problem
 
 
 def main() -> None:
     module = AnsibleModule(
         argument_spec={
-            **{word: {"type": "str", "required": True} for word in ("control", "run", "boot")},
+            **{name: {"type": "str", "required": True} for name in ("control", "run", "boot")},
             "attempt": {"type": "int", "required": True},
         },
         supports_check_mode=True,
     )
-    p = module.params
-    try:
-        try:
-            if module.check_mode:
-                check_fence(p["control"], p["run"], p["attempt"])
-                changed = boot() == p["boot"]
-            else:
-                changed = order(p["control"], p["run"], p["attempt"], p["boot"])
-        except OSError as error:
-            raise disk_problem(error) from None
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
+    params = module.params
+    with failing_on_problem(module):
+        if module.check_mode:
+            check_fence(params["control"], params["run"], params["attempt"])
+            changed = boot() == params["boot"]
+        else:
+            changed = order(params["control"], params["run"], params["attempt"], params["boot"])
     module.exit_json(changed=changed)
 
 

@@ -1,86 +1,93 @@
 #!/usr/bin/python
 # ruff: noqa: PTH110, PTH113
-"""Starts, stops or retires the server: systemd's unit, or whatever process runs on its zoo.cfg."""
+"""Starts, stops or retires the server: its systemd unit, or any process that runs on its zoo.cfg.
+
+The function for each state returns whether anything has changed, or would change with `check`.
+"""
 
 import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.zkprov.files.data_folders import content_of_folder, set_aside
 from ansible.module_utils.zkprov.files.zoo_cfg import zoo_cfg_in_use
-from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.command_user import ServerFiles
-from ansible.module_utils.zkprov.process.host_state import (
-    at_rest,
-    check_fence,
-    content_of_folder,
-    disk_problem,
-    expect_server,
-    set_aside,
-)
+from ansible.module_utils.zkprov.process.fence import check_fence
+from ansible.module_utils.zkprov.process.service import at_rest, expect_server
 from ansible.module_utils.zkprov.server.host_actions import disable
 from ansible.module_utils.zkprov.server.operator_commands import OperatorCommands
 from ansible.module_utils.zkprov.server.unit_start import check_enabled, start_unit
 from ansible.module_utils.zkprov.server.unit_stop import stop_unit
+from ansible.module_utils.zkprov_failure import failing_on_problem
 
 
-def started(p: "dict[str, Any]", check: bool) -> bool:
-    check_enabled(p["control"])
-    if p["start_command"]:
-        if runs_by_command(p):
+def start(params: "dict[str, Any]", check: bool) -> bool:
+    check_enabled(params["control"])
+    if params["start_command"]:
+        if runs_by_command(params):
             return False
         if not check:
-            commands(p).start(p["start_command"])
+            commands(params).start(params["start_command"])
         return True
-    return bool(start_unit(p, check))
+    return bool(start_unit(params, check))
 
 
-def stopped(p: "dict[str, Any]", check: bool) -> bool:
-    if p["stop_command"]:
-        if not runs_by_command(p):
+def stop(params: "dict[str, Any]", check: bool) -> bool:
+    if params["stop_command"]:
+        if not runs_by_command(params):
             return False
         if not check:
-            commands(p).stop(p["stop_command"], p["timeout"])
+            commands(params).stop(params["stop_command"], params["timeout"])
         return True
     if check:
-        return not at_rest(zoo_cfg_in_use(p), p["unit"])
-    return bool(stop_unit(zoo_cfg_in_use(p), p["unit"], p["timeout"]))
+        return not at_rest(zoo_cfg_in_use(params), params["unit"])
+    return bool(stop_unit(zoo_cfg_in_use(params), params["unit"], params["timeout"]))
 
 
-def retired(p: "dict[str, Any]", check: bool) -> bool:
-    """Disabled before it is stopped: whatever happens in between, it is not started again."""
-    files = [p["zoo_cfg"], p["zoo_cfg"] + ".dynamic.next"] if os.path.isfile(p["zoo_cfg"]) else []
-    folders = list(dict.fromkeys(files + p["folders"]))
-    outer = [f for f in folders if not any(f.startswith(other + "/") for other in folders)]
+def retire(params: "dict[str, Any]", check: bool) -> bool:
+    """Disables the server before it stops it, so that it does not start again whatever happens in between."""
+    paths = outermost_paths(params)
     if check:
-        return stopped(p, True) or not os.path.exists(f"{p['control']}/disabled") or any(map(to_move, outer))
-    changed = disable(p["control"], p["unit"])
-    changed |= stopped(p, False)
-    there = [f for f in outer if to_move(f)]
-    set_aside(there, p["label"])
-    return changed or bool(there)
+        is_disabled = os.path.exists(f"{params['control']}/disabled")
+        return stop(params, check=True) or not is_disabled or any(map(needs_move, paths))
+
+    changed = disable(params["control"], params["unit"])
+    changed |= stop(params, check=False)
+    to_move = [path for path in paths if needs_move(path)]
+    set_aside(to_move, params["label"])
+    return changed or bool(to_move)
 
 
-def to_move(folder: str) -> bool:
-    """A mount point stays."""
-    mounted = os.path.ismount(folder) and not os.path.isfile(folder)
-    return bool(content_of_folder(folder)) if mounted else os.path.lexists(folder)
+def outermost_paths(params: "dict[str, Any]") -> "list[str]":
+    """The files and folders of the server, without those within another."""
+    zoo_cfg = params["zoo_cfg"]
+    files = [zoo_cfg, zoo_cfg + ".dynamic.next"] if os.path.isfile(zoo_cfg) else []
+    paths = list(dict.fromkeys(files + params["folders"]))
+    return [path for path in paths if not any(path.startswith(other + "/") for other in paths)]
 
 
-def runs_by_command(p: "dict[str, Any]") -> bool:
-    return not p["is_active_command"] or bool(commands(p).succeeds(p["is_active_command"]))
+def needs_move(path: str) -> bool:
+    """A mount point stays, and only its content is moved."""
+    if os.path.ismount(path) and not os.path.isfile(path):
+        return bool(content_of_folder(path))
+    return os.path.lexists(path)
 
 
-def commands(p: "dict[str, Any]") -> Any:
-    return OperatorCommands(ServerFiles(zoo_cfg_in_use(p), p["user"], p["data_folders"]))
+def runs_by_command(params: "dict[str, Any]") -> bool:
+    return not params["is_active_command"] or bool(commands(params).succeeds(params["is_active_command"]))
+
+
+def commands(params: "dict[str, Any]") -> Any:
+    return OperatorCommands(ServerFiles(zoo_cfg_in_use(params), params["user"], params["data_folders"]))
 
 
 def main() -> None:
-    texts = ("start_command", "stop_command", "is_active_command", "run", "label", "address", "user", "zoo_cfg")
+    optional = ("start_command", "stop_command", "is_active_command", "run", "label", "address", "user", "zoo_cfg")
     module = AnsibleModule(
         argument_spec={
             "state": {"type": "str", "required": True, "choices": ["started", "stopped", "retired"]},
-            **{word: {"type": "str", "required": True} for word in ("unit", "config_dir", "control")},
-            **{word: {"type": "str", "default": ""} for word in texts},
+            **{name: {"type": "str", "required": True} for name in ("unit", "config_dir", "control")},
+            **{name: {"type": "str", "default": ""} for name in optional},
             "attempt": {"type": "int", "default": 0},
             "timeout": {"type": "float", "default": 30.0},
             "folders": {"type": "list", "elements": "str", "default": []},
@@ -90,19 +97,14 @@ def main() -> None:
         supports_check_mode=True,
         no_log=True,  # a command may have a secret, which must not reach the host's syslog
     )
-    p = module.params
-    expect_server(p["user"], ())
-    acts = {"started": started, "stopped": stopped, "retired": retired}
-    try:
-        try:
-            # by hand a server may be stopped whoever has the host
-            if p["run"] or p["state"] == "retired":
-                check_fence(p["control"], p["run"], p["attempt"])
-            changed = acts[p["state"]](p, module.check_mode)
-        except OSError as error:
-            raise disk_problem(error) from None
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
+    params = module.params
+    expect_server(params["user"], ())
+    acts = {"started": start, "stopped": stop, "retired": retire}
+    with failing_on_problem(module):
+        # an operator may start and stop a server manually, even if a run has the fence
+        if params["run"] or params["state"] == "retired":
+            check_fence(params["control"], params["run"], params["attempt"])
+        changed = acts[params["state"]](params, module.check_mode)
     module.exit_json(changed=changed)
 
 

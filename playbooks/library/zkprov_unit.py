@@ -1,11 +1,12 @@
 #!/usr/bin/python
-"""Writes a systemd unit and lets systemd read it: one task instead of two, each of which costs time."""
+"""Writes a systemd unit and lets systemd read it. This is one module, because each task takes time."""
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.files.file_changes import write_file
-from ansible.module_utils.zkprov.problem import Problem
-from ansible.module_utils.zkprov.process.host_state import disk_problem, systemctl, text_in
+from ansible.module_utils.zkprov.files.records import text_in
+from ansible.module_utils.zkprov.process.systemd import systemctl
 from ansible.module_utils.zkprov.secrets.disclosure_files import masked_lines
+from ansible.module_utils.zkprov_failure import failing_on_problem
 
 OURS = "Written by zkprov"
 
@@ -18,19 +19,14 @@ def main() -> None:
     )
     path = f"/etc/systemd/system/{module.params['name']}.service"
     text = module.params["text"]
-    try:
-        try:
-            before = text_in(path)
-            if not module.check_mode:
-                if before and OURS not in before:
-                    # the unit of an adopted member that gets a new disk
-                    write_file(path + ".before-zkprov", f"{before}\n".encode(), 0o600, (0, 0))
-                write_file(path, text.encode(), 0o644, (0, 0))
-                systemctl("daemon-reload")
-        except OSError as error:
-            raise disk_problem(error) from None
-    except Problem as problem:
-        module.fail_json(**problem.as_failure())
+    with failing_on_problem(module):
+        before = text_in(path)
+        if not module.check_mode:
+            if before and OURS not in before:
+                # the unit of an adopted member that gets a new disk
+                write_file(path + ".before-zkprov", f"{before}\n".encode(), 0o600, (0, 0))
+            write_file(path, text.encode(), 0o644, (0, 0))
+            systemctl("daemon-reload")
     shown_before = masked_lines(f"{before}\n") if before else ""
     diff = {"before_header": path, "after_header": path, "before": shown_before, "after": masked_lines(text)}
     module.exit_json(changed=True, diff=diff)

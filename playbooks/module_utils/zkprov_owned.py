@@ -1,4 +1,4 @@
-"""Whose a folder is and who may enter it, beside whose it should be."""
+"""Compares the owner and the mode of a folder with those that it should have."""
 
 import grp
 import pwd
@@ -9,25 +9,25 @@ from ansible.module_utils.zkprov.files.file_changes import SYSTEM_FOLDERS
 from ansible.module_utils.zkprov.files.safe_files import status_of
 
 
-def differs(wish: Dict[str, Any], user: str) -> Dict[str, str]:  # noqa: UP006
-    """`path`, `before` and `after` of a folder that is not as `wish` (path, owner, mode) says; its group is the first of `user`.
+def differs(wanted: Dict[str, Any], user: str) -> Dict[str, str]:  # noqa: UP006
+    """`path`, `before` and `after` of a folder that is not as `wanted` (path, owner, mode) says; its group must be that of `user`.
 
     A release may be installed in a folder of the operating system such as /opt, which then stays as it is.
     """
-    path = wish["path"]
-    if wish["owner"] == "root" and path in SYSTEM_FOLDERS:
+    path = wanted["path"]
+    if wanted["owner"] == "root" and path in SYSTEM_FOLDERS:
         return {}
-    after = "{}:{} {:04o}".format(wish["owner"], group_of_user(user), int(wish["mode"], 8))
+    after = "{}:{} {:04o}".format(wanted["owner"], group_of_user(user), int(wanted["mode"], 8))
     try:
-        found = status_of(path)
-        before = f"{name_of(found.st_uid)}:{group_of(found.st_gid)} {stat.S_IMODE(found.st_mode):04o}"
+        status = status_of(path)
+        before = f"{name_of(status.st_uid)}:{group_of(status.st_gid)} {stat.S_IMODE(status.st_mode):04o}"
     except FileNotFoundError:
         before = "not there"
     return {} if before == after else {"path": path, "before": before, "after": after}
 
 
 def group_of_user(user: str) -> str:
-    """His first group; in check mode there may be no such user yet, who will then have one of his name."""
+    """The primary group. In check mode the user may not exist yet; it will then get a group of its own name."""
     try:
         return group_of(pwd.getpwnam(user).pw_gid)
     except KeyError:

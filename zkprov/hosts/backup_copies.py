@@ -45,21 +45,21 @@ class BackupCopy:
         """The copy that `send` has written."""
         return cls(name, f"{host.host.backups}/{RECEIVED}", host)
 
-    def _ask(self, act: str, **given: Any) -> Any:
-        given |= {"name": self.name, "folder": self.folder}
+    def _ask(self, act: str, **arguments: Any) -> Any:
+        arguments |= {"name": self.name, "folder": self.folder}
         if self.host is not None:
-            return self.host.backup(act, **given)
-        said = program.answer({"act": act, "dir": str(Path(self.folder).parent), **given})
-        return result_or_raise(said, act, self.folder)
+            return self.host.backup(act, **arguments)
+        reply = program.answer({"act": act, "dir": str(Path(self.folder).parent), **arguments})
+        return result_or_raise(reply, act, self.folder)
 
     def about(self) -> Backup:
         """What its manifest says. Raises `BadInput` if this zkprov cannot read that."""
         try:
-            found = msgspec.convert(self._ask("whole"), Backup)
+            backup = msgspec.convert(self._ask("whole"), Backup)
         except msgspec.ValidationError as error:
             raise BadInput(f"its manifest cannot be read: {error}", place=self.folder) from None
-        readable(found.format, self.folder)
-        return msgspec.structs.replace(found, name=self.name)
+        readable(backup.format, self.folder)
+        return msgspec.structs.replace(backup, name=self.name)
 
     def damaged_files(self) -> tuple[str, ...]:
         """A sentence for each file that differs from the manifest."""
@@ -137,11 +137,14 @@ def fetched_backups(folder: Path) -> dict[Path, Backup]:
             f"no folder {folder}", place="--from", remedy="name the DIR that you gave to zkprov backup fetch"
         )
     folder = folder.resolve()
-    manifests = [path for depth in range(3) for path in sorted(folder.glob("*/" * depth + MANIFEST))]
-    found = {}
-    for part in (manifest.parent for manifest in manifests if NAME.fullmatch(manifest.parent.parent.name)):
+    patterns = (MANIFEST, f"*/{MANIFEST}", f"*/*/{MANIFEST}")
+    parts = [manifest.parent for pattern in patterns for manifest in sorted(folder.glob(pattern))]
+    backups = {}
+    for part in parts:
+        if not NAME.fullmatch(part.parent.name):
+            continue
         try:
-            found[part] = BackupCopy(part.parent.name, str(part)).about()
+            backups[part] = BackupCopy(part.parent.name, str(part)).about()
         except NotHealthyError as problem:
             raise BadInput(problem.problem, place="--from", remedy=problem.remedy) from None
-    return found
+    return backups

@@ -65,10 +65,10 @@ def history(host: Host) -> DataHistory:
 
 def list_backups(host: Host) -> tuple[Backup, ...]:
     """All backups, newest first, with incomplete and damaged ones."""
-    found = msgspec.convert(host.backup("list"), tuple[Backup, ...])
-    for one in found:
-        readable(one.format, f"{host.name}: {one.name}")
-    return tuple(msgspec.structs.replace(one, host=host.name) for one in found)
+    backups = msgspec.convert(host.backup("list"), tuple[Backup, ...])
+    for backup in backups:
+        readable(backup.format, f"{host.name}: {backup.name}")
+    return tuple(msgspec.structs.replace(backup, host=host.name) for backup in backups)
 
 
 def load(host: Host, name: str, timeout_s: float) -> LoadResult:
@@ -102,20 +102,23 @@ def fetch(host: Host, name: str, into: Path, copied: Callable[[int], None] = lam
     readable(manifest.format, f"{host.name}: {name}")
     size = 0
     for entry in manifest.files:
-        place = into / _checked(entry.path, host.name)
+        place = into / _checked_path(entry.path, host.name)
         place.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         digest = hashlib.sha256()
-        got = 0
+        offset = 0
         with new_private_file(place) as file:
-            while got < entry.size and (piece := _piece(host, name, entry.path, got)):
+            while offset < entry.size:
+                piece = _read_piece(host, name, entry.path, offset)
+                if not piece:
+                    break
                 file.write(piece)
                 digest.update(piece)
-                got += len(piece)
-                copied(size + got)
+                offset += len(piece)
+                copied(size + offset)
         if digest.hexdigest() != entry.sha256:
-            what = f"{entry.path} of {name} has changed since the backup: its SHA-256 differs"
-            raise NotHealthyError(what, place=host.name, remedy="zkprov backup list  shows older backups")
-        size += got
+            problem = f"{entry.path} of {name} has changed since the backup: its SHA-256 differs"
+            raise NotHealthyError(problem, place=host.name, remedy="zkprov backup list  shows older backups")
+        size += offset
     with new_private_file(into / MANIFEST) as file:
         file.write(text)
     return size
@@ -132,17 +135,17 @@ def new_private_file(path: Path) -> Iterator[BinaryIO]:
 
 def file_of(host: Host, name: str, path: str) -> bytes:
     """One file of a complete backup."""
-    found = b""
-    while piece := _piece(host, name, path, len(found)):
-        found += piece
-    return found
+    content = b""
+    while piece := _read_piece(host, name, path, len(content)):
+        content += piece
+    return content
 
 
-def _piece(host: Host, name: str, path: str, offset: int) -> bytes:
+def _read_piece(host: Host, name: str, path: str, offset: int) -> bytes:
     return base64.b64decode(host.backup("read", name=name, path=path, offset=offset, most=PIECE))
 
 
-def _checked(path: str, place: str) -> str:
+def _checked_path(path: str, place: str) -> str:
     """A path from a manifest. Raises `NotHealthyError` if it leads out of the folder, because a host may write anything there."""
     parts = path.split("/")
     if not path or any(part in ("", ".", "..") or not part.isprintable() for part in parts):

@@ -22,8 +22,8 @@ class DiskFile(msgspec.Struct, frozen=True):
     @property
     def place(self) -> str:
         """Its relative path in the copy."""
-        at = PurePosixPath(self.path)
-        return at.name if at.name == "myid" else f"version-2/{at.name}"
+        path = PurePosixPath(self.path)
+        return path.name if path.name == "myid" else f"version-2/{path.name}"
 
 
 def files_on(host: Host, data: str, log: str = "") -> tuple[DiskFile, ...]:
@@ -42,15 +42,15 @@ def fetch(
     for file in files:
         place = into / file.place
         place.parent.mkdir(mode=0o700, exist_ok=True)
-        got = 0
+        offset = 0
         with new_private_file(place) as copy:
-            while got < file.size:
-                most = min(PIECE, file.size - got)
-                piece = base64.b64decode(host.backup("disk_read", data=data, path=file.path, offset=got, most=most))
+            while offset < file.size:
+                most = min(PIECE, file.size - offset)
+                piece = base64.b64decode(host.backup("disk_read", data=data, path=file.path, offset=offset, most=most))
                 if not piece:
-                    what = f"{file.path} became shorter while it was copied"
-                    raise NotHealthyError(what, place=host.name, remedy="stop the server that writes there")
+                    problem = f"{file.path} became shorter while it was copied"
+                    raise NotHealthyError(problem, place=host.name, remedy="stop the server that writes there")
                 copy.write(piece)
-                got += len(piece)
-                copied(size + got)
-        size += got
+                offset += len(piece)
+                copied(size + offset)
+        size += offset

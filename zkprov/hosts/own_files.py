@@ -40,13 +40,16 @@ _FORMER = [
 def own_files_digest(templates: Path | None, playbooks: Path | None) -> str:
     """Raises `BadInput` for a folder that holds much more than templates and playbooks."""
     digest = hashlib.sha256()
-    found = 0
+    has_files = False
     for kind, folder in (("templates", templates), ("playbooks", playbooks)):
-        for path in plain_files(folder) if folder else ():
+        if folder is None:
+            continue
+        for path in plain_files(folder):
             content = read_bytes(path, OWN_FOLDER)
-            digest.update(f"{kind}/{path.relative_to(folder or path)}\0{len(content)}\0".encode() + content)
-            found += 1
-    return f"{_PREFIX}{digest.hexdigest()}" if found else _NONE
+            header = f"{kind}/{path.relative_to(folder)}\0{len(content)}\0"
+            digest.update(header.encode() + content)
+            has_files = True
+    return f"{_PREFIX}{digest.hexdigest()}" if has_files else _NONE
 
 
 def same_own_files(planned: str, now: str) -> bool:
@@ -56,20 +59,23 @@ def same_own_files(planned: str, now: str) -> bool:
     """
     if planned == now or planned.startswith(_PREFIX):
         return planned == now
-    return (planned[:16] in _FORMER) == (now == _NONE)
+    had_own_files = planned[:16] not in _FORMER
+    has_own_files = now != _NONE
+    return had_own_files == has_own_files
 
 
 def plain_files(folder: Path) -> list[Path]:
     """All files below a folder, sorted, without hidden ones. Raises `BadInput` for a folder that is too large."""
-    found: list[Path] = []
+    files: list[Path] = []
     size = 0
     for path in folder.rglob("*"):
-        if any(p.startswith(".") or p == "__pycache__" for p in path.relative_to(folder).parts) or not path.is_file():
+        is_hidden = any(part.startswith(".") or part == "__pycache__" for part in path.relative_to(folder).parts)
+        if is_hidden or not path.is_file():
             continue
-        found.append(path)
+        files.append(path)
         size += path.stat().st_size
-        if len(found) > OWN_FILES.most:
+        if len(files) > OWN_FILES.most:
             raise TooLarge(OWN_FILES, str(folder))
         if size > OWN_FOLDER.most:
             raise TooLarge(OWN_FOLDER, str(folder))
-    return sorted(found)
+    return sorted(files)

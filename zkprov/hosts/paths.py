@@ -24,14 +24,15 @@ def place_of(host: InventoryHost, name: str) -> str:
 
 
 def places_of(host: InventoryHost, files: Mapping[str, str]) -> dict[str, str]:
-    """Path → text of a member's files. Raises `BadInput` for files that are never replaced: `myid`, `initialize` and the member list."""
+    """Path → text of a member's files. Raises `BadInput` for `myid`, `initialize` and dynamic files, which are never replaced."""
     places = {}
     for name, text in files.items():
         if name in (MYID, INITIALIZE) or name.startswith("zoo.cfg.dynamic"):
             raise BadInput(
                 f"zkprov does not replace {name} of a member", place=host.name, remedy="leave it unchanged (R5, R10)"
             )
-        places[f"/etc/systemd/system/{host.unit}.service" if name == "unit" else place_of(host, name)] = text
+        place = f"/etc/systemd/system/{host.unit}.service" if name == "unit" else place_of(host, name)
+        places[place] = text
     return places
 
 
@@ -51,7 +52,7 @@ def folders_of(host: InventoryHost) -> tuple[str, ...]:
     """The different ones of config_dir, data_dir and data_log_dir, without those within another."""
     distinct = dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir))
     paths = [PurePosixPath(folder) for folder in distinct]
-    return tuple(str(p) for p in paths if not any(other in p.parents for other in paths))
+    return tuple(str(path) for path in paths if not any(other in path.parents for other in paths))
 
 
 def paths_to_move_aside(host: InventoryHost) -> tuple[str, ...]:
@@ -64,7 +65,7 @@ def paths_to_move_aside(host: InventoryHost) -> tuple[str, ...]:
 def place_aside(host: InventoryHost, label: str, within: Container[str] = (), folder: str = "") -> str:
     """The path of data_dir, or of `folder`, after it was moved aside with `label`. `within`: the folders that are mount points."""
     data = PurePosixPath(folder or host.data_dir)
-    outer = next(f for f in folders_of(host) if data.is_relative_to(f))
+    outer = next(moved for moved in folders_of(host) if data.is_relative_to(moved))
     place = f"{outer}/{ASIDE}{label}" if outer in within else f"{outer}.{label}"
     return str(PurePosixPath(place) / data.relative_to(outer))
 

@@ -20,11 +20,11 @@ def boot_here() -> Boot:
 
 def this_machine(host: InventoryHost) -> BadInput:
     """The refusal to reboot this host."""
-    why = " (ansible_connection: local), as a lab's hosts are" if host.connection == "local" else ""
-    what = f"this host is the machine on which zkprov runs{why}, so zkprov cannot reboot it"
-    remedy = (
-        "leave out --reboot (in a runbook: reboot) to restart only the servers"
-        if why
-        else f"run zkprov on another machine, or leave {host.name} out with --only"
-    )
-    return BadInput(what, place=host.name, remedy=remedy)
+    if host.connection == "local":
+        machine = "the machine on which zkprov runs (ansible_connection: local), as a lab's hosts are"
+        remedy = "leave out --reboot (in a runbook: reboot) to restart only the servers"
+    else:
+        machine = "the machine on which zkprov runs"
+        remedy = f"run zkprov on another machine, or leave {host.name} out with --only"
+    problem = f"this host is {machine}, so zkprov cannot reboot it"
+    return BadInput(problem, place=host.name, remedy=remedy)

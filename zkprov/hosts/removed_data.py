@@ -19,12 +19,14 @@ def moved_folders(host: InventoryHost, retired: Retired, hosts: Sequence[Invento
     The place in the ledger is among them only if zkprov would have chosen it. No folder is one that any of `hosts` uses.
     """
     label = retired.label
-    mounts = ((), folders_of(host))
     if not label:
         return ()
-    found = []
-    if retired.where in {place_aside(host, label, within) for within in mounts}:
-        found.append(retired.where)
+
+    # it is unknown here whether the folders are mount points: none of them, or all
+    possible_mounts = ((), folders_of(host))
+    folders = []
+    if retired.where in {place_aside(host, label, within) for within in possible_mounts}:
+        folders.append(retired.where)
     if host.data_log_dir != host.data_dir:
-        found += [place_aside(host, label, within, host.data_log_dir) for within in mounts]
-    return tuple(folder for folder in dict.fromkeys(found) if not is_used(folder, host, hosts))
+        folders += [place_aside(host, label, within, host.data_log_dir) for within in possible_mounts]
+    return tuple(folder for folder in dict.fromkeys(folders) if not is_used(folder, host, hosts))

@@ -16,7 +16,7 @@ OURS = "Written by zkprov"
 """Marks units of zkprov. The playbook does not change others."""
 
 
-def render_unit(
+def render_unit(  # noqa: PLR0913 - independent facts of the host, all by keyword
     host: InventoryHost,
     *,
     control: str,

@@ -60,7 +60,7 @@ A voter is an observer for a moment before its promotion, and when it hands over
 """
 
 
-def render_host(
+def render_host(  # noqa: PLR0913 - optional inputs, by keyword
     host: InventoryHost,
     members: Members,
     *,
@@ -77,34 +77,35 @@ def render_host(
 
     Raises `BadInput` for an invalid template, for values with line breaks, and for settings that a rule or another variable decides.
     """
-    server = _own(host, members, server_id)
-    _check(host)
-    listed = live is not None and live.acting is not None and bool(live.acting.members.servers)
-    variables = _variables(host, members, release, server, live if listed else None)
+    server = _own_server(host, members, server_id)
+    _check_values(host)
+    has_configuration = live is not None and live.acting is not None and bool(live.acting.members.servers)
+    variables = _variables(host, members, release, server, live if has_configuration else None)
     environment = _environment(templates)
-    left_out = {DYNAMIC: listed, LOG4J: not release.has_log4j}
-    names = [n for n in NAMES if not left_out.get(n)]
+    left_out = {DYNAMIC: has_configuration, LOG4J: not release.has_log4j}
+    names = [name for name in NAMES if not left_out.get(name)]
     return {name: _render(environment, f"{name}.j2", variables) for name in names}
 
 
-def _own(host: InventoryHost, members: Members, server_id: int | None) -> Server:
-    wanted = server_id if server_id is not None else host.id
-    own = members.get(wanted) if wanted is not None else next((s for s in members.servers if host.is_server(s)), None)
+def _own_server(host: InventoryHost, members: Members, server_id: int | None) -> Server:
+    wanted = host.id if server_id is None else server_id
+    at_its_address = next(filter(host.is_server, members.servers), None)
+    own = at_its_address if wanted is None else members.get(wanted)
     if own is None:
+        number = "?" if wanted is None else wanted
         raise BadInput(
-            f"server {wanted if wanted is not None else '?'} is not in the configuration {members} that it would start with",
+            f"server {number} is not in the configuration {members} that it would start with",
             place=host.name,
             remedy="Correct the template: a server that is not in its own configuration does not start.",
         )
     return own
 
 
-def _check(host: InventoryHost) -> None:
+def _check_values(host: InventoryHost) -> None:
     """Raises `BadInput` for a value that would add a line to a file, and for a setting that zkprov decides."""
-    texts: dict[str, str] = {
-        f: str(getattr(host, f) or "") for f in host.__struct_fields__ if f not in ("settings", "jvm_flags")
-    }
-    texts |= {f"jvm_flags[{n}]": flag for n, flag in enumerate(host.jvm_flags)}
+    fields = [field for field in host.__struct_fields__ if field not in ("settings", "jvm_flags")]
+    texts = {field: str(getattr(host, field) or "") for field in fields}
+    texts |= {f"jvm_flags[{index}]": flag for index, flag in enumerate(host.jvm_flags)}
     for name, value in texts.items():
         if _CONTROL.search(value):
             raise BadInput(
@@ -124,40 +125,64 @@ def _check(host: InventoryHost) -> None:
 def _variables(
     host: InventoryHost, members: Members, release: Release, server: Server, live: Disk | None
 ) -> dict[str, Any]:
-    rules = {k: v for k, v in RULES.items() if k != "db.autocreate"}
-    static: list[str] = []
-    pointer: str | None = f"{host.config_dir}/{DYNAMIC}"
-    client = {} if server.client or host.posture is TlsMode.TLS_ONLY else {"clientPort": str(host.client_port)}
+    """What the templates get. `live`: the server's disk, if it has a configuration."""
+    rules = {key: value for key, value in RULES.items() if key != "db.autocreate"}
+    static_lines: list[str] = []
+    dynamic_file: str | None = f"{host.config_dir}/{DYNAMIC}"
     if live is not None and live.acting is not None:
-        pointer = live.settings.get("dynamicConfigFile")
-        own = live.acting.members.get(server.id) or server
-        client = {} if own.client else {k: live.settings[k] for k in ("clientPort",) if k in live.settings}
-        if pointer is None:
-            static = sorted(live.acting.as_written.canonical.lines)
-            rules = {k: live.settings[k] for k in rules if k in live.settings}
+        dynamic_file = live.settings.get("dynamicConfigFile")
+        if dynamic_file is None:
+            static_lines = sorted(live.acting.as_written.canonical.lines)
+            rules = {key: live.settings[key] for key in rules if key in live.settings}
     if release.has_autocreate:
         rules["db.autocreate"] = RULES["db.autocreate"]
-    if client and host.client_host:
-        client["clientPortAddress"] = host.client_host
-    defaults = DEFAULTS | (OF_VOTERS if host.role is Role.PARTICIPANT else {})
-    settings = defaults | host.posture_settings | {k: v for k, v in host.settings.items() if k not in RULES}
-    if live is not None:
-        # otherwise the template itself writes whether there is an AdminServer
-        admin = [ADMIN_ENABLED] if host.admin_port and release.has_admin_by_default else []
-        settings |= adopted_settings(host, live.settings, [LISTEN_ON_ALL, *admin])
+
     return {
         "host": host,
         "server": server,
         "members": members,
         "release": release,
         "rules": rules,
-        "settings": settings,
-        "client_settings": client,
-        "dynamic_config_file": pointer,
-        "static_list": static,
+        "settings": _settings(host, release, live),
+        "client_settings": _client_settings(host, server, live),
+        "dynamic_config_file": dynamic_file,
+        "static_list": static_lines,
         "list": sorted(members.canonical.lines),
         "setting": _setting,
     }
+
+
+def _client_settings(host: InventoryHost, server: Server, live: Disk | None) -> dict[str, str]:
+    """The client port in zoo.cfg; empty if the server's line in the configuration has it, or if there is none."""
+    if live is not None and live.acting is not None:
+        server = live.acting.members.get(server.id) or server
+        port = live.settings.get("clientPort")
+    else:
+        port = None if host.posture is TlsMode.TLS_ONLY else str(host.client_port)
+    if server.client or port is None:
+        return {}
+
+    settings = {"clientPort": port}
+    if host.client_host:
+        settings["clientPortAddress"] = host.client_host
+    return settings
+
+
+def _settings(host: InventoryHost, release: Release, live: Disk | None) -> dict[str, str]:
+    """Our defaults, overridden by the inventory, and by what an adopted server must keep."""
+    settings = dict(DEFAULTS)
+    if host.role is Role.PARTICIPANT:
+        settings |= OF_VOTERS
+    settings |= host.posture_settings
+    settings |= {key: value for key, value in host.settings.items() if key not in RULES}
+    if live is None:
+        return settings
+
+    adopted_keys = [LISTEN_ON_ALL]
+    # otherwise the template itself writes whether there is an AdminServer
+    if host.admin_port and release.has_admin_by_default:
+        adopted_keys.append(ADMIN_ENABLED)
+    return settings | adopted_settings(host, live.settings, adopted_keys)
 
 
 def _setting(key: str, value: object) -> str:
@@ -208,7 +233,7 @@ def _render(environment: Environment, name: str, variables: Mapping[str, Any]) -
         ) from None
     except Exception as error:
         # a template is a program of the operator, so any exception is bad input; the last frame in a template has its file and line
-        frames = [f for f in traceback.extract_tb(error.__traceback__) if f.filename.endswith(".j2")]
+        frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename.endswith(".j2")]
         place = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else name
         raise BadInput(f"template: {_reason(error)}", place=place, remedy="Correct the template.") from None
 

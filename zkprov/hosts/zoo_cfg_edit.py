@@ -17,6 +17,13 @@ def dynamic_file_text(config: Members) -> str:
     return "".join(f"{line}\n" for line in config.lines)
 
 
+def _is_static_key(key: str | None) -> bool:
+    """Whether a line with this key belongs to the static configuration."""
+    if not key:
+        return False
+    return is_list_key(key) or key == "version"
+
+
 def with_settings(content: bytes, settings: Mapping[str, str], place: str) -> bytes:
     """The content with each of `settings` in its line, or in a new one at the end. Raises `BadInput` for an invalid file.
 
@@ -25,7 +32,7 @@ def with_settings(content: bytes, settings: Mapping[str, str], place: str) -> by
     """
     cfg = scan_zoo_cfg(content.decode(CHARSET), place)
     if POINTER in settings:
-        kept = (line for line in cfg.lines if not (line.key and (is_list_key(line.key) or line.key == "version")))
+        kept = (line for line in cfg.lines if not _is_static_key(line.key))
         cfg = scan_zoo_cfg("".join(line.source for line in kept), place)
     text = cfg.text
     for key, value in settings.items():

@@ -15,8 +15,7 @@ from tests.simulation.world.unit import control_dir
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
 from zkprov.hosts.zoo_cfg_edit import CHARSET, with_settings
-from zkprov.remote.problem import Problem
-from zkprov.remote.process.host_state import disk_problem
+from zkprov.remote.problem import Problem, disk_problem
 from zkprov.remote.server.repair_files import DYNAMIC_FILE
 from zkprov.remote.server.server_files import POINTER
 

@@ -10,7 +10,7 @@ from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.boot import Boot
 from zkprov.remote.problem import Problem
-from zkprov.remote.process.host_state import fence_lost
+from zkprov.remote.process.fence import fence_lost
 from zkprov.remote.server.boot import DELAY_S
 
 

@@ -10,7 +10,6 @@ import hashlib
 import socket
 import threading
 from collections.abc import Callable, Sequence, Set
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
@@ -24,6 +23,7 @@ from zkprov.limited_read import open_file
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import Fact, Outcome, Reach
 from zkprov.system.state_folder import default_path
+from zkprov.system.tasks import THREADS, at_once
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
@@ -43,8 +43,6 @@ if TYPE_CHECKING:
     from zkprov.model.inventory.hosts import Inventory, InventoryHost
 
 T = TypeVar("T")
-
-MAX_THREADS = 32
 
 
 class RealMachines:
@@ -95,7 +93,7 @@ class RealMachines:
 
         return has_hook(playbooks, name)
 
-    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
+    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:  # noqa: PLR0913, PLR0917 - see Machines
         if settings.playbooks is None:
             return False
         plays = self._plays(settings)
@@ -161,8 +159,9 @@ class RealMachines:
         from zkprov.hosts.local.host import LocalHost
         from zkprov.hosts.local.processes import command_line
 
-        runs = [] if host.start_command else LocalHost(host).processes()
-        return read_local_installed(host, seal, command_line(runs[0]) if runs else None)
+        processes = [] if host.start_command else LocalHost(host).processes()
+        running_command = command_line(processes[0]) if processes else None
+        return read_local_installed(host, seal, running_command)
 
     def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
         from zkprov.observe.host.jvm import read_jvm
@@ -193,8 +192,7 @@ class RealMachines:
         return resolve(name)
 
     def addresses(self, names: Sequence[str]) -> dict[str, frozenset[str]]:
-        with ThreadPoolExecutor(min(MAX_THREADS, len(names) or 1)) as pool:
-            return dict(zip(names, pool.map(addresses_of, names), strict=True))
+        return dict(zip(names, at_once(THREADS, addresses_of, names), strict=True))
 
     def boot_here(self) -> Boot:
         from zkprov.hosts.reboot import boot_here
@@ -219,8 +217,9 @@ class RealMachines:
 
 
 def _on_all(hosts: Sequence[InventoryHost], read: Callable[[InventoryHost], T]) -> dict[str, T]:
-    with ThreadPoolExecutor(min(MAX_THREADS, len(hosts) or 1)) as pool:
-        return dict(zip((host.name for host in hosts), pool.map(read, hosts), strict=True))
+    """Host → the result of `read`. All hosts are read at once."""
+    names = [host.name for host in hosts]
+    return dict(zip(names, at_once(THREADS, read, hosts), strict=True))
 
 
 def _listens_at(place: HostPort) -> bool:

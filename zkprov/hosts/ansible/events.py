@@ -13,9 +13,13 @@ from zkprov.model.disclosure import public_text
 
 _PROJECT = re.compile(r".*/\.play-[^/]+/project/")
 """The temporary folder with the copies of all playbooks."""
+_VAGUE_MESSAGES = ("non-zero return code", "MODULE FAILURE", "Module result deserialization failed")
+"""Messages of Ansible that do not say why a task has failed."""
 
 
 class PlaySummary(msgspec.Struct):
+    """`task`: the one that runs or has failed. `failed`: Ansible's result of the failure. For the rest, see `PlayResult`."""
+
     changed: int = 0
     facts: dict[str, Any] = {}
     diff: list[str] = []
@@ -40,16 +44,15 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
     may_be_secret = outcome == "skipped" or _is_censored(result)
     task = unnamed_task(event) if may_be_secret else str(data.get("task") or "")
     changed = outcome == "ok" and result.get("changed") is True
-    summary.changed += changed
+    if changed:
+        summary.changed += 1
     if outcome == "ok":
-        given = result.get("zkprov_result") or (result.get("ansible_facts") or {}).get("zkprov_result")
-        if isinstance(given, dict):
-            summary.facts = {**summary.facts, **given}
-        summary.diff += diff_of(result.get("diff"))
+        _add_result(summary, result)
     elif outcome in ("failed", "unreachable") and not data.get("ignore_errors"):
         summary.failed = result
         summary.unreachable = outcome == "unreachable"
         summary.task = task or summary.task
+
     line = {
         "time": str(event.get("created", "")),
         "host": str(data.get("host", "")),
@@ -62,11 +65,20 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
     return line
 
 
+def _add_result(summary: PlaySummary, result: Mapping[str, Any]) -> None:
+    """Adds the facts and the diff of a task that has succeeded."""
+    ansible_facts = result.get("ansible_facts") or {}
+    facts = result.get("zkprov_result") or ansible_facts.get("zkprov_result")
+    if isinstance(facts, dict):
+        summary.facts = {**summary.facts, **facts}
+    summary.diff += diff_of(result.get("diff"))
+
+
 def _is_censored(result: Mapping[str, Any]) -> bool:
     """Whether the task has `no_log`, for any item of its loop."""
     items = result.get("results")
     results = [result, *items] if isinstance(items, list) else [result]
-    return any(isinstance(one, dict) and one.get("censored") for one in results)
+    return any(isinstance(item, dict) and item.get("censored") for item in results)
 
 
 def place_of_task(event: Mapping[str, Any]) -> str:
@@ -88,32 +100,37 @@ def part_of(name: str, event: Mapping[str, Any]) -> str:
 
 
 def diff_of(diff: Any) -> list[str]:
-    lines: list[str] = []
-    for one in diff if isinstance(diff, list) else [diff]:
-        if not isinstance(one, dict):
-            continue
-        if one.get("prepared"):
-            lines += str(one["prepared"]).splitlines()
-            continue
-        before = str(one.get("before") or "")
-        after = str(one.get("after") or "")
-        if before != after:
-            old, new = (str(one.get(f"{side}_header") or side) for side in ("before", "after"))
-            lines += line_diff(before.splitlines(), after.splitlines(), old, new)
-    return lines
+    """The lines of a task's `diff`, which is one entry or a list of them."""
+    entries = diff if isinstance(diff, list) else [diff]
+    return [line for entry in entries if isinstance(entry, dict) for line in _lines_of_diff(entry)]
+
+
+def _lines_of_diff(entry: Mapping[str, Any]) -> list[str]:
+    if entry.get("prepared"):
+        return str(entry["prepared"]).splitlines()
+    before = str(entry.get("before") or "")
+    after = str(entry.get("after") or "")
+    if before == after:
+        return []
+    before_header = str(entry.get("before_header") or "before")
+    after_header = str(entry.get("after_header") or "after")
+    return list(line_diff(before.splitlines(), after.splitlines(), before_header, after_header))
 
 
 def message_of(result: Mapping[str, Any]) -> str:
     """The reason for a failure, in one line. Output of programs is used only if there is no other message."""
     if result.get("censored"):
         return "it failed, and its output is hidden (no_log)"
-    parts = [str(result.get(key) or "") for key in ("msg", "stderr", "module_stderr", "stdout", "exception")]
-    text = next((part for part in parts if part.strip()), "it failed without a message")
-    if text.startswith(("non-zero return code", "MODULE FAILURE", "Module result deserialization failed")) and (
-        more := parts[1] or parts[2] or parts[3]
-    ):
-        text = f"{text.splitlines()[0]}: {more.strip().splitlines()[-1]}"
-    return condensed(text)
+    texts = {key: str(result.get(key) or "") for key in ("msg", "stderr", "module_stderr", "stdout", "exception")}
+    messages = [text for text in texts.values() if text.strip()]
+    message = messages[0] if messages else "it failed without a message"
+
+    output = texts["stderr"] or texts["module_stderr"] or texts["stdout"]
+    if output and message.startswith(_VAGUE_MESSAGES):
+        first_line = message.splitlines()[0]
+        last_output = output.strip().splitlines()[-1]
+        message = f"{first_line}: {last_output}"
+    return condensed(message)
 
 
 def condensed(text: str) -> str:

@@ -7,7 +7,6 @@ in a private folder, which is removed at the end. The record of a play has one l
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import re
 import shutil
@@ -19,7 +18,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -38,12 +37,14 @@ from zkprov.hosts.ansible.plain_values import as_plain_values
 from zkprov.hosts.ansible.ssh_args import VARIABLE, ssh_extra_args
 from zkprov.hosts.own_files import plain_files
 from zkprov.limited_read import read_bytes, read_tail
-from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
+from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import BECOME_PASSWORD
 from zkprov.model.inventory.sources import inventory_options, joined_sources, sources_of
 from zkprov.model.limits import LOG_TAIL, SYSTEM_FILE
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, without_private
+from zkprov.system.file_locks import locked_folder, try_lock, wait_for_lock
+from zkprov.system.waiting import Deadline
 
 TIMEOUT_S = 600.0
 # Environment variable of all processes of a play, by which those of an interrupted one are found.
@@ -69,13 +70,36 @@ class PlayFailed(NotHealthyError):
         self.kind = kind
 
 
-def find_hooks(folder: Path, name: str) -> tuple[Path | None, Path | None]:
+class HookFiles(NamedTuple):
+    playbook: Path | None
+    command: Path | None
+
+
+def find_hooks(folder: Path, name: str) -> HookFiles:
     """The playbook and the command with that name, also if written as `before_restart.yaml`. An exact name is preferred."""
-    alike = [p for p in sorted(folder.iterdir()) if p.stem.lower().replace("_", "-") == name and p.is_file()]
-    alike.sort(key=lambda p: p.name not in (name, f"{name}.yml"))
-    playbooks = (p for p in alike if p.suffix.lower() in (".yml", ".yaml"))
-    commands = (p for p in alike if not p.suffix and (p.name == name or os.access(p, os.X_OK)))
-    return next(playbooks, None), next(commands, None)
+    candidates = [path for path in sorted(folder.iterdir()) if _hook_name(path) == name and path.is_file()]
+    exact_names = (name, f"{name}.yml")
+    candidates.sort(key=lambda path: path.name not in exact_names)
+
+    playbooks = (path for path in candidates if path.suffix.lower() in (".yml", ".yaml"))
+    without_suffix = (path for path in candidates if not path.suffix)
+    commands = (path for path in without_suffix if path.name == name or os.access(path, os.X_OK))
+    return HookFiles(playbook=next(playbooks, None), command=next(commands, None))
+
+
+def _hook_name(path: Path) -> str:
+    return path.stem.lower().replace("_", "-")
+
+
+class _Play(NamedTuple):
+    """One run of a playbook. `work`: its private folder. `check`, `diff`: Ansible's options of these names."""
+
+    name: str
+    host: str
+    work: Path
+    playbook: Path
+    check: bool
+    diff: bool
 
 
 class Plays:
@@ -85,7 +109,7 @@ class Plays:
     (`<number>-<name>-<host>.jsonl`). `on_event`: called with each line of a record. `stop`: ends a running play by force.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - independent settings, all by keyword
         self,
         inventory_path: str,
         *,
@@ -105,9 +129,9 @@ class Plays:
         self.timeout_s = timeout_s
         self._on_event = on_event
         self._stop = stop or threading.Event()
-        self._alone = threading.Lock()
+        self._one_play = threading.Lock()
 
-    def play(
+    def play(  # noqa: PLR0913 - the options of ansible-playbook, by keyword
         self,
         name: str,
         host: str,
@@ -124,22 +148,13 @@ class Plays:
         Raises `PlayFailed` if a task fails, `NotHealthyError` if the host does not answer or the play takes too long or cannot run,
         `InterruptedRun` if it was stopped.
         """
-        with self._alone, self._workplace() as work:
-            self._lay_project(work / "project")
+        with self._one_play, self._workplace() as work:
+            self._copy_project(work / "project")
             playbook = work / "project" / (hook or f"{name}.yml")
             if not playbook.is_file():
                 raise BadInput(f"no playbook {name}.yml", place=str(self.playbooks or "playbooks"))
-            variables = dict(extra or {})
-            if files:
-                (work / "files").mkdir(mode=0o700)
-                for file, content in files.items():
-                    _private(work / "files" / file, content if isinstance(content, bytes) else content.encode())
-                variables["zkprov_files"] = str(work / "files")
-            (work / "env").mkdir(mode=0o700)
-            # a file, because everyone can read a command line; JSON is also YAML
-            plain = as_plain_values(msgspec.to_builtins(variables))
-            _private(work / "env" / "extravars", msgspec.json.encode(plain))
-            return self._run(work, playbook, name, host, check, diff)
+            _write_input(work, extra or {}, files or {})
+            return self._run(_Play(name=name, host=host, work=work, playbook=playbook, check=check, diff=diff))
 
     def hooks(self, when: str, phase: str, host: str, run: str) -> bool:
         """Runs the operator's hook `<when>-<phase>`, a playbook (`.yml`) or an executable. `when`: before, after. Returns whether there is
@@ -154,63 +169,64 @@ class Plays:
         if playbook is not None:
             self.play(name, host, {"zkprov_host": host, "zkprov_phase": phase, "zkprov_run": run}, hook=playbook.name)
         if command is not None:
-            self._command(command, {"ZKPROV_HOST": host, "ZKPROV_PHASE": phase, "ZKPROV_RUN": run})
+            self._run_hook_command(command, {"ZKPROV_HOST": host, "ZKPROV_PHASE": phase, "ZKPROV_RUN": run})
         return playbook is not None or command is not None
 
-    def _command(self, command: Path, words: dict[str, str]) -> None:
-        place = words["ZKPROV_HOST"]
-        started = time.monotonic()
+    def _run_hook_command(self, command: Path, variables: dict[str, str]) -> None:
+        place = variables["ZKPROV_HOST"]
+        hook = f"the hook {command.name}"
         remedy = f"fix the hook {command}"
-        mark = f"{os.getpid()}-{time.monotonic_ns()}"
+        deadline = Deadline(self.timeout_s)
         try:
-            with (
-                Exchange(place, f"run the hook {command}", Shown.TWICE) as logged,
-                tempfile.TemporaryFile() as said,
-                subprocess.Popen(
-                    [str(command.absolute())],
-                    stdin=subprocess.DEVNULL,
-                    stdout=said,
-                    stderr=subprocess.STDOUT,
-                    env=for_others(os.environ, {**words, _MARK: mark}),
-                    start_new_session=True,
-                ) as hook,
-            ):
-                while True:
-                    with contextlib.suppress(subprocess.TimeoutExpired):
-                        hook.wait(0.1)
-                        break
-                    if self._stop.is_set() or time.monotonic() - started > self.timeout_s:
-                        _end_all(mark)
-                        hook.wait()
-                        break
-                logged.answer(debug_log.exit_text(hook.returncode))
-                said.seek(0)
-                last = condensed(said.read(100_000).decode(errors="replace").strip().rpartition("\n")[2])
+            exit_code, last_line = self._execute_hook(command, variables, deadline)
         except OSError as error:
-            raise NotHealthyError(
-                f"the hook {command.name} cannot be run: {error.strerror}", place=place, remedy=remedy
-            ) from None
+            raise NotHealthyError(f"{hook} cannot be run: {error.strerror}", place=place, remedy=remedy) from None
+
         if self._stop.is_set():
-            raise InterruptedRun(f"interrupted in the hook {command.name}", place=place, remedy="zkprov resume")
-        if time.monotonic() - started > self.timeout_s:
-            raise NotHealthyError(
-                f"the hook {command.name} took more than {self.timeout_s:.0f} s", place=place, remedy=remedy
-            )
-        if hook.returncode != 0:
-            what = f"the hook {command.name} failed with exit code {hook.returncode}"
-            raise NotHealthyError(f"{what}{': ' + last if last else ''}", place=place, remedy=remedy)
+            raise InterruptedRun(f"interrupted in {hook}", place=place, remedy="zkprov resume")
+        if deadline.is_over:
+            raise NotHealthyError(f"{hook} took more than {self.timeout_s:.0f} s", place=place, remedy=remedy)
+        if exit_code != 0:
+            problem = f"{hook} failed with exit code {exit_code}"
+            if last_line:
+                problem += f": {last_line}"
+            raise NotHealthyError(problem, place=place, remedy=remedy)
+
+    def _execute_hook(self, command: Path, variables: dict[str, str], deadline: Deadline) -> tuple[int, str]:
+        """The exit code, and the last line of the output. The hook is killed at the deadline, and when zkprov is stopped."""
+        mark = f"{os.getpid()}-{time.monotonic_ns()}"
+        with (
+            Exchange(variables["ZKPROV_HOST"], f"run the hook {command}", Shown.TWICE) as exchange,
+            tempfile.TemporaryFile() as output,
+            subprocess.Popen(
+                [str(command.absolute())],
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.STDOUT,
+                env=for_others(os.environ, {**variables, _MARK: mark}),
+                start_new_session=True,
+            ) as process,
+        ):
+            while not _ends_within(process, 0.1):
+                if self._stop.is_set() or deadline.is_over:
+                    _end_all(mark)
+                    process.wait()
+            exchange.answer(debug_log.exit_text(process.returncode))
+            output.seek(0)
+            text = output.read(100_000).decode(errors="replace")
+        return process.returncode, condensed(text.strip().rpartition("\n")[2])
 
     @contextlib.contextmanager
     def _workplace(self) -> Iterator[Path]:
         """A temporary folder that only our user can read."""
         try:
             self.artifacts.mkdir(mode=0o700, parents=True, exist_ok=True)
-            with _one_at_a_time(self.artifacts):
-                _sweep(self.artifacts)
+            with locked_folder(self.artifacts):
+                _remove_abandoned_plays(self.artifacts)
                 work = Path(tempfile.mkdtemp(prefix=".play-", dir=self.artifacts))
-                # `_sweep` removes folders without this lock
+                # `_remove_abandoned_plays` removes folders without this lock
                 alive = (work / "lock").open("w")
-                fcntl.flock(alive, fcntl.LOCK_EX)
+                wait_for_lock(alive)
         except OSError as error:
             raise NotHealthyError(
                 f"cannot write {self.artifacts}: {error.strerror}", remedy="free disk space, or correct its permissions"
@@ -225,7 +241,7 @@ class Plays:
         finally:
             shutil.rmtree(work, ignore_errors=True)
 
-    def _lay_project(self, project: Path) -> None:
+    def _copy_project(self, project: Path) -> None:
         """Copies our playbooks, then the operator's. They share a folder, because Ansible looks for modules next to the playbook."""
         shutil.copytree(resource_folder("playbooks"), project, ignore=shutil.ignore_patterns("__pycache__"))
         if self.playbooks is None:
@@ -235,36 +251,39 @@ class Plays:
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, target)
 
-    def _run(self, work: Path, playbook: Path, name: str, host: str, check: bool, diff: bool) -> PlayResult:
-        ansible_runner = _ansible_runner(host)
+    def _run(self, play: _Play) -> PlayResult:
+        ansible_runner = _ansible_runner(play.host)
         began = time.monotonic()
         summary = PlaySummary()
-        answers = _answers()
-        options = ["--check"] * check + ["--diff"] * diff
-        if answers:
-            options.append("--ask-become-pass")
-        logged = Exchange(host, " ".join(["run the playbook", playbook.name, *["--check"] * check]), Shown.TWICE)
-        with logged, self._recording(name, host) as keep:
+        passwords = _passwords()
+        options = {"--check": play.check, "--diff": play.diff, "--ask-become-pass": bool(passwords)}
+        question = f"run the playbook {play.playbook.name}"
+        if play.check:
+            question += " --check"
 
-            def heard(event: dict[str, Any]) -> bool:
+        with Exchange(play.host, question, Shown.TWICE) as exchange, self._recording(play.name, play.host) as record:
+
+            def handle_event(event: dict[str, Any]) -> bool:
+                """Returns False, so that ansible-runner does not store the event with its values."""
                 line = read_event(event, summary)
-                _log_task(host, event, line, self.playbooks)
-                keep(None if line is None else {"play": part_of(name, event), **line})
+                _log_task(play.host, event, line, self.playbooks)
+                if line is not None:
+                    record({"play": part_of(play.name, event), **line})
                 return False
 
             runner = ansible_runner.run(
-                private_data_dir=str(work),
+                private_data_dir=str(play.work),
                 # Ansible starts there, so that relative paths in the operator's settings work
                 project_dir=str(Path.cwd()),
-                playbook=str(playbook),
+                playbook=str(play.playbook),
                 inventory=list(sources_of(self.inventory)),
-                limit=host,
+                limit=play.host,
                 forks=1,
-                cmdline=" ".join(options) or None,
-                passwords=answers,
-                envvars=self._environment(work.name),
+                cmdline=" ".join(option for option, is_set in options.items() if is_set) or None,
+                passwords=passwords,
+                envvars=self._environment(play.work.name),
                 settings={"pexpect_timeout": 0.2},
-                event_handler=heard,
+                event_handler=handle_event,
                 # without it, ansible-runner replaces our signal handlers
                 cancel_callback=self._stop.is_set,
                 timeout=int(self.timeout_s) or 1,
@@ -272,42 +291,59 @@ class Plays:
                 quiet=True,
                 suppress_env_files=True,
             )
-            logged.answer(str(runner.status), f"{summary.changed} changed")
+            exchange.answer(str(runner.status), f"{summary.changed} changed")
             if runner.status in ("canceled", "timeout"):
-                _end_all(work.name)
-            said = _last_words(work)
-        if runner.status == "canceled":
-            raise InterruptedRun(
-                f"interrupted in {name}.yml, task `{summary.task}`", place=host, remedy="zkprov resume"
-            )
-        self._judge(runner.status, summary, said, name, host, playbook.name)
-        return PlayResult(summary.changed, summary.facts, tuple(summary.diff), round(time.monotonic() - began, 3))
+                _end_all(play.work.name)
+            ansible_error = _ansible_error(play.work)
 
-    def _judge(self, status: str, summary: PlaySummary, said: str, name: str, host: str, playbook: str) -> None:
-        task = f"{name}.yml, task `{summary.task}`" if summary.task else f"{name}.yml"
-        own = self.playbooks is not None and (self.playbooks / playbook).is_file()
-        path = (self.playbooks if own and self.playbooks else resource_folder("playbooks")).absolute() / playbook
-        hook = f" -e zkprov_host={host} -e zkprov_phase={name.partition('-')[2]}" if name.startswith(HOOKS) else ""
-        by_hand = f"to see why, run it manually: ansible-playbook {inventory_options(self.inventory)} -l {host}{hook} {path} -vv"
+        # a playbook that is successful may have ignored or rescued a failure
+        if runner.status != "successful":
+            raise self._error_of(play, runner.status, summary, ansible_error)
+        seconds = round(time.monotonic() - began, 3)
+        return PlayResult(changed=summary.changed, facts=summary.facts, diff=tuple(summary.diff), seconds=seconds)
+
+    def _error_of(self, play: _Play, status: str, summary: PlaySummary, ansible_error: str) -> ZkprovError:
+        """Why a play was not successful. `status`: that of ansible-runner."""
+        host = play.host
+        if status == "canceled":
+            problem = f"interrupted in {play.name}.yml, task `{summary.task}`"
+            return InterruptedRun(problem, place=host, remedy="zkprov resume")
+
+        task = f"{play.name}.yml, task `{summary.task}`" if summary.task else f"{play.name}.yml"
+        run_manually = f"to see why, run it manually: {self._manual_command(play)}"
         if status == "timeout":
-            raise NotHealthyError(f"{task}: took more than {self.timeout_s:.0f} s", place=host, remedy=by_hand)
-        if status == "successful":
-            # the playbook may have ignored or rescued a failure
-            return
+            return NotHealthyError(f"{task}: took more than {self.timeout_s:.0f} s", place=host, remedy=run_manually)
         if summary.failed is None:
-            raise NotHealthyError(f"{task}: {said or 'Ansible failed'}", place=host, remedy=by_hand)
+            reason = ansible_error or "Ansible failed"
+            return NotHealthyError(f"{task}: {reason}", place=host, remedy=run_manually)
         if summary.unreachable:
             remedy = f"see: ansible {inventory_options(self.inventory)} {host} -m ping"
-            raise NotHealthyError(f"{task}: host not reached: {message_of(summary.failed)}", place=host, remedy=remedy)
-        given = summary.failed.get("zkprov_problem")
-        ours: dict[str, Any] = given if isinstance(given, dict) else {}
-        raise PlayFailed(
-            f"{task}: {condensed(str(ours.get('text') or message_of(summary.failed)))}",
+            return NotHealthyError(f"{task}: host not reached: {message_of(summary.failed)}", place=host, remedy=remedy)
+
+        # only our own modules report it
+        reported = summary.failed.get("zkprov_problem")
+        if not isinstance(reported, dict):
+            reported = {}
+        reason = condensed(str(reported.get("text") or message_of(summary.failed)))
+        return PlayFailed(
+            f"{task}: {reason}",
             place=host,
             task=summary.task,
-            kind=str(ours.get("kind", "")),
-            remedy=str(ours.get("remedy") or by_hand),
+            kind=str(reported.get("kind", "")),
+            remedy=str(reported.get("remedy") or run_manually),
         )
+
+    def _manual_command(self, play: _Play) -> str:
+        """The command with which the operator can run the same playbook."""
+        folder = resource_folder("playbooks")
+        if self.playbooks is not None and (self.playbooks / play.playbook.name).is_file():
+            folder = self.playbooks
+
+        options = f"{inventory_options(self.inventory)} -l {play.host}"
+        if play.name.startswith(HOOKS):
+            phase = play.name.partition("-")[2]
+            options += f" -e zkprov_host={play.host} -e zkprov_phase={phase}"
+        return f"ansible-playbook {options} {folder.absolute() / play.playbook.name} -vv"
 
     def _environment(self, mark: str) -> dict[str, str]:
         """Variables for Ansible, in addition to the operator's environment and ansible.cfg."""
@@ -318,7 +354,7 @@ class Plays:
             "ANSIBLE_PIPELINING": os.environ.get("ANSIBLE_PIPELINING", "True"),
             "ANSIBLE_NOCOLOR": "True",
             VARIABLE: ssh_extra_args(),
-            # nobody can answer a question
+            # Ansible must not ask, because the operator does not see its terminal
             **dict.fromkeys(("ANSIBLE_ASK_PASS", "ANSIBLE_BECOME_ASK_PASS", "ANSIBLE_ASK_VAULT_PASS"), "False"),
             "ANSIBLE_INVENTORY_UNPARSED_FAILED": "True",
             "ANSIBLE_LOCALHOST_WARNING": "False",
@@ -328,23 +364,22 @@ class Plays:
         }
 
     @contextlib.contextmanager
-    def _recording(self, name: str, host: str) -> Iterator[Callable[[dict[str, Any] | None], None]]:
+    def _recording(self, name: str, host: str) -> Iterator[Callable[[dict[str, Any]], None]]:
         """Opens the record of one play, with one JSON line for each event."""
-        safe = re.sub(r"[^A-Za-z0-9._-]", "_", host)[:100]
-        with _one_at_a_time(self.artifacts):
-            number = 1 + sum(1 for p in self.artifacts.glob("*.jsonl"))
+        safe_host = re.sub(r"[^A-Za-z0-9._-]", "_", host)[:100]
+        with locked_folder(self.artifacts):
+            number = 1 + len(list(self.artifacts.glob("*.jsonl")))
             descriptor = os.open(
-                self.artifacts / f"{number:03d}-{name}-{safe}.jsonl", os.O_CREAT | os.O_APPEND | os.O_WRONLY, 0o600
+                self.artifacts / f"{number:03d}-{name}-{safe_host}.jsonl", os.O_CREAT | os.O_APPEND | os.O_WRONLY, 0o600
             )
         with os.fdopen(descriptor, "ab") as file:
 
-            def keep(line: dict[str, Any] | None) -> None:
-                if line is not None:
-                    file.write(msgspec.json.encode(line) + b"\n")
-                    if self._on_event:
-                        self._on_event(line)
+            def record(line: dict[str, Any]) -> None:
+                file.write(msgspec.json.encode(line) + b"\n")
+                if self._on_event:
+                    self._on_event(line)
 
-            yield keep
+            yield record
 
 
 def _log_task(host: str, event: Mapping[str, Any], line: Mapping[str, Any] | None, playbooks: Path | None) -> None:
@@ -375,19 +410,19 @@ def has_hook(playbooks: Path | None, name: str) -> bool:
 
 def is_changed(playbooks: Path | None, name: str) -> bool:
     """Whether the playbook `name` may differ from ours, because the operator's folder has it, or has roles or modules."""
-    return playbooks is not None and (
-        (playbooks / f"{name}.yml").is_file()
-        or any((playbooks / part).is_dir() for part in ("roles", "library", "module_utils", "action_plugins"))
-    )
+    if playbooks is None:
+        return False
+    shared_folders = ("roles", "library", "module_utils", "action_plugins")
+    return (playbooks / f"{name}.yml").is_file() or any((playbooks / folder).is_dir() for folder in shared_folders)
 
 
-def _answers() -> dict[str, str]:
+def _passwords() -> dict[str, str]:
     """Ansible's prompt → the password of `-K`. It is typed on Ansible's terminal, so that no file or environment has it."""
     password = os.environ.get(BECOME_PASSWORD)
     return {r"(BECOME|SUDO) password: $": password} if password else {}
 
 
-def _last_words(work: Path) -> str:
+def _ansible_error(work: Path) -> str:
     """The error message of Ansible itself, if it ended before the first task."""
     lines: list[str] = []
     for path in work.glob("artifacts/*/stdout"):
@@ -410,42 +445,61 @@ def _ansible_runner(host: str) -> Any:
     return ansible_runner
 
 
-def _private(path: Path, content: bytes) -> None:
+def _write_private(path: Path, content: bytes) -> None:
     descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
     with os.fdopen(descriptor, "wb") as file:
         file.write(content)
 
 
-@contextlib.contextmanager
-def _one_at_a_time(artifacts: Path) -> Iterator[None]:
-    """Locks the folder against plays of all processes."""
-    entered = os.open(artifacts, os.O_RDONLY | os.O_DIRECTORY)
+def _write_input(work: Path, extra: Mapping[str, Any], files: Mapping[str, str | bytes]) -> None:
+    """Writes the variables and the files of a play to its private folder."""
+    variables = dict(extra)
+    if files:
+        (work / "files").mkdir(mode=0o700)
+        for name, content in files.items():
+            _write_private(work / "files" / name, content if isinstance(content, bytes) else content.encode())
+        variables["zkprov_files"] = str(work / "files")
+
+    (work / "env").mkdir(mode=0o700)
+    # a file, because everyone can read a command line; JSON is also YAML
+    plain = as_plain_values(msgspec.to_builtins(variables))
+    _write_private(work / "env" / "extravars", msgspec.json.encode(plain))
+
+
+def _ends_within(process: subprocess.Popen[bytes], wait_s: float) -> bool:
     try:
-        fcntl.flock(entered, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(entered)
+        process.wait(wait_s)
+    except subprocess.TimeoutExpired:
+        return False
+    return True
 
 
-def _sweep(artifacts: Path) -> None:
+def _remove_abandoned_plays(artifacts: Path) -> None:
     """Ends the plays of killed zkprov processes, and removes their files, which may have secrets."""
     for work in artifacts.glob(".play-*"):
         with contextlib.suppress(OSError), (work / "lock").open("a") as alive:
-            fcntl.flock(alive, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            _end_all(work.name)
-            shutil.rmtree(work, ignore_errors=True)
+            if try_lock(alive):
+                _end_all(work.name)
+                shutil.rmtree(work, ignore_errors=True)
 
 
 def _end_all(mark: str) -> None:
     """Ends all processes of a play. Its workers have their own sessions, and would continue."""
-    word = f"{_MARK}={mark}".encode()
+    # a process may start another one before it is killed
     for _ in range(3):
-        left = False
-        for entry in Path("/proc").iterdir():
-            if entry.name.isdigit():
-                with contextlib.suppress(OSError):
-                    if word in read_bytes(entry / "environ", SYSTEM_FILE).split(b"\0"):
-                        os.kill(int(entry.name), signal.SIGKILL)
-                        left = True
-        if not left:
+        if not _kill_marked(mark):
             return
+
+
+def _kill_marked(mark: str) -> bool:
+    """Kills the processes with `mark` in their environment. Returns whether there were any."""
+    variable = f"{_MARK}={mark}".encode()
+    has_killed = False
+    for process in Path("/proc").iterdir():
+        if not process.name.isdigit():
+            continue
+        with contextlib.suppress(OSError):
+            if variable in read_bytes(process / "environ", SYSTEM_FILE).split(b"\0"):
+                os.kill(int(process.name), signal.SIGKILL)
+                has_killed = True
+    return has_killed

@@ -18,17 +18,19 @@ ALIVE = "-o ServerAliveInterval=10 -o ServerAliveCountMax=3"
 def ssh_extra_args() -> str:
     """The operator's options from the environment or ansible.cfg, and `ALIVE`. Those in the inventory override both."""
     own = os.environ.get(VARIABLE)
-    return f"{_configured() if own is None else own} {ALIVE}".strip()
+    if own is None:
+        own = _configured()
+    return f"{own} {ALIVE}".strip()
 
 
 def _configured() -> str:
     """`ssh_extra_args` in the ansible.cfg that Ansible uses; empty if there is none."""
-    found = next((path for path in _places() if os.access(path, os.R_OK)), None)
-    if found is None:
+    config_file = next((path for path in _places() if os.access(path, os.R_OK)), None)
+    if config_file is None:
         return ""
     parser = configparser.ConfigParser(inline_comment_prefixes=(";",), interpolation=None)
     try:
-        parser.read_string(read_text(found, ANSIBLE_CFG))
+        parser.read_string(read_text(config_file, ANSIBLE_CFG))
     except (OSError, ValueError, configparser.Error):
         return ""  # Ansible itself reports the error
     return parser.get("ssh_connection", "ssh_extra_args", fallback="").strip()
@@ -36,10 +38,10 @@ def _configured() -> str:
 
 def _places() -> list[Path]:
     """Where Ansible looks for ansible.cfg, in this order. It ignores one in a folder that everyone can write."""
-    found = []
-    if given := os.environ.get("ANSIBLE_CONFIG"):
-        named = Path(given).expanduser()
-        found.append(named / "ansible.cfg" if named.is_dir() else named)
+    places = []
+    if variable := os.environ.get("ANSIBLE_CONFIG"):
+        named = Path(variable).expanduser()
+        places.append(named / "ansible.cfg" if named.is_dir() else named)
     if not Path.cwd().stat().st_mode & stat.S_IWOTH:
-        found.append(Path("ansible.cfg"))
-    return [*found, Path("~/.ansible.cfg").expanduser(), Path("/etc/ansible/ansible.cfg")]
+        places.append(Path("ansible.cfg"))
+    return [*places, Path("~/.ansible.cfg").expanduser(), Path("/etc/ansible/ansible.cfg")]

@@ -13,7 +13,7 @@ from zkprov.resources import program
 
 LEAST_JAVA = 11
 """The oldest Java with which zkprov installs any release."""
-_GIVEN = (
+_INVENTORY_FIELDS = (
     "address",
     "client_port",
     "quorum_port",
@@ -43,35 +43,39 @@ class Interpreter:
     def __init__(self, host: InventoryHost, connections: ProgramRunner) -> None:
         self._host = host
         self._connections = connections
-        self._found = ""
+        self._discovered = ""
 
     def check(self) -> None:
         """Raises `NotHealthyError` if the host has no Python that is new enough for Ansible's modules."""
-        known = self._host.access.python if self._host.access else PYTHON
-        if self.path(known) != known or known == PYTHON:
+        configured = self._host.access.python if self._host.access else PYTHON
+        if configured == PYTHON:
+            # the search raises the error
+            self.path(configured)
             return
-        own = self._ask()["own"]
-        if tuple(map(int, own.split("."))) < supported_pythons().oldest:
-            raise self._none(known, own)
+        version = self._ask()["own"]
+        if tuple(map(int, version.split("."))) < supported_pythons().oldest:
+            raise self._too_old(configured, version)
 
-    def path(self, known: str) -> str:
+    def path(self, configured: str) -> str:
         """The interpreter in the inventory, otherwise one on the host that is new enough."""
-        if known != PYTHON or self._found:
-            return self._found or known
+        if configured != PYTHON:
+            return configured
+        if self._discovered:
+            return self._discovered
         answer = self._ask()
         if answer["python"] is None:
-            raise self._none(PYTHON, answer["own"])
-        self._found = str(answer["python"])
-        return self._found
+            raise self._too_old(PYTHON, answer["own"])
+        self._discovered = str(answer["python"])
+        return self._discovered
 
     def _ask(self) -> Any:
         oldest, newest = supported_pythons()
         return self._connections.run(self._host, program("interpreter"), {"minimum": oldest, "newest": newest})
 
-    def _none(self, known: str, own: str) -> NotHealthyError:
+    def _too_old(self, configured: str, version: str) -> NotHealthyError:
         oldest = ".".join(map(str, supported_pythons().oldest))
         return NotHealthyError(
-            f"no Python {oldest} or later there, which Ansible needs: {known} is {own}",
+            f"no Python {oldest} or later there, which Ansible needs: {configured} is {version}",
             place=self._host.name,
             remedy="install one there (RHEL 8: dnf install python3.11), or name it with ansible_python_interpreter",
         )
@@ -79,16 +83,18 @@ class Interpreter:
 
 def variables_of(host: InventoryHost, control: str, interpreter: Interpreter) -> dict[str, Any]:
     """Variables for playbooks, without secrets. They override those that Ansible itself reads from the inventory."""
-    found = {
-        **{f"zkprov_{field}": getattr(host, field) for field in _GIVEN},
-        "zkprov_releases": {name: {"archive": s.archive, "sha512": s.sha512} for name, s in host.releases.items()},
+    variables = {
+        **{f"zkprov_{field}": getattr(host, field) for field in _INVENTORY_FIELDS},
+        "zkprov_releases": {
+            name: {"archive": source.archive, "sha512": source.sha512} for name, source in host.releases.items()
+        },
         "zkprov_control": control,
     }
     if host.release:
-        found["zkprov_release"] = host.release
+        variables["zkprov_release"] = host.release
     if release := Release.read(host.release or ""):
-        found["zkprov_least_java"] = max(LEAST_JAVA, release.java)
+        variables["zkprov_least_java"] = max(LEAST_JAVA, release.java)
     if host.access:
         # Ansible would search for one, which takes longer than a task
-        found["ansible_python_interpreter"] = interpreter.path(host.access.python)
-    return found
+        variables["ansible_python_interpreter"] = interpreter.path(host.access.python)
+    return variables

@@ -20,6 +20,7 @@ from zkprov.model.limits import SYSTEM_FILE
 from zkprov.remote.process.server_owner import belongs_to, server_users
 from zkprov.remote.process.server_processes import MAIN_CLASS as MAIN_CLASS_BYTES
 from zkprov.remote.process.server_processes import process_state
+from zkprov.system.waiting import Deadline
 
 MAIN_CLASS = MAIN_CLASS_BYTES.decode()
 _PROC = Path("/proc")
@@ -33,13 +34,15 @@ class ServerProcess(msgspec.Struct, frozen=True):
     zoo_cfg: str
 
 
-# Hosts over SSH use `host_state.servers` and `unit_stop.end`. Here, one search serves all hosts of a survey, and signals use a pidfd,
-# which cannot reach a later process with the same number. Python 3.6 has no pidfd.
+# Hosts over SSH use `remote.process.service.servers` and `unit_stop.end_servers`. Here, one search serves all hosts of a survey.
+# Signals use a pidfd, which cannot reach a later process with the same number. Python 3.6 has no pidfd.
 def running_servers() -> Iterator[ServerProcess]:
     """Every ZooKeeper server on this machine."""
     for entry in os.scandir(_PROC):
-        if entry.name.isdigit() and (found := server_process(int(entry.name))):
-            yield found
+        if not entry.name.isdigit():
+            continue
+        if server := server_process(int(entry.name)):
+            yield server
 
 
 def server_process(pid: int) -> ServerProcess | None:
@@ -83,15 +86,15 @@ def end(servers: Iterable[ServerProcess], timeout_s: float) -> list[ServerProces
     Raises PermissionError for another user's process.
     """
     left = list(servers)
-    for number, wait_s in ((signal.SIGTERM, timeout_s), (signal.SIGKILL, 5.0)):
-        if not left or (number is signal.SIGTERM and timeout_s <= 0):
-            continue
+    if timeout_s > 0:
         for server in left:
-            send(server, number)
-            if number is signal.SIGTERM:
-                send(server, signal.SIGCONT)
-        left = await_end(left, wait_s)
-    return left
+            send(server, signal.SIGTERM)
+            # a stopped process handles SIGTERM only when it continues
+            send(server, signal.SIGCONT)
+        left = await_end(left, timeout_s)
+    for server in left:
+        send(server, signal.SIGKILL)
+    return await_end(left, 5.0)
 
 
 def send(server: ServerProcess, number: signal.Signals) -> bool:
@@ -115,7 +118,7 @@ def await_end(servers: Iterable[ServerProcess], timeout_s: float) -> list[Server
 
     A server has ended when its last thread has, because only then are its ports and files free. Its command line disappears earlier.
     """
-    deadline = time.monotonic() + timeout_s
+    deadline = Deadline(timeout_s)
     left = []
     for server in servers:
         try:
@@ -127,7 +130,7 @@ def await_end(servers: Iterable[ServerProcess], timeout_s: float) -> list[Server
                 continue  # another process has this number now
             poll = select.poll()
             poll.register(handle, select.POLLIN)
-            if not poll.poll(max(0, int((deadline - time.monotonic()) * 1000))):
+            if not poll.poll(int(deadline.left_s * 1000)):
                 left.append(server)
         except (FileNotFoundError, ProcessLookupError):
             continue

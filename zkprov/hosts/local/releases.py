@@ -73,61 +73,69 @@ def remember_release(host: InventoryHost, control: Path) -> None:
 
 def source_of(host: InventoryHost, release: str) -> ReleaseSource:
     """The jars and Java of `release`. Raises `NotHealthyError` if the inventory does not name the jars."""
-    found = host.source_of(release)
-    if found is None or not found.classpath:
+    source = host.source_of(release)
+    if source is None or not source.classpath:
         raise NotHealthyError(
             f"no classpath is set for {release}, the release to run here",
             place=host.name,
             remedy=f"name it in zkprov_releases, as {release}: {{classpath: …}}",
         )
-    return msgspec.structs.replace(found, java=found.java or host.java)
+    return msgspec.structs.replace(source, java=source.java or host.java)
 
 
 def wanted_source(host: InventoryHost) -> ReleaseSource:
     """The jars and Java of the release in the inventory. `classpath` is empty if the inventory names no jars."""
-    found = host.source_of(host.release) or ReleaseSource(host.classpath)
-    return msgspec.structs.replace(found, java=found.java or host.java)
+    source = host.source_of(host.release) or ReleaseSource(host.classpath)
+    return msgspec.structs.replace(source, java=source.java or host.java)
 
 
 def installed_releases(host: InventoryHost) -> tuple[str, ...]:
     """The releases of the inventory that are installed, oldest first."""
-    names = {*host.releases, *([host.release] if host.release and host.source_of(host.release) else [])}
-    return tuple(str(r) for r in sorted(map(Release.parse, names)) if not _missing(source_of(host, str(r))))
+    names = set(host.releases)
+    if host.release and host.source_of(host.release):
+        names.add(host.release)
+    oldest_first = [str(release) for release in sorted(map(Release.parse, names))]
+    return tuple(name for name in oldest_first if _is_installed(source_of(host, name)))
 
 
 def check_java(host: InventoryHost, source: ReleaseSource, release: str) -> None:
     """Raises `NotHealthyError` if Java is too old for `release`."""
-    known = Release.read(release)
+    parsed = Release.read(release)
     # any Java runs the other releases, and starting Java to read its version takes time
-    if known is None or known.java <= OLDEST_JAVA:
+    if parsed is None or parsed.java <= OLDEST_JAVA:
         return
     java = java_of(source.java)
-    if 0 < java["major"] < known.java:
+    if 0 < java["major"] < parsed.java:
         raise NotHealthyError(
-            f"{java['path']} is Java {java['major']}, and ZooKeeper {release} needs Java {known.java}",
+            f"{java['path']} is Java {java['major']}, and ZooKeeper {release} needs Java {parsed.java}",
             place=host.name,
-            remedy=f"install Java {known.java} or later, and name it with zkprov_java",
+            remedy=f"install Java {parsed.java} or later, and name it with zkprov_java",
         )
 
 
 def check_installed(host: InventoryHost, source: ReleaseSource) -> None:
     """Raises `NotHealthyError` if Java or a jar is missing."""
-    if what := _missing(source):
-        java = what.startswith("no executable")
-        remedy = (
-            "install Java, or name it with zkprov_java in the inventory"
-            if java
-            else "install ZooKeeper, or correct zkprov_classpath (or zkprov_releases) in the inventory"
-        )
-        raise NotHealthyError(what, place=host.name, remedy=remedy)
-
-
-def _missing(source: ReleaseSource) -> str:
     if not shutil.which(source.java):
-        return f"no executable {source.java}"
-    entries = [e for e in source.classpath.split(":") if e]
-    missing = next((e for e in entries if not _on_disk(e)), "")
-    return f"missing: {missing}" if missing else "" if entries else "no ZooKeeper jars are set"
+        remedy = "install Java, or name it with zkprov_java in the inventory"
+        raise NotHealthyError(f"no executable {source.java}", place=host.name, remedy=remedy)
+    if problem := _classpath_problem(source.classpath):
+        remedy = "install ZooKeeper, or correct zkprov_classpath (or zkprov_releases) in the inventory"
+        raise NotHealthyError(problem, place=host.name, remedy=remedy)
+
+
+def _is_installed(source: ReleaseSource) -> bool:
+    return bool(shutil.which(source.java)) and not _classpath_problem(source.classpath)
+
+
+def _classpath_problem(classpath: str) -> str:
+    """Empty if all its entries exist."""
+    entries = [entry for entry in classpath.split(":") if entry]
+    if not entries:
+        return "no ZooKeeper jars are set"
+    for entry in entries:
+        if not _on_disk(entry):
+            return f"missing: {entry}"
+    return ""
 
 
 def _on_disk(entry: str) -> bool:

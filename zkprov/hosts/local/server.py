@@ -8,8 +8,8 @@ import os
 import shutil
 import socket
 import subprocess
-import time
 from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -28,6 +28,7 @@ from zkprov.remote.process.command_user import ServerFiles
 from zkprov.remote.server.operator_commands import OperatorCommands
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, for_servers
+from zkprov.system.waiting import Deadline, attempts, wait_until
 
 CLASS_CACHES = ("-XX:AOTCache=", "-XX:SharedArchiveFile=")
 
@@ -94,64 +95,68 @@ class LocalServer:
                 recorded = _RECORD.decode(file.read(100_000))
             if recorded.zoo_cfg == self._zoo_cfg and server_process(recorded.pid) == recorded:
                 return [recorded]
-        return [p for p in running() if p.zoo_cfg == self._zoo_cfg]
+        return [process for process in running() if process.zoo_cfg == self._zoo_cfg]
 
     def _launch(self) -> None:
         if not Path(self._zoo_cfg).is_file():
             raise NotHealthyError(f"no {self._zoo_cfg}", place=self.host.name, remedy="configure the host first")
         self._check_owner()
         software = self.software()
-        self._ports_are_free()
+        self._check_ports_free()
         log_dir = Path(self.host.log_dir)
         with disk_of(self.host):
             make_folders(log_dir)
             remove_tree(log_dir / "out.log")
-        logging = {name: self._logging(name) for name in ("logback.xml", "log4j.properties")}
-        arguments = [
-            shutil.which(software.java) or software.java,
+        child = self._spawn(self._command_line(software), log_dir)
+        process = self._await_process(child, log_dir)
+        write_file(self._control / "server", msgspec.json.encode(process))
+        local_releases.remember_release(self.host, self._control)
+
+    def _command_line(self, software: ReleaseSource) -> list[str]:
+        flags = [
             *self._flags(software),
-            f"-Dlogback.configurationFile={logging['logback.xml']}",
-            f"-Dlog4j.configuration={logging['log4j.properties'].as_uri()}",
-            f"-Dzkprov.log.dir={log_dir}",
+            f"-Dlogback.configurationFile={self._logging('logback.xml')}",
+            f"-Dlog4j.configuration={self._logging('log4j.properties').as_uri()}",
+            f"-Dzkprov.log.dir={Path(self.host.log_dir)}",
             "-Dzookeeper.jmx.log4j.disable=true",
-            # ZooKeeper 3.10 disables it by default, and an older zoo.cfg does not name it; a setting in zoo.cfg overrides this
-            *(["-Dzookeeper.admin.enableServer=true"] if self.host.admin_port else []),
-            "-cp",
-            software.classpath,
-            MAIN_CLASS,
-            self._zoo_cfg,
         ]
-        with create_file(log_dir / "out.log") as out:
+        if self.host.admin_port:
+            # ZooKeeper 3.10 disables it by default, and an older zoo.cfg does not name it; a setting in zoo.cfg overrides this
+            flags.append("-Dzookeeper.admin.enableServer=true")
+        java = shutil.which(software.java) or software.java
+        return [java, *flags, "-cp", software.classpath, MAIN_CLASS, self._zoo_cfg]
+
+    def _spawn(self, command_line: list[str], log_dir: Path) -> subprocess.Popen[bytes]:
+        with create_file(log_dir / "out.log") as output:
             try:
                 child = subprocess.Popen(
-                    arguments,
+                    command_line,
                     cwd=log_dir,
                     env=for_servers(os.environ),
                     stdin=subprocess.DEVNULL,
-                    stdout=out,
-                    stderr=out,
+                    stdout=output,
+                    stderr=output,
                     start_new_session=True,
                 )
             except OSError as error:
-                raise NotHealthyError(
-                    f"{arguments[0]} cannot be run: {error.strerror}",
-                    place=self.host.name,
-                    remedy="correct zkprov_java",
-                ) from None
-        _children[:] = [*(c for c in _children if c.poll() is None), child]
-        # a new process shows its command line only after a moment
-        deadline = time.monotonic() + 5.0
-        while (process := server_process(child.pid)) is None:
-            if child.poll() is not None or time.monotonic() > deadline:
-                said = read_tail(log_dir / "out.log", LOG_TAIL).strip().splitlines()
-                raise NotHealthyError(
-                    f"the server does not start{': ' + public_text(said[-1])[:200] if said else ''}",
-                    place=self.host.name,
-                    remedy=f"see {log_dir}/out.log",
-                )
-            time.sleep(0.001)
-        write_file(self._control / "server", msgspec.json.encode(process))
-        local_releases.remember_release(self.host, self._control)
+                problem = f"{command_line[0]} cannot be run: {error.strerror}"
+                raise NotHealthyError(problem, place=self.host.name, remedy="correct zkprov_java") from None
+        _reap()
+        _children.append(child)
+        return child
+
+    def _await_process(self, child: subprocess.Popen[bytes], log_dir: Path) -> ServerProcess:
+        """A new process shows its command line only after a moment."""
+        for _ in attempts(Deadline(5.0), every_s=0.001):
+            if process := server_process(child.pid):
+                return process
+            if child.poll() is not None:
+                break
+
+        problem = "the server does not start"
+        if lines := read_tail(log_dir / "out.log", LOG_TAIL).strip().splitlines():
+            problem += ": " + public_text(lines[-1])[:200]
+        raise NotHealthyError(problem, place=self.host.name, remedy=f"see {log_dir}/out.log")
 
     def _logging(self, name: str) -> Path:
         """The logging configuration of the host, otherwise the shipped one."""
@@ -176,7 +181,7 @@ class LocalServer:
             current = local_releases.current_release(self._control)
         return local_releases.source_of(self.host, current) if current else local_releases.wanted_source(self.host)
 
-    def _ports_are_free(self) -> None:
+    def _check_ports_free(self) -> None:
         """Raises `NotHealthyError` if a port is taken.
 
         A server without its election port still follows and gets its vote, but ends seconds later (measured with 3.9.5).
@@ -186,24 +191,22 @@ class LocalServer:
             "zkprov_quorum_port": (self.host.address, self.host.quorum_port),
             "zkprov_election_port": (self.host.address, self.host.election_port),
         }
-        for variable, at in ports.items():
+        for variable, (address, port) in ports.items():
             # the ports of a killed server stay taken for about 15 ms
-            deadline = time.monotonic() + 2.0
-            while _is_taken(*at):
-                if time.monotonic() > deadline:
-                    raise NotHealthyError(
-                        f"port {at[1]} ({variable}) is taken",
-                        place=self.host.name,
-                        remedy=f"free it, or correct {variable} in the inventory",
-                    )
-                time.sleep(0.01)
+            if not wait_until(partial(_is_free, address, port), Deadline(2.0), every_s=0.01):
+                raise NotHealthyError(
+                    f"port {port} ({variable}) is taken",
+                    place=self.host.name,
+                    remedy=f"free it, or correct {variable} in the inventory",
+                )
 
     def _flags(self, software: ReleaseSource) -> tuple[str, ...]:
         """The JVM flags, without a class cache if it belongs to another release than `software`. Java would mix the classes of both."""
         flags = self._written_flags()
-        if software.classpath == (self.host.classpath or local_releases.wanted_source(self.host).classpath):
+        cached_classpath = self.host.classpath or local_releases.wanted_source(self.host).classpath
+        if software.classpath == cached_classpath:
             return flags
-        return tuple(f for f in flags if not f.startswith(CLASS_CACHES))
+        return tuple(flag for flag in flags if not flag.startswith(CLASS_CACHES))
 
     def _written_flags(self) -> tuple[str, ...]:
         """The flags in the file `jvm_flags` next to zoo.cfg, which a template writes, otherwise those of the inventory."""
@@ -215,17 +218,18 @@ class LocalServer:
         return tuple(line.strip() for line in lines if line.strip() and not line.startswith("#"))
 
 
-def _is_taken(host: str, port: int) -> bool:
-    """Whether another socket listens there. Other errors count as free."""
+def _is_free(host: str, port: int) -> bool:
+    """Whether no other socket listens there. Any other error counts as free."""
     try:
         family, kind, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
         with socket.socket(family, kind) as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind(address)
     except OSError as error:
-        return error.errno == errno.EADDRINUSE
-    return False
+        return error.errno != errno.EADDRINUSE
+    return True
 
 
 def _reap() -> None:
+    """Collects the servers that have ended, so that they do not remain as zombies."""
     _children[:] = [child for child in _children if child.poll() is None]

@@ -19,8 +19,9 @@ from zkprov.hosts.paths import place_of
 from zkprov.hosts.transport import NO_HOLDER, FenceHolder, logged
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.text.shell import shell_command
+from zkprov.remote.files.data_folders import holds_data
 from zkprov.remote.files.file_changes import make_folders, remove_file, write_file
-from zkprov.remote.process import host_state
+from zkprov.remote.process.fence import control_locked
 
 
 class LocalService(Service):
@@ -56,7 +57,7 @@ class LocalService(Service):
 
         with Exchange(name, "start the server's process", Shown.TWICE), disk_of(self._host):
             make_folders(self._transport.control)
-            with host_state.control_locked(self._transport.control):
+            with control_locked(self._transport.control):
                 self._check_fence()
                 self._server.start()
 
@@ -136,7 +137,7 @@ class LocalNewServer(NewServer):
             remedy = "if it is not needed, stop it first"
             raise NotHealthyError("a server is running here", place=host.name, remedy=remedy)
         for folder in (host.data_dir, host.data_log_dir):
-            if host_state.holds_data(folder):
+            if holds_data(folder):
                 move = shell_command("mv {} {}.set-aside", folder, folder)
                 raise NotHealthyError(
                     f"{folder}/version-2 is not empty: a new server must have no data (R5)",

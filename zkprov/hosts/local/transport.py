@@ -11,10 +11,11 @@ from zkprov.debug_log import Exchange
 from zkprov.hosts.transport import FenceHolder, problem_of, result_or_raise
 from zkprov.hosts.zoo_cfg_edit import CHARSET
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote.files import data_folders
 from zkprov.remote.files.file_changes import make_folders, write_file
 from zkprov.remote.files.safe_files import Refused, is_private, status_of
-from zkprov.remote.problem import Problem
-from zkprov.remote.process import host_state
+from zkprov.remote.problem import Problem, disk_problem
+from zkprov.remote.process import fence as fence_file
 from zkprov.remote.server import private_files, repair_files, server_files
 
 
@@ -72,20 +73,20 @@ class _LocalActs:
             make_folders(self._control)
             # the next start of the server writes here, so a disk that is read-only now must be noticed before the server stops
             Path(self._control, ".lock").touch()
-            return host_state.fence(self._private_control(), holder.run, holder.attempt)
+            return fence_file.fence(self._private_control(), holder.run, holder.attempt)
 
     def unfence(self, holder: FenceHolder) -> None:
         with disk_of(self._host):
-            host_state.unfence(self._private_control(), holder.run, holder.attempt)
+            fence_file.unfence(self._private_control(), holder.run, holder.attempt)
 
     def fenced_by(self) -> str:
         with disk_of(self._host):
-            run, _attempt = host_state.holder(self._private_control())
+            run, _attempt = fence_file.holder(self._private_control())
         return run
 
     def check_fence(self, holder: FenceHolder) -> None:
         with disk_of(self._host):
-            host_state.check_fence(self._private_control(), holder.run, holder.attempt)
+            fence_file.check_fence(self._private_control(), holder.run, holder.attempt)
 
     def _private_control(self) -> str:
         """The control folder. Raises `Refused` if another user can write in it, because it says which files `put_back` restores.
@@ -105,7 +106,7 @@ class _LocalActs:
 
     def lay_files(self, holder: FenceHolder, files: dict[str, str]) -> None:
         with self._changing_files(holder):
-            server_files.lay_files(self._kept_files(holder.run), files, unit="")
+            server_files.replace_files(self._kept_files(holder.run), files, unit="")
 
     def read_zoo_cfg(self, holder: FenceHolder | None = None) -> str:
         """With `holder`, an edit follows. What would prevent it is reported now, even if the edit changes nothing."""
@@ -116,7 +117,9 @@ class _LocalActs:
 
     def edit_zoo_cfg(self, holder: FenceHolder, text: str, was: str) -> None:
         with self._changing_files(holder):
-            server_files.lay_files(self._kept_files(holder.run), {self._host.zoo_cfg: text}, unit="", charset=CHARSET)
+            server_files.replace_files(
+                self._kept_files(holder.run), {self._host.zoo_cfg: text}, unit="", charset=CHARSET
+            )
 
     def newest_dynamic_file(self, list_folders: Sequence[str]) -> dict[str, str]:
         return repair_files.newest_dynamic_file(self._host.zoo_cfg, list_folders)
@@ -128,7 +131,7 @@ class _LocalActs:
     def lay_list(self, holder: FenceHolder, path: str, text: str, list_folders: Sequence[str]) -> None:
         self.check_fence(holder)
         with disk_of(self._host):
-            server_files.lay_list(path, text.encode(), list_folders)
+            server_files.rewrite_dynamic_file(path, text.encode(), list_folders)
 
     def put_back(self, holder: FenceHolder, running: bool) -> bool:
         """`running` makes no difference here: `LocalService.check_stopped` has looked for the server."""
@@ -136,7 +139,7 @@ class _LocalActs:
             return server_files.put_back(self._kept_files(holder.run), unit="")
 
     def has_former(self, run: str) -> bool:
-        return bool(server_files.index_of(self._kept_files(run)))
+        return bool(server_files.kept_files(self._kept_files(run)))
 
     def drop_former(self, holder: FenceHolder) -> None:
         self.check_fence(holder)
@@ -159,7 +162,7 @@ class _LocalActs:
         return any(_is_in_use(path) for path in (*folders, self._host.zoo_cfg))
 
     def has_data(self, folders: Sequence[str]) -> bool:
-        return any(host_state.holds_data(folder) for folder in folders)
+        return any(data_folders.holds_data(folder) for folder in folders)
 
     def logged_transaction(self, folder: str, zxid: int | None) -> list[int]:
         with disk_of(self._host):
@@ -172,13 +175,13 @@ class _LocalActs:
 
     def set_aside(self, folders: list[str], label: str) -> list[str]:
         with disk_of(self._host):
-            return host_state.set_aside(folders, label, _is_mount)
+            return data_folders.set_aside(folders, label, _is_mount)
 
 
 def _is_in_use(path: str) -> bool:
     """Unlike Ansible, zkprov creates no empty folders at the installation, so an empty one counts. A mount point always exists."""
     if _is_mount(path):
-        return bool(host_state.content_of_folder(path))
+        return bool(data_folders.content_of_folder(path))
     return Path(path).exists()
 
 
@@ -200,7 +203,7 @@ def disk_of(host: InventoryHost, but: type[OSError] | tuple[()] = (), place: str
     except OSError as error:
         error.filename = error.filename or f"{host.config_dir}.zkprov"
         # Ansible's `become` is no remedy here, because zkprov acts as the user that runs it
-        problem = host_state.disk_problem(error, denied="")
+        problem = disk_problem(error, denied="")
         raise problem_of(problem.kind, problem.text, problem.remedy, host.name) from None
     except Problem as problem:
         named = host.name if place is None else place

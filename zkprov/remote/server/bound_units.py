@@ -4,7 +4,8 @@ import contextlib
 import os
 
 from ..files.file_changes import remove_file
-from ..process.host_state import run_program, text_in, write
+from ..files.records import text_in, write
+from ..process.programs import run_program
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,11 +21,13 @@ def record_bound_units(unit: str, bound: "List[str]") -> None:
     """Records which of the units `bound` run, before the server's unit is stopped."""
     if not bound:
         return
-    running = [
-        name for name in bound if run_program(["systemctl", "is-active", "--", name], 20.0).stdout.strip() in RUNS
-    ]
+    running = [name for name in bound if is_running(name)]
     os.makedirs(BOUND_RECORDS, mode=0o700, exist_ok=True)
     write(os.path.join(BOUND_RECORDS, unit), " ".join(running).encode())
+
+
+def is_running(unit: str) -> bool:
+    return run_program(["systemctl", "is-active", "--", unit], 20.0).stdout.strip() in RUNS
 
 
 def start_bound_units(unit: str) -> None:

@@ -1,45 +1,34 @@
 """Changes a host without Ansible. Ansible's modules use some of the same functions.
 
-`zkprov.hosts.ansible.host` has the arguments, and `result_of` the form of the answer.
+`zkprov.hosts.parts` and `zkprov.hosts.ansible` have the arguments, and `result_of` the form of the answer.
 """
 
 import contextlib
 import json
 import os
 
+from ..files.data_folders import content_of_folder, holds_data, set_aside
 from ..files.file_changes import sync_folder
+from ..files.records import own_zoo_cfg, write
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.command_user import ServerFiles
-from ..process.host_state import (
-    answer_of,
-    at_rest,
-    check_fence,
-    content_of_folder,
-    expect_server,
-    fence,
-    holder,
-    holds_data,
-    is_active,
-    own_zoo_cfg,
-    set_aside,
-    systemctl,
-    unfence,
-    unit_state,
-    write,
-)
+from ..process.fence import check_fence, fence, holder, unfence
+from ..process.programs import answer_of
+from ..process.service import at_rest, expect_server, is_active
+from ..process.systemd import systemctl, unit_state
 from .operator_commands import OperatorCommands
 from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
 from .server_files import (
     check_files,
     drop_former,
     edit_zoo_cfg,
-    index_of,
-    lay_files,
-    lay_list,
+    kept_files,
     mark_disk,
     put_back,
     read_zoo_cfg,
+    replace_files,
+    rewrite_dynamic_file,
 )
 
 TYPE_CHECKING = False
@@ -60,11 +49,7 @@ def disable(control: str, unit: str) -> bool:
         return changed
     if marker not in systemctl("cat", unit + ".service"):
         # only zkprov's own unit checks the marker
-        folder = f"/etc/systemd/system/{unit}.service.d"
-        os.makedirs(folder, mode=0o755, exist_ok=True)
-        text = "# Written by zkprov: a server that left is not started again while the file is there.\n[Unit]\n"
-        write(os.path.join(folder, "zkprov-retired.conf"), f"{text}ConditionPathExists=!{marker}\n".encode(), 0o644)
-        systemctl("daemon-reload")
+        add_start_condition(unit, marker)
         changed = True
     if state.get("UnitFileState") in ("enabled", "enabled-runtime"):
         systemctl("disable", "--quiet", unit + ".service")
@@ -72,7 +57,21 @@ def disable(control: str, unit: str) -> bool:
     return changed
 
 
+def add_start_condition(unit: str, marker: str) -> None:
+    """Gives the unit a drop-in with which it does not start while the file `marker` exists."""
+    folder = f"/etc/systemd/system/{unit}.service.d"
+    os.makedirs(folder, mode=0o755, exist_ok=True)
+    text = (
+        "# Written by zkprov: a server that left is not started again while the file is there.\n"
+        "[Unit]\n"
+        f"ConditionPathExists=!{marker}\n"
+    )
+    write(os.path.join(folder, "zkprov-retired.conf"), text.encode(), 0o644)
+    systemctl("daemon-reload")
+
+
 def enable(control: str) -> bool:
+    """Undoes `disable`. Returns whether anything changed."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(os.path.join(control, "disabled"))
         sync_folder(control)
@@ -86,63 +85,84 @@ FENCED = frozenset(
 """Acts for which the run must have the fence."""
 
 
-def act(a: "Dict[str, Any]") -> "Any":
-    """Does what `a["act"]` names. Its other arguments are in `a` too."""
-    kind = a["act"]
-    control = a.get("control", "")
-    folders = a.get("folders", [])
-    run = a.get("run", "")
-    zoo_cfg = a.get("zoo_cfg", "")
-    unit = a.get("unit", "")
+def needs_stopped_server(arguments: "Dict[str, Any]") -> bool:
+    if arguments["act"] in ("lay_files", "put_back", "lay_list"):
+        return not arguments.get("running")
+    return bool(arguments["act"] == "set_aside")
+
+
+def with_zoo_cfg_at(zoo_cfg: str, usual: str, files: "Any") -> "Any":
+    """`files` (paths, or path → text) with the path `zoo_cfg` in place of `usual`. zoo.cfg may have moved, or have another name."""
+    if usual == zoo_cfg or usual not in files:
+        return files
+    others = [path for path in files if path != usual]
+    if not isinstance(files, dict):
+        return [*others, zoo_cfg]
+    texts = {path: files[path] for path in others}
+    texts[zoo_cfg] = files[usual]
+    return texts
+
+
+def run_act(arguments: "Dict[str, Any]") -> "Any":
+    """Does what `arguments["act"]` names."""
+    act = arguments["act"]
+    control = arguments.get("control", "")
+    folders = arguments.get("folders", [])
+    run = arguments.get("run", "")
+    unit = arguments.get("unit", "")
     kept = os.path.join(control, "before-" + run)
-    expect_server(a.get("user", ""), a.get("data_folders", []))
-    if kind in FENCED:
-        check_fence(control, run, a["attempt"])
-    written = zoo_cfg
-    zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(a))
-    files = a.get("files", {})
-    if written != zoo_cfg and written in files:
-        # paths, or path → text
-        others = [path for path in files if path != written]
-        files = (
-            {**{p: files[p] for p in others}, zoo_cfg: files[written]} if kind == "lay_files" else [*others, zoo_cfg]
-        )
-    needs_rest = kind == "set_aside" or (kind in ("lay_files", "put_back", "lay_list") and not a.get("running"))
-    if needs_rest and not at_rest(zoo_cfg, unit):
+
+    expect_server(arguments.get("user", ""), arguments.get("data_folders", []))
+    if act in FENCED:
+        check_fence(control, run, arguments["attempt"])
+    zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(arguments))
+    files = with_zoo_cfg_at(zoo_cfg, arguments.get("zoo_cfg", ""), arguments.get("files", {}))
+    if needs_stopped_server(arguments) and not at_rest(zoo_cfg, unit):
         raise Problem("unhealthy", "a server is running here", "stop it first")
+
+    def command_succeeds() -> bool:
+        server = ServerFiles(zoo_cfg, arguments["user"], arguments["data_folders"])
+        return OperatorCommands(server).succeeds(arguments["command"])
+
     acts: Dict[str, Callable[[], Any]] = {
-        "fence": lambda: fence(control, run, a["attempt"]),
-        "unfence": lambda: unfence(control, run, a["attempt"]),
+        # the fence
+        "fence": lambda: fence(control, run, arguments["attempt"]),
+        "unfence": lambda: unfence(control, run, arguments["attempt"]),
         "fenced_by": lambda: holder(control)[0] or None,
+        # the service
         "is_active": lambda: is_active(zoo_cfg, unit),
         "at_rest": lambda: at_rest(zoo_cfg, unit),
-        "exists": lambda: os.path.isfile(zoo_cfg) or any(content_of_folder(folder) for folder in folders),
-        "has_data": lambda: any(holds_data(folder) for folder in folders),
-        "mark_disk": lambda: mark_disk(folders),
-        "set_aside": lambda: set_aside(folders, a["label"]),
-        "has_former": lambda: bool(index_of(kept)),
-        "check_files": lambda: check_files(files),
-        "drop_former": lambda: drop_former(kept),
-        "read_zoo_cfg": lambda: read_zoo_cfg(zoo_cfg),
-        "edit_zoo_cfg": lambda: edit_zoo_cfg(kept, zoo_cfg, a["text"], a["was"]),
-        "lay_files": lambda: lay_files(kept, files, unit),
-        "put_back": lambda: put_back(kept, unit),
-        "lay_list": lambda: lay_list(a["path"], a["text"].encode(), a["list_folders"]),
-        "newest_dynamic_file": lambda: newest_dynamic_file(zoo_cfg, a["list_folders"]),
-        "write_dynamic_file": lambda: write_dynamic_file(zoo_cfg, a["version"], a["text"]),
-        "logged_transaction": lambda: logged_transaction(a["folder"], a["zxid"]),
+        "succeeds": command_succeeds,
         "disabled": lambda: os.path.exists(os.path.join(control, "disabled")),
         "enable": lambda: enable(control),
         "disable": lambda: disable(control, unit),
-        "succeeds": lambda: OperatorCommands(ServerFiles(zoo_cfg, a["user"], a["data_folders"])).succeeds(a["command"]),
+        # the data
+        "exists": lambda: os.path.isfile(zoo_cfg) or any(content_of_folder(folder) for folder in folders),
+        "has_data": lambda: any(holds_data(folder) for folder in folders),
+        "logged_transaction": lambda: logged_transaction(arguments["folder"], arguments["zxid"]),
+        "mark_disk": lambda: mark_disk(folders),
+        "set_aside": lambda: set_aside(folders, arguments["label"]),
+        # the files
+        "check_files": lambda: check_files(files),
+        "lay_files": lambda: replace_files(kept, files, unit),
+        "read_zoo_cfg": lambda: read_zoo_cfg(zoo_cfg),
+        "edit_zoo_cfg": lambda: edit_zoo_cfg(kept, zoo_cfg, arguments["text"], arguments["was"]),
+        "newest_dynamic_file": lambda: newest_dynamic_file(zoo_cfg, arguments["list_folders"]),
+        "write_dynamic_file": lambda: write_dynamic_file(zoo_cfg, arguments["version"], arguments["text"]),
+        "lay_list": lambda: rewrite_dynamic_file(
+            arguments["path"], arguments["text"].encode(), arguments["list_folders"]
+        ),
+        "has_former": lambda: bool(kept_files(kept)),
+        "put_back": lambda: put_back(kept, unit),
+        "drop_former": lambda: drop_former(kept),
     }
-    if kind not in acts:
-        raise Problem("unhealthy", f"unknown action {kind!r}")
-    return acts[kind]()
+    if act not in acts:
+        raise Problem("unhealthy", f"unknown action {act!r}")
+    return acts[act]()
 
 
-def answer(a: "Dict[str, Any]") -> "Dict[str, Any]":
-    return answer_of(lambda: act(a))
+def answer(arguments: "Dict[str, Any]") -> "Dict[str, Any]":
+    return answer_of(lambda: run_act(arguments))
 
 
 if "ARGUMENTS" in globals():

@@ -1,4 +1,4 @@
-"""Lets a server's unit start the release in `current`, and undoes that. `start_files.py` says how.
+"""Lets a server's unit start the release in `current`, and undoes that. `start/files.py` says how.
 
 The file `layout` in the control folder records what is needed for both directions:
 
@@ -15,30 +15,21 @@ import os
 import re
 import shlex
 import stat
-from typing import Any, Callable, Dict, Optional, Tuple
+from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from ..files.file_changes import make_folders, remove_file, replace_link
-from ..files.safe_files import is_folder, is_there, open_file, read_whole, status_of
+from ..files.records import layout_record, own_zoo_cfg, record_in, text_in, write
+from ..files.safe_files import is_folder, is_there, status_of
 from ..files.start_paths import drop_in_path, start_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..problem import Problem, result_of
-from ..process.host_state import (
-    at_rest,
-    check_fence,
-    disk_problem,
-    expect_server,
-    layout_record,
-    own_zoo_cfg,
-    record_in,
-    servers,
-    systemctl,
-    text_in,
-    write,
-)
+from ..problem import Problem, disk_problem, result_of
+from ..process.fence import check_fence
 from ..process.java import java_of
 from ..process.server_owner import may_write
-from ..process.server_processes import full_path, server_commands, unit_of
+from ..process.server_processes import full_path, list_server_commands, unit_of
+from ..process.service import at_rest, expect_server, servers
 from ..process.shared_unit import is_general_unit, why_not_stopped, why_shared
+from ..process.systemd import systemctl
 from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
 from ..software.releases import current, has_release, point, releases, starts_current
@@ -46,117 +37,140 @@ from ..start.files import start_files
 from ..start.ports import listeners_beside, open_by
 from ..start.setup import describe_start, former_places
 from .moved_zoo_cfg import move_zoo_cfg, return_zoo_cfg, undo_second_move
-from .server_files import check_plain_file, remove_start_files
+from .server_files import check_plain_file, read_file, remove_start_files
 
 NOTED = "layout.next"
 """The record of a change that has not begun."""
 
 
-def look_at_layout(a: Dict[str, Any]) -> Dict[str, Any]:
+def look_at_layout(arguments: Dict[str, Any]) -> Dict[str, Any]:
     """The fields of `zkprov.model.host.layout.Layout`. Changes nothing."""
-    known = layout_record(a["control"])
-    pid = running_server(a)
-    dropped = is_there(drop_in_path(a["unit"]))
-    linked = is_linked(a)
-    places = former_places(a["unit"], 0, {}) if dropped else {}
-    found: Dict[str, Any] = {
-        "switches": starts_current(a["install_dir"], a["unit"]),
-        "moved": dropped or linked,
-        "has_drop_in": dropped,
-        "whole": dropped and (linked or not known.get("folder")),
-        "former": places.get("release") or known.get("release", ""),
-        "releases": releases(a["install_dir"]),
-        "folder": "" if linked else folder_for_zoo_cfg(a, pid),
-        "java": java_of(os.readlink("/proc/%d/exe" % pid))["major"] if pid else 0,
-        "ports": [one["port"] for one in listeners_beside(pid, open_by(pid)) if one["own"]] if pid else [],
-        "shared": why_not_stopped(a["unit"], pid),
-        "frozen": dropped and "start" not in known,
-        "edited": dropped and "drop_in" in known and text_in(drop_in_path(a["unit"])) != known["drop_in"].strip(),
-        "changed_by": known.get("run", ""),
+    record = layout_record(arguments["control"])
+    pid = running_server(arguments)
+    has_drop_in = is_adopted(arguments)
+    linked = is_linked(arguments)
+    places = former_places(arguments["unit"], 0, {}) if has_drop_in else {}
+    layout: Dict[str, Any] = {
+        "switches": starts_current(arguments["install_dir"], arguments["unit"]),
+        "moved": has_drop_in or linked,
+        "has_drop_in": has_drop_in,
+        "whole": has_drop_in and (linked or not record.get("folder")),
+        "former": places.get("release") or record.get("release", ""),
+        "releases": releases(arguments["install_dir"]),
+        "folder": "" if linked else folder_for_zoo_cfg(arguments, pid),
+        "java": java_major_of(pid) if pid else 0,
+        "ports": ports_of(pid) if pid else [],
+        "shared": why_not_stopped(arguments["unit"], pid),
+        "frozen": has_drop_in and "start" not in record,
+        "edited": has_drop_in and is_edited(arguments["unit"], record),
+        "changed_by": record.get("run", ""),
     }
-    if found["switches"] and not found["folder"] and not found["moved"]:
-        return found
+    if layout["switches"] and not layout["folder"] and not layout["moved"]:
+        return layout
     try:
-        start = new_record(a, pid)["start"]
+        start = new_record(arguments, pid)["start"]
     except Problem as problem:
-        return dict(found, problem="; ".join(filter(None, (problem.text, problem.remedy))))
-    found["outdated"] = found["moved"] and not is_in_place(a, start, pid)
-    found["hidden"] = [path for path in (start["folder"], *start["files"]) if path]
-    found["copies_command"] = bool(start["command"])
-    return found
+        layout["problem"] = "; ".join(filter(None, (problem.text, problem.remedy)))
+        return layout
+    layout["outdated"] = layout["moved"] and not is_in_place(arguments, start, pid)
+    layout["hidden"] = [path for path in (start["folder"], *start["files"]) if path]
+    layout["copies_command"] = bool(start["command"])
+    return layout
 
 
-def running_server(a: Dict[str, Any]) -> int:
+def java_major_of(pid: int) -> Any:
+    return java_of(os.readlink("/proc/%d/exe" % pid))["major"]
+
+
+def ports_of(pid: int) -> List[int]:
+    """The ports at which the process listens."""
+    return [listener["port"] for listener in listeners_beside(pid, open_by(pid)) if listener["own"]]
+
+
+def is_edited(unit: str, record: Dict[str, Any]) -> bool:
+    """Whether the drop-in differs from the text in the record, if that has one."""
+    return "drop_in" in record and text_in(drop_in_path(unit)) != record["drop_in"].strip()
+
+
+def running_server(arguments: Dict[str, Any]) -> int:
     """Its pid; 0 if it is down."""
-    return next((pid for pid, _ in servers(a["zoo_cfg"])), 0)
+    return next((pid for pid, _ in servers(arguments["zoo_cfg"])), 0)
 
 
-def is_linked(a: Dict[str, Any]) -> bool:
-    return bool(own_zoo_cfg(a["control"], a["zoo_cfg"]) != a["zoo_cfg"])
+def is_adopted(arguments: Dict[str, Any]) -> bool:
+    """Whether the unit has zkprov's drop-in."""
+    return is_there(drop_in_path(arguments["unit"]))
 
 
-def folder_for_zoo_cfg(a: Dict[str, Any], pid: int) -> str:
+def is_linked(arguments: Dict[str, Any]) -> bool:
+    """Whether zoo.cfg has moved, and a link leads to it."""
+    return bool(own_zoo_cfg(arguments["control"], arguments["zoo_cfg"]) != arguments["zoo_cfg"])
+
+
+def folder_for_zoo_cfg(arguments: Dict[str, Any], pid: int) -> str:
     """The folder in which zoo.cfg must be, because the server cannot write at its usual place; empty if it can."""
-    before = str(layout_record(a["control"]).get("folder", "")) if is_there(drop_in_path(a["unit"])) else ""
-    if is_linked(a):
-        return os.path.dirname(os.readlink(str(a["zoo_cfg"])))
+    before = ""
+    if is_adopted(arguments):
+        before = str(layout_record(arguments["control"]).get("folder", ""))
+    if is_linked(arguments):
+        return os.path.dirname(os.readlink(str(arguments["zoo_cfg"])))
     if not pid:
         return before
-    closed = may_write(pid, os.path.dirname(os.path.realpath(a["zoo_cfg"]))) is False
-    return (before or str(a["folder"])) if closed else ""
+    usual_folder = os.path.dirname(os.path.realpath(arguments["zoo_cfg"]))
+    # None means unknown
+    if may_write(pid, usual_folder) is False:
+        return before or str(arguments["folder"])
+    return ""
 
 
-def new_record(a: Dict[str, Any], pid: int) -> Dict[str, Any]:
+def new_record(arguments: Dict[str, Any], pid: int) -> Dict[str, Any]:
     """The record for the unit as it is now. Raises `Problem` if zkprov cannot change its release. `pid`: 0 if the server is down."""
-    adopted = is_there(drop_in_path(a["unit"]))
-    known = layout_record(a["control"]) if adopted or is_linked(a) else {}
-    check_own_unit(a, pid, adopted=bool(known))
-    check_plain_file(os.path.realpath(a["zoo_cfg"]))
-    places = former_places(a["unit"], 0 if adopted else pid, known.get("places", {}))
-    folder = folder_for_zoo_cfg(a, pid)
+    adopted = is_adopted(arguments)
+    record = layout_record(arguments["control"]) if adopted or is_linked(arguments) else {}
+    check_own_unit(arguments, pid, adopted=bool(record))
+    check_plain_file(os.path.realpath(arguments["zoo_cfg"]))
+    places = former_places(arguments["unit"], 0 if adopted else pid, record.get("places", {}))
+    folder = folder_for_zoo_cfg(arguments, pid)
     process = os.stat("/proc/%d" % pid) if pid else None
-    zoo_cfg = status_of(a["zoo_cfg"])
+    zoo_cfg = status_of(arguments["zoo_cfg"])
     rights = [zoo_cfg.st_uid, zoo_cfg.st_gid, stat.S_IMODE(zoo_cfg.st_mode)]
     return {
-        "release": known.get("release") or a.get("release", ""),
-        "start": describe_start(a, places, folder),
+        "release": record.get("release") or arguments.get("release", ""),
+        "start": describe_start(arguments, places, folder),
         "places": places,
         "folder": folder,
-        "owner": [process.st_uid, process.st_gid] if process else known["owner"],
-        "rights": known["rights"] if is_linked(a) else rights,
-        "run": a["run"],
-        "moved_again": bool(known and folder) and not is_linked(a),
+        "owner": [process.st_uid, process.st_gid] if process else record["owner"],
+        "rights": record["rights"] if is_linked(arguments) else rights,
+        "run": arguments["run"],
+        "moved_again": bool(record and folder) and not is_linked(arguments),
     }
 
 
-def check_own_unit(a: Dict[str, Any], pid: int, *, adopted: bool) -> None:
+def check_own_unit(arguments: Dict[str, Any], pid: int, *, adopted: bool) -> None:
     """Raises `Problem` unless the unit runs this server, and nothing else."""
-    name = a["unit"] + ".service"
-    if adopted and is_general_unit(a["unit"]):
+    name = arguments["unit"] + ".service"
+    if adopted and is_general_unit(arguments["unit"]):
         text = f"an earlier zkprov has replaced the command of {name}, so its other programs do not run"
         raise Problem("unhealthy", text, "run zkprov adopt --revert, then zkprov discover")
-    if why_shared(a["unit"], pid):
-        raise Problem("unhealthy", why_shared(a["unit"], pid), "give ZooKeeper a unit of its own")
+    if why_shared(arguments["unit"], pid):
+        raise Problem("unhealthy", why_shared(arguments["unit"], pid), "give ZooKeeper a unit of its own")
     if not pid and not adopted:
-        raise Problem("unhealthy", f"no server runs on {a['zoo_cfg']}", "start the server with its unit")
+        raise Problem("unhealthy", f"no server runs on {arguments['zoo_cfg']}", "start the server with its unit")
     if pid and unit_of(pid) != name:
         raise Problem("unhealthy", f"its server was not started by {name}", "correct zkprov_unit, or start it so")
 
 
-def is_in_place(a: Dict[str, Any], start: Dict[str, Any], pid: int) -> bool:
+def is_in_place(arguments: Dict[str, Any], start: Dict[str, Any], pid: int) -> bool:
     """Whether the host has these start files, and `current` leads to the release that runs."""
     for path, content in start_files(start).items():
-        if not is_there(path):
+        if not is_there(path) or read_file(path) != content:
             return False
-        with open_file(path) as file:
-            if read_whole(file) != content:
-                return False
-    return not pid or runs_current(a, pid)
+    return not pid or runs_current(arguments, pid)
 
 
-def runs_current(a: Dict[str, Any], pid: int) -> bool:
+def runs_current(arguments: Dict[str, Any], pid: int) -> bool:
     """Whether the server has opened a jar in `current`."""
-    folder = a["install_dir"] + "/current/lib/"
+    folder = arguments["install_dir"] + "/current/lib/"
     descriptors = "/proc/%d/fd/" % pid
     # inside the unit, a jar may have another path
     jars = {identity_of(folder + name) for name in jars_in_folder(folder)} - {None}
@@ -166,69 +180,71 @@ def runs_current(a: Dict[str, Any], pid: int) -> bool:
 def identity_of(path: str) -> Optional[Tuple[int, int]]:
     """The device and the inode of a file; None if it is gone."""
     try:
-        found = os.stat(path)
+        status = os.stat(path)
     except OSError:
         return None
-    return found.st_dev, found.st_ino
+    return status.st_dev, status.st_ino
 
 
-def note_layout(a: Dict[str, Any]) -> bool:
+def note_layout(arguments: Dict[str, Any]) -> bool:
     """Records how the unit must change, before its server is stopped. An earlier attempt may have stopped it already."""
-    pid = running_server(a)
-    known = layout_record(a["control"])
-    noted = record_in(os.path.join(a["control"], NOTED))
-    adopted = is_there(drop_in_path(a["unit"]))
-    if known.get("run") == a["run"] and adopted:
+    pid = running_server(arguments)
+    record = layout_record(arguments["control"])
+    noted = record_in(os.path.join(arguments["control"], NOTED))
+    adopted = is_adopted(arguments)
+    if record.get("run") == arguments["run"] and adopted:
         return False
-    if not pid and not adopted and (known or noted):
+    if not pid and not adopted and (record or noted):
         return False
-    record = new_record(a, pid)
-    if adopted and known:
-        record["previous"] = {key: value for key, value in known.items() if key != "previous"}
-        if "start" not in known:
+    new = new_record(arguments, pid)
+    if adopted and record:
+        new["previous"] = {key: value for key, value in record.items() if key != "previous"}
+        if "start" not in record:
             # the operator may have edited it
-            record["previous"]["drop_in"] = text_in(drop_in_path(a["unit"])) + "\n"
-    write(os.path.join(a["control"], NOTED), json.dumps(record).encode())
+            new["previous"]["drop_in"] = text_in(drop_in_path(arguments["unit"])) + "\n"
+    write(os.path.join(arguments["control"], NOTED), json.dumps(new).encode())
     return True
 
 
-def take_layout(a: Dict[str, Any]) -> None:
+def take_layout(arguments: Dict[str, Any]) -> None:
     """Makes the next start run `release` from `current`."""
-    noted = record_in(os.path.join(a["control"], NOTED))
-    known = noted if noted.get("run") == a["run"] else layout_record(a["control"])
-    if not known:
+    noted = record_in(os.path.join(arguments["control"], NOTED))
+    record = noted if noted.get("run") == arguments["run"] else layout_record(arguments["control"])
+    if not record:
         raise Problem("unhealthy", "it is not recorded how the server was started", "zkprov abort")
-    if not has_release(a["install_dir"], a["release"]):
-        text = f"ZooKeeper {a['release']} is not in {a['install_dir']}"
+    if not has_release(arguments["install_dir"], arguments["release"]):
+        text = f"ZooKeeper {arguments['release']} is not in {arguments['install_dir']}"
         raise Problem("unhealthy", text, "install it first: release.yml")
-    write(os.path.join(a["control"], "layout"), json.dumps(known).encode())
+
+    write(os.path.join(arguments["control"], "layout"), json.dumps(record).encode())
     if noted:
-        remove_file(os.path.join(a["control"], NOTED))
-    if current(a["install_dir"]) != a["release"]:
-        point(a["install_dir"], a["release"])
-    if known["folder"]:
-        move_zoo_cfg(a["control"], a["zoo_cfg"], known["folder"], known["owner"])
-    write_start(a, known)
-    if not starts_current(a["install_dir"], a["unit"]):
-        text = f"{a['unit']}.service still does not start {a['install_dir']}/current"
+        remove_file(os.path.join(arguments["control"], NOTED))
+    if current(arguments["install_dir"]) != arguments["release"]:
+        point(arguments["install_dir"], arguments["release"])
+    if record["folder"]:
+        move_zoo_cfg(arguments["control"], arguments["zoo_cfg"], record["folder"], record["owner"])
+    write_start(arguments, record)
+
+    if not starts_current(arguments["install_dir"], arguments["unit"]):
+        text = f"{arguments['unit']}.service still does not start {arguments['install_dir']}/current"
         raise Problem(
-            "unhealthy", text, f"see which file overrides the drop-in: systemctl cat {shlex.quote(a['unit'])}"
+            "unhealthy", text, f"see which file overrides the drop-in: systemctl cat {shlex.quote(arguments['unit'])}"
         )
 
 
-def write_start(a: Dict[str, Any], record: Dict[str, Any]) -> None:
+def write_start(arguments: Dict[str, Any], record: Dict[str, Any]) -> None:
     """Writes the drop-in of a record, and the files that it needs."""
-    own = start_folder(a["unit"])
-    drop_in = drop_in_path(a["unit"])
+    own = start_folder(arguments["unit"])
+    drop_in = drop_in_path(arguments["unit"])
     if "start" in record:
         files = start_files(record["start"])
         make_folders(own + "/former", 0o755)
         replace_link(own + "/current", record["start"]["install_dir"] + "/current")
-        replace_link(own + "/zoo.cfg", a["zoo_cfg"])
+        replace_link(own + "/zoo.cfg", arguments["zoo_cfg"])
     else:
-        remove_start_files(a["unit"])
+        remove_start_files(arguments["unit"])
         variables = "".join(f"{key}={environment_word(value)}\n" for key, value in record["environment"].items())
-        write(os.path.join(a["control"], "environment"), variables.encode())
+        write(os.path.join(arguments["control"], "environment"), variables.encode())
         files = {drop_in: record["drop_in"].encode()}
     make_folders(os.path.dirname(drop_in), 0o755)
     for path, content in files.items():
@@ -241,47 +257,54 @@ def environment_word(value: str) -> str:
     return '"{}"'.format(re.sub(r'(["\\$`])', r"\\\1", value))
 
 
-def confirm_layout(a: Dict[str, Any]) -> None:
+def confirm_layout(arguments: Dict[str, Any]) -> None:
     """Raises `Problem` unless the server has started as `take_layout` meant it."""
-    pid = running_server(a)
-    folder = layout_record(a["control"]).get("folder")
-    remedy = f"see how it starts the server: systemctl cat {shlex.quote(a['unit'])}"
+    pid = running_server(arguments)
+    folder = layout_record(arguments["control"]).get("folder")
+    remedy = f"see how it starts the server: systemctl cat {shlex.quote(arguments['unit'])}"
     if not pid:
-        raise Problem("unhealthy", f"{a['unit']}.service has not started a server on {a['zoo_cfg']}", remedy)
-    if not runs_current(a, pid):
-        raise Problem("unhealthy", f"{a['unit']}.service has not started {a['install_dir']}/current", remedy)
-    given = [os.fsdecode(full_path(pid, argument)) for other, _, _, argument in server_commands() if other == pid]
-    if folder and given != [folder + "/zoo.cfg"]:
-        raise Problem("unhealthy", f"{a['unit']}.service has not started the server on {folder}/zoo.cfg", remedy)
+        raise Problem(
+            "unhealthy", f"{arguments['unit']}.service has not started a server on {arguments['zoo_cfg']}", remedy
+        )
+    if not runs_current(arguments, pid):
+        raise Problem(
+            "unhealthy", f"{arguments['unit']}.service has not started {arguments['install_dir']}/current", remedy
+        )
+    commands = [command for command in list_server_commands() if command.pid == pid]
+    started_on = [os.fsdecode(full_path(pid, command.argument)) for command in commands]
+    if folder and started_on != [folder + "/zoo.cfg"]:
+        raise Problem(
+            "unhealthy", f"{arguments['unit']}.service has not started the server on {folder}/zoo.cfg", remedy
+        )
 
 
-def leave_layout(a: Dict[str, Any]) -> None:
-    """Makes the next start run what ran before the adoption. The member list stays as it is now (R10)."""
-    known = layout_record(a["control"])
-    if known.get("folder"):
-        return_zoo_cfg(a["control"], a["zoo_cfg"], known, a["members"], a["version"])
-    remove_start_files(a["unit"])
+def leave_layout(arguments: Dict[str, Any]) -> None:
+    """Makes the next start run what ran before the adoption. The dynamic configuration stays as it is now (R10)."""
+    record = layout_record(arguments["control"])
+    if record.get("folder"):
+        return_zoo_cfg(arguments["control"], arguments["zoo_cfg"], record, arguments["members"], arguments["version"])
+    remove_start_files(arguments["unit"])
     systemctl("daemon-reload")
 
 
-def take_previous_layout(a: Dict[str, Any]) -> None:
+def take_previous_layout(arguments: Dict[str, Any]) -> None:
     """Undoes `take_layout` on a host that was adopted before this run. `release`: the one that ran."""
-    known = layout_record(a["control"])
-    if known.get("run") != a["run"] or "previous" not in known:
+    record = layout_record(arguments["control"])
+    if record.get("run") != arguments["run"] or "previous" not in record:
         return
-    if known["moved_again"]:
-        undo_second_move(a["control"], a["zoo_cfg"], known)
-    if has_release(a["install_dir"], a["release"]):
-        point(a["install_dir"], a["release"])
-    write_start(a, known["previous"])
-    write(os.path.join(a["control"], "layout"), json.dumps(known["previous"]).encode())
+    if record["moved_again"]:
+        undo_second_move(arguments["control"], arguments["zoo_cfg"], record)
+    if has_release(arguments["install_dir"], arguments["release"]):
+        point(arguments["install_dir"], arguments["release"])
+    write_start(arguments, record["previous"])
+    write(os.path.join(arguments["control"], "layout"), json.dumps(record["previous"]).encode())
 
 
-def make_room(a: Dict[str, Any]) -> bool:
+def make_room(arguments: Dict[str, Any]) -> bool:
     """Makes the folder for releases, which the server's user must be able to enter."""
-    if is_folder(a["install_dir"]):
+    if is_folder(arguments["install_dir"]):
         return False
-    make_folders(a["install_dir"], 0o755)
+    make_folders(arguments["install_dir"], 0o755)
     return True
 
 
@@ -296,17 +319,18 @@ LAYOUT_ACTS: Dict[str, Callable[[Dict[str, Any]], Any]] = {
 }
 
 
-def answer(a: Dict[str, Any]) -> Dict[str, Any]:
-    def checked() -> Any:
-        kind, a["zoo_cfg"] = a["act"], zoo_cfg_in_use(a)
-        expect_server(a["user"], a["data_folders"])
-        if kind != "look":
-            check_fence(a["control"], a["run"], a["attempt"])
-        if kind in ("take", "leave", "take_previous") and not at_rest(a["zoo_cfg"], a["unit"]):
+def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+    def checked_act() -> Any:
+        act = arguments["act"]
+        arguments["zoo_cfg"] = zoo_cfg_in_use(arguments)
+        expect_server(arguments["user"], arguments["data_folders"])
+        if act != "look":
+            check_fence(arguments["control"], arguments["run"], arguments["attempt"])
+        if act in ("take", "leave", "take_previous") and not at_rest(arguments["zoo_cfg"], arguments["unit"]):
             raise Problem("unhealthy", "a server is running here", "stop it first")
-        return LAYOUT_ACTS[kind](a)
+        return LAYOUT_ACTS[act](arguments)
 
-    return result_of(checked, disk_problem)
+    return result_of(checked_act, disk_problem)
 
 
 if "ARGUMENTS" in globals():

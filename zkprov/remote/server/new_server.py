@@ -12,24 +12,19 @@ import pwd
 import re
 import shlex
 
+from ..files.data_folders import holds_data
 from ..files.file_changes import create_file, make_folders, move, remove_file, sync_folder
-from ..files.safe_files import allows, is_there, open_file, read_whole, status_of, user_groups
+from ..files.records import write
+from ..files.safe_files import allows, is_there, read_whole, status_of, user_groups
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Problem
-from ..process.host_state import (
-    answer_of,
-    at_rest,
-    check_fence,
-    control_locked,
-    expect_server,
-    holds_data,
-    systemctl,
-    unit_state,
-    write,
-)
+from ..process.fence import check_fence, control_locked
+from ..process.programs import answer_of
+from ..process.service import at_rest, expect_server
+from ..process.systemd import systemctl, unit_state
 from ..secrets.disclosure import HIDDEN, public_value
 from ..secrets.disclosure_files import masked_lines, masked_markup
-from .server_files import forget_layout, mark_disk
+from .server_files import forget_layout, mark_disk, read_file
 from .unit_start import start_unit
 
 TYPE_CHECKING = False
@@ -41,14 +36,15 @@ if TYPE_CHECKING:
 PRIVATE = {"jaas.conf": 0o600}
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 KEPT = ("zoo.cfg", "logback.xml", "log4j.properties")
+"""The originals of these files are kept."""
 OF_UNIT = ("jvm_flags", "logback.xml", "log4j.properties")
+"""These files stay as they are if the unit is the operator's."""
 OURS = "Written by zkprov"
 
 
 def content_of(path: str) -> "bytes | None":
     try:
-        with open_file(path) as file:
-            return read_whole(file)
+        return read_file(path)
     except FileNotFoundError:
         return None
 
@@ -68,55 +64,61 @@ def shown(path: str, content: "bytes | None") -> str:
     return "".join(f"{key}={public_value(key, value)}\n" for key, value in properties(text).items())
 
 
-def foreign(unit: str) -> bool:
-    """Whether somebody else wrote the unit."""
+def is_foreign_unit(unit: str) -> bool:
+    """Whether the unit exists, and zkprov has not written it."""
     return unit_state(unit).get("LoadState") == "loaded" and OURS not in systemctl("cat", unit + ".service")
 
 
-def new_zoo_cfg(p: "dict[str, Any]") -> str:
+def is_our_unit(unit: str) -> bool:
+    return unit_state(unit).get("LoadState") == "loaded" and not is_foreign_unit(unit)
+
+
+def new_zoo_cfg(arguments: "dict[str, Any]") -> str:
     """Where the new server reads zoo.cfg: in `config_dir` with zkprov's unit, otherwise where the inventory says.
 
     Raises `Problem` if the server could not write its dynamic configuration there.
     """
-    usual = f"{p['config_dir']}/zoo.cfg"
-    named = str(p.get("zoo_cfg") or usual)
-    if named == usual or (unit_state(p["unit"]).get("LoadState") == "loaded" and not foreign(p["unit"])):
+    usual = f"{arguments['config_dir']}/zoo.cfg"
+    named = str(arguments.get("zoo_cfg") or usual)
+    if named == usual or is_our_unit(arguments["unit"]):
         return usual
-    uid = pwd.getpwnam(p["user"]).pw_uid
+
+    uid = pwd.getpwnam(arguments["user"]).pw_uid
     folder = os.path.dirname(named)
-    if uid and not allows(status_of(folder), uid, user_groups(uid), 2):
+    if uid and not allows(status_of(folder), uid, user_groups(uid), os.W_OK):
         remedy = "remove zkprov_config_file and zkprov_unit for this host, so that zkprov installs its own unit"
-        raise Problem("unhealthy", f"the user {p['user']} cannot write next to {named}", remedy)
+        raise Problem("unhealthy", f"the user {arguments['user']} cannot write next to {named}", remedy)
     return named
 
 
-def laid_before(control: str) -> "dict[str, str]":
+def written_checksums(control: str) -> "dict[str, str]":
     """Name → SHA-256 of the files that zkprov wrote here last."""
     with contextlib.suppress(OSError, ValueError), open(f"{control}/laid", "rb") as file:
-        known = json.loads(read_whole(file).decode())
-        return known if isinstance(known, dict) else {}
+        checksums = json.loads(read_whole(file).decode())
+        return checksums if isinstance(checksums, dict) else {}
     return {}
 
 
-def original(path: str, run: str) -> str:
-    """A name beside `path` that is free."""
-    name = f"{path}.{run or 'by-hand'}.orig"
+def free_name_beside(path: str, run: str) -> str:
+    """A name for the original of `path` that no file has yet."""
+    stem = path + "." + (run or "by-hand")
+    name = f"{stem}.orig"
     number = 1
     while is_there(name):
         number += 1
-        name = f"{path}.{run or 'by-hand'}.{number}.orig"
+        name = f"{stem}.{number}.orig"
     return name
 
 
-def lay_all(files: "dict[str, bytes]", owner: str, modes: "dict[str, int]", zoo_cfg: str) -> None:
-    """All on the disk under other names, then renamed; zoo.cfg last, without which no server starts."""
+def write_all(files: "dict[str, bytes]", owner: str, zoo_cfg: str) -> None:
+    """Writes all files under other names, and then renames them. zoo.cfg is last, because no server starts without it."""
     ready: dict[str, str] = {}
     user = pwd.getpwnam(owner)
     try:
         for path, content in files.items():
             folder, name = os.path.split(path)
             ready[path] = f"{folder}/.{name}.{os.urandom(8).hex()}"
-            with create_file(ready[path], (user.pw_uid, user.pw_gid), modes.get(name, 0o640)) as file:
+            with create_file(ready[path], (user.pw_uid, user.pw_gid), PRIVATE.get(name, 0o640)) as file:
                 file.write(content)
                 file.flush()
                 os.fsync(file.fileno())
@@ -129,87 +131,145 @@ def lay_all(files: "dict[str, bytes]", owner: str, modes: "dict[str, int]", zoo_
                 remove_file(unfinished)
 
 
-def lay_folders(p: "dict[str, Any]") -> None:
-    user = pwd.getpwnam(p["user"])
-    for folder in (p["config_dir"], p["data_dir"], p["data_log_dir"], p["log_dir"]):
+def make_server_folders(arguments: "dict[str, Any]") -> None:
+    user = pwd.getpwnam(arguments["user"])
+    for folder in (arguments["config_dir"], arguments["data_dir"], arguments["data_log_dir"], arguments["log_dir"]):
         make_folders(folder, 0o750, (user.pw_uid, user.pw_gid))
 
 
-def write_new_files(p: "dict[str, Any]", check: bool) -> "dict[str, Any]":
-    folders = {"myid": p["data_dir"], "initialize": p["data_log_dir"]}
-    for name in p["files"]:
+def places_of(arguments: "dict[str, Any]") -> "dict[str, str]":
+    """Name → path of each new file, and of zoo.cfg."""
+    folders = {"myid": arguments["data_dir"], "initialize": arguments["data_log_dir"]}
+    places = {}
+    for name in arguments["files"]:
         if not NAME.fullmatch(name):
             raise Problem("unhealthy", f"not a plain file name: {name!r}", "name files without folders")
-    places = {name: f"{folders.get(name, p['config_dir'])}/{name}" for name in p["files"]}
-    places["zoo.cfg"], named = new_zoo_cfg(p), p.get("zoo_cfg")
-    wanted = {places[name]: base64.b64decode(content) for name, content in p["files"].items()}
-    expect_server(p["user"], (p["data_dir"], p["data_log_dir"]))
-    check_fence(p["control"], p["run"], p["attempt"])
-    before = {path: content_of(path) for path in wanted}
-    if foreign(p["unit"]):
-        # a unit of the operator decides how the server starts and logs
-        wanted = {f: c for f, c in wanted.items() if os.path.basename(f) not in OF_UNIT or before[f] is None}
-    other = [path for path, content in wanted.items() if before[path] != content]
-    if not other and not p["run"]:
-        return {"changed": False}
-    if not at_rest(zoo_cfg_in_use(p), p["unit"]):
+        folder = folders.get(name, arguments["config_dir"])
+        places[name] = f"{folder}/{name}"
+    places["zoo.cfg"] = new_zoo_cfg(arguments)
+    return places
+
+
+def check_unused(arguments: "dict[str, Any]") -> None:
+    """Raises `Problem` if a server runs or the host has data."""
+    if not at_rest(zoo_cfg_in_use(arguments), arguments["unit"]):
         raise Problem("unhealthy", "a server is running here", "if it is not needed, stop it first")
-    for folder in (p["data_dir"], p["data_log_dir"]):
+    for folder in (arguments["data_dir"], arguments["data_log_dir"]):
         if holds_data(folder):
             text = f"{folder}/version-2 is not empty: a new server must have no data (R5)"
             command = f"mv {shlex.quote(folder)} {shlex.quote(folder)}.set-aside"
             raise Problem("unhealthy", text, f"if it is not needed, move it away: {command}")
-    diff = [
-        {"before_header": f, "after_header": f, "before": shown(f, before[f]), "after": shown(f, wanted[f])}
-        for f in other
-    ]
-    result: dict[str, Any] = {"changed": bool(other), "diff": diff}
+
+
+class NewFiles:
+    """The files that a new server shall have (`wanted`: path → content), compared with those on the host (`before`)."""
+
+    def __init__(self, arguments: "dict[str, Any]", places: "dict[str, str]") -> None:
+        self.arguments = arguments
+        self.zoo_cfg = places["zoo.cfg"]
+        self.wanted = {places[name]: base64.b64decode(content) for name, content in arguments["files"].items()}
+        self.before = {path: content_of(path) for path in self.wanted}
+        if is_foreign_unit(arguments["unit"]):
+            # a unit of the operator decides how the server starts and logs
+            for path, content in self.before.items():
+                if content is not None and os.path.basename(path) in OF_UNIT:
+                    del self.wanted[path]
+        self.changed = [path for path, content in self.wanted.items() if content != self.before[path]]
+
+    def diff_of(self, path: str) -> "dict[str, str]":
+        """In Ansible's form."""
+        return {
+            "before_header": path,
+            "after_header": path,
+            "before": shown(path, self.before[path]),
+            "after": shown(path, self.wanted[path]),
+        }
+
+    def keep_originals(self, checksums: "dict[str, str]") -> str:
+        """Renames the files that zkprov has not written and would replace. `checksums`: see `written_checksums`.
+
+        Returns the new path of zoo.cfg, otherwise of the first such file; empty if there is none.
+        """
+        run = self.arguments["run"]
+        named_zoo_cfg = self.arguments.get("zoo_cfg")
+        reported = ""
+        for path in self.changed:
+            content = self.before[path]
+            name = os.path.basename(path)
+            is_worth_keeping = name in KEPT or path == named_zoo_cfg
+            if content is None or not is_worth_keeping or sha256_of(content) == checksums.get(name):
+                continue
+            new_path = free_name_beside(path, run)
+            move(path, new_path)
+            if path == self.zoo_cfg or not reported:
+                reported = new_path
+
+        if named_zoo_cfg and named_zoo_cfg != self.zoo_cfg and is_there(named_zoo_cfg):
+            # as long as it exists, it would count as the server's file
+            move(named_zoo_cfg, free_name_beside(named_zoo_cfg, run))
+        return reported
+
+    def write(self, checksums: "dict[str, str]") -> None:
+        """Writes the changed files, and adds their checksums to the record."""
+        if not self.changed:
+            return
+        # a file that ZooKeeper itself rewrites gets another mode; the mode of the folder protects it then
+        write_all({path: self.wanted[path] for path in self.changed}, self.arguments["user"], self.zoo_cfg)
+        new_checksums = {os.path.basename(path): sha256_of(content) for path, content in self.wanted.items()}
+        write(self.arguments["control"] + "/laid", json.dumps({**checksums, **new_checksums}).encode())
+
+
+def sha256_of(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()
+
+
+def write_new_files(arguments: "dict[str, Any]", check: bool) -> "dict[str, Any]":
+    """Returns the result of Ansible's module. `check`: only compare."""
+    control = arguments["control"]
+    data_folders = [arguments["data_dir"], arguments["data_log_dir"]]
+    places = places_of(arguments)
+    expect_server(arguments["user"], data_folders)
+    check_fence(control, arguments["run"], arguments["attempt"])
+
+    files = NewFiles(arguments, places)
+    if not files.changed and not arguments["run"]:
+        return {"changed": False}
+    check_unused(arguments)
+    result: dict[str, Any] = {"changed": bool(files.changed), "diff": [files.diff_of(path) for path in files.changed]}
     if check:
         return result
-    with control_locked(p["control"]):
+
+    with control_locked(control):
         # checked again under the lock, so that no other run can take the host now
-        check_fence(p["control"], p["run"], p["attempt"])
-        lay_folders(p)
-        if forget_layout(p["control"], p["unit"]):
+        check_fence(control, arguments["run"], arguments["attempt"])
+        make_server_folders(arguments)
+        if forget_layout(control, arguments["unit"]):
             systemctl("daemon-reload")
-        known = laid_before(p["control"])
-        for path in other:
-            there = before[path]
-            name = os.path.basename(path)
-            if (
-                (name in KEPT or path == named)
-                and there is not None
-                and hashlib.sha256(there).hexdigest() != known.get(name)
-            ):
-                kept = original(path, p["run"])
-                move(path, kept)
-                result["kept"] = kept if path == places["zoo.cfg"] else result.get("kept", kept)
-        if named and named != places["zoo.cfg"] and is_there(named):
-            # as long as it exists, it would count as the server's file
-            move(named, original(named, p["run"]))
-        if other:
-            # what ZooKeeper itself rewrites, it takes over with the folder's mode
-            lay_all({path: wanted[path] for path in other}, p["user"], PRIVATE, places["zoo.cfg"])
-            sums = {os.path.basename(path): hashlib.sha256(content).hexdigest() for path, content in wanted.items()}
-            write(f"{p['control']}/laid", json.dumps({**known, **sums}).encode())
-        mark = mark_disk([p["data_dir"], p["data_log_dir"]])
-    result["zkprov_result"] = {"mark": mark, **({"kept": result["kept"]} if "kept" in result else {})}
+        checksums = written_checksums(control)
+        kept = files.keep_originals(checksums)
+        files.write(checksums)
+        facts = {"mark": mark_disk(data_folders)}
+
+    if kept:
+        result["kept"] = kept
+        facts["kept"] = kept
+    result["zkprov_result"] = facts
     return result
 
 
-def bring_up(a: "dict[str, Any]") -> None:
-    """Writes the files and starts the server, or does one of both, as `a["act"]` says."""
-    if "configure" in a["act"]:
-        write_new_files(a, False)
-    if "start" in a["act"]:
-        expect_server(a["user"], ())
-        if a["run"]:
-            check_fence(a["control"], a["run"], a["attempt"])
-        start_unit(a, False)
+def bring_up(arguments: "dict[str, Any]") -> None:
+    """Writes the files and starts the server, or does one of both, as `arguments["act"]` says."""
+    if "configure" in arguments["act"]:
+        write_new_files(arguments, check=False)
+    if "start" in arguments["act"]:
+        expect_server(arguments["user"], ())
+        if arguments["run"]:
+            check_fence(arguments["control"], arguments["run"], arguments["attempt"])
+        start_unit(arguments, check=False)
 
 
-def answer(a: "dict[str, Any]") -> "dict[str, Any]":
-    return answer_of(lambda: bring_up(a))
+def answer(arguments: "dict[str, Any]") -> "dict[str, Any]":
+    return answer_of(lambda: bring_up(arguments))
 
 
 if "ARGUMENTS" in globals():

@@ -1,17 +1,18 @@
 """Runs the operator's commands that start, stop and check a server. They run without a shell."""
 
+import contextlib
 import os
 import shlex
 import subprocess
 import tempfile
-import time
 
 from ..files.safe_files import Refused
 from ..problem import Problem
 from ..process.command_user import ServerFiles, as_right_user, leaves_root, program_on_host, without_roots_variables
-from ..process.host_state import run_program
-from ..process.server_owner import belongs_to, server_users
-from ..process.server_processes import is_zoo_cfg, server_commands
+from ..process.programs import run_program
+from ..process.server_owner import server_users
+from ..process.server_processes import servers_on
+from ..waiting import wait_until
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,7 +34,8 @@ class OperatorCommands(object):
         self.environment = dict(os.environ if environment is None else environment)
 
     def succeeds(self, text: str) -> bool:
-        return self.run(text)[0] == 0
+        code, _last_line = self.run(text)
+        return code == 0
 
     def start(self, text: str) -> None:
         self.run_successfully(text, outlives=True)
@@ -42,31 +44,28 @@ class OperatorCommands(object):
         """Returns when the server has ended. `zkServer.sh stop` does not wait for that, and never fails."""
         self.run_successfully(text)
         wait_s = max(timeout_s, ENDS_WITHIN_S)
-        deadline = time.monotonic() + wait_s
-        while self.running():
-            if time.monotonic() > deadline:
-                what = f"the server still runs {wait_s:.0f} s after `{text}`"
-                raise Problem("unhealthy", what, "stop it manually, and check zkprov_stop_command")
-            time.sleep(0.05)
+        if not wait_until(lambda: not self.is_server_running(), wait_s, interval_s=0.05):
+            problem = f"the server still runs {wait_s:.0f} s after `{text}`"
+            raise Problem("unhealthy", problem, "stop it manually, and check zkprov_stop_command")
 
-    def running(self) -> bool:
+    def is_server_running(self) -> bool:
         """Whether a server runs on the zoo.cfg. A process of another user does not count."""
         zoo_cfg = self.server.zoo_cfg
         users = server_users(zoo_cfg, self.server.user, self.server.data_folders)
-        for pid, _, _, argument in server_commands():
-            try:
-                if is_zoo_cfg(pid, argument, zoo_cfg) and belongs_to(pid, users) and not is_contained(pid):
+        for server in servers_on(zoo_cfg, users):
+            # it may have just ended
+            with contextlib.suppress(OSError):
+                if not is_contained(server.pid):
                     return True
-            except OSError:
-                # it has just ended
-                continue
         return False
 
     def run_successfully(self, text: str, outlives: bool = False) -> None:
-        code, said = self.run(text, outlives)
+        code, last_line = self.run(text, outlives)
         if code != 0:
-            what = f"`{text}` failed with exit code {code}" + (": " + said if said else "")
-            raise Problem("unhealthy", what, "run it manually to see why")
+            problem = f"`{text}` failed with exit code {code}"
+            if last_line:
+                problem += ": " + last_line
+            raise Problem("unhealthy", problem, "run it manually to see why")
 
     def run(self, text: str, outlives: bool = False) -> "Tuple[int, str]":
         """The exit code, and the last line of the output. `outlives`: what it starts must outlive our session."""
@@ -75,8 +74,8 @@ class OperatorCommands(object):
             scope = own_scope() if outlives and program_on_host(words[0]) else []
             return self.run_words(scope, words)
         except Refused as refused:
-            what = f"`{text}` was not run: {refused.filename}: {refused.strerror}"
-            raise Problem("unhealthy", what, refused.remedy) from None
+            problem = f"`{text}` was not run: {refused.filename}: {refused.strerror}"
+            raise Problem("unhealthy", problem, refused.remedy) from None
         except subprocess.TimeoutExpired:
             raise Problem("unhealthy", f"`{text}` took more than {COMMAND_TIMEOUT_S:.0f} s") from None
         except OSError as error:
@@ -84,7 +83,7 @@ class OperatorCommands(object):
             raise Problem("unhealthy", f"`{text}` cannot be run: {error.strerror}", remedy) from None
 
     def run_words(self, scope: "List[str]", words: "List[str]") -> "Tuple[int, str]":
-        as_other = leaves_root(words)
+        runs_as_other_user = leaves_root(words)
         # with a pipe, we would wait for a server that keeps it open
         with tempfile.TemporaryFile() as output:
             done = subprocess.run(
@@ -92,16 +91,17 @@ class OperatorCommands(object):
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
-                cwd="/" if as_other else None,
-                env=without_roots_variables(self.environment) if as_other else self.environment,
+                cwd="/" if runs_as_other_user else None,
+                env=without_roots_variables(self.environment) if runs_as_other_user else self.environment,
                 # another user's sudo may need the terminal
                 start_new_session=os.geteuid() == 0,
                 timeout=COMMAND_TIMEOUT_S,
                 check=False,
             )
             output.seek(0)
-            said = output.read(1000000).decode(errors="replace").strip().splitlines()
-        return done.returncode, said[-1][:200] if said else ""
+            lines = output.read(1000000).decode(errors="replace").strip().splitlines()
+        last_line = lines[-1][:200] if lines else ""
+        return done.returncode, last_line
 
 
 def is_contained(pid: int) -> bool:

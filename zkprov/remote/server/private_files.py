@@ -12,12 +12,13 @@ import os
 import pwd
 import re
 import stat
-from typing import Any, Dict, List, Tuple
+from typing import Any, Dict, List, Optional, Tuple
 
 from ..files.file_changes import make_folders
+from ..files.records import record_in, write
 from ..files.safe_files import OPEN_FILE, Place, read_whole, status_of
-from ..problem import Problem, result_of
-from ..process.host_state import check_fence, disk_problem, record_in, write
+from ..problem import Problem, disk_problem, result_of
+from ..process.fence import check_fence
 
 NOTE = "rights"
 OTHERS = 0o007
@@ -27,17 +28,17 @@ def server_of(folders: List[str], user: str) -> Tuple[int, int]:
     """uid and gid of the server: the owner of the first of `folders` that exists, otherwise `user`, otherwise the user that runs this."""
     for folder in folders:
         with contextlib.suppress(OSError):
-            found = status_of(folder)
-            if stat.S_ISDIR(found.st_mode):
-                return found.st_uid, found.st_gid
+            status = status_of(folder)
+            if stat.S_ISDIR(status.st_mode):
+                return status.st_uid, status.st_gid
     if not user:
         return os.geteuid(), os.getegid()
     try:
-        known = pwd.getpwnam(user)
+        account = pwd.getpwnam(user)
     except KeyError:
         text = f"cannot determine which user runs the server: there is no data, and no user {user!r}"
         raise Problem("unhealthy", text, "correct zkprov_data_dir or zkprov_user in the inventory") from None
-    return known.pw_uid, known.pw_gid
+    return account.pw_uid, account.pw_gid
 
 
 def groups_of_user(uid: int, gid: int) -> List[int]:
@@ -47,12 +48,14 @@ def groups_of_user(uid: int, gid: int) -> List[int]:
         return [gid]
 
 
-def closed(found: os.stat_result, uid: int, gid: int) -> Tuple[int, int]:
+def closed(status: os.stat_result, uid: int, gid: int) -> Tuple[int, int]:
     """(group, mode) with which other users cannot read a file. The server (`uid`, `gid`) can read it if it could before."""
-    mode = stat.S_IMODE(found.st_mode)
-    if uid in (0, found.st_uid) or found.st_gid in groups_of_user(uid, gid):
-        return found.st_gid, mode & ~OTHERS
-    return gid, mode & ~0o077 | (mode & 0o004) << 3
+    mode = stat.S_IMODE(status.st_mode)
+    if uid in (0, status.st_uid) or status.st_gid in groups_of_user(uid, gid):
+        return status.st_gid, mode & ~OTHERS
+    # the server could read it only as one of the others, so its group takes over that right
+    group_may_read = stat.S_IRGRP if mode & stat.S_IROTH else 0
+    return gid, (mode & ~0o077) | group_may_read
 
 
 def close(kept: str, places: List[str], keys: List[str], data: List[str], user: str = "") -> bool:
@@ -60,47 +63,66 @@ def close(kept: str, places: List[str], keys: List[str], data: List[str], user: 
 
     `keys`: the secret settings that will be written into zoo.cfg. `data`, `user`: see `server_of`.
     """
-    known = noted(kept)
-    rights: Dict[str, List[int]] = dict(known.get("rights", {}))
-    todo = []
-    for path in dict.fromkeys([os.path.dirname(place) for place in places] + places):
-        descriptor = open_one(path, folder=path not in places)
+    former = noted(kept)
+    rights: Dict[str, List[int]] = dict(former.get("rights", {}))
+    changes = []
+    folders = [os.path.dirname(place) for place in places]
+    for path in dict.fromkeys(folders + places):
+        is_folder = path not in places
+        descriptor = open_plain(path, folder=is_folder)
         if descriptor is None:
             continue
-        found = os.fstat(descriptor)
-        group = found.st_gid
-        mode = stat.S_IMODE(found.st_mode)
-        if mode & OTHERS:
-            uid, gid = server_of(data, user)
-            if path in places:
-                group, mode = closed(found, uid, gid)
-            elif uid and (found.st_uid == uid or (mode & 0o020 and found.st_gid in groups_of_user(uid, gid))):
-                mode &= ~OTHERS
-        if mode == stat.S_IMODE(found.st_mode):
+        status = os.fstat(descriptor)
+        former_mode = stat.S_IMODE(status.st_mode)
+        group, mode = wanted_permissions(status, data, user)
+        if mode == former_mode:
             os.close(descriptor)
             continue
-        rights.setdefault(path, [found.st_gid, stat.S_IMODE(found.st_mode)])
-        todo.append((descriptor, group, mode))
-    if todo:
-        make_folders(kept)
-        new = [key for key in keys if not any(holds(place, key) for place in places)]
-        note = {"rights": rights, "keys": sorted({*known.get("keys", []), *new})}
-        write(os.path.join(kept, NOTE), json.dumps(note).encode())
-    for descriptor, group, mode in todo:
+        rights.setdefault(path, [status.st_gid, former_mode])
+        changes.append((descriptor, group, mode))
+    if not changes:
+        return False
+
+    make_folders(kept)
+    new_keys = [key for key in keys if not any(has_setting(place, key) for place in places)]
+    note = {"rights": rights, "keys": sorted({*former.get("keys", []), *new_keys})}
+    write(os.path.join(kept, NOTE), json.dumps(note).encode())
+
+    for descriptor, group, mode in changes:
         set_permissions(descriptor, group, mode)
-    return bool(todo)
+    return True
+
+
+def wanted_permissions(status: os.stat_result, data: List[str], user: str) -> Tuple[int, int]:
+    """(group, mode) for a file with a secret, or for its folder. `data`, `user`: see `server_of`."""
+    mode = stat.S_IMODE(status.st_mode)
+    if not mode & OTHERS:
+        return status.st_gid, mode
+    uid, gid = server_of(data, user)
+    if not stat.S_ISDIR(status.st_mode):
+        return closed(status, uid, gid)
+    if uid != 0 and can_write(status, uid, gid):
+        mode &= ~OTHERS
+    return status.st_gid, mode
+
+
+def can_write(status: os.stat_result, uid: int, gid: int) -> bool:
+    """Whether the user owns a folder, or may write in it through a group."""
+    if status.st_uid == uid:
+        return True
+    return bool(status.st_mode & stat.S_IWGRP) and status.st_gid in groups_of_user(uid, gid)
 
 
 def reopen(note: Dict[str, Any]) -> None:
     """Restores the former permissions, except of a file that still has a secret of the run, and of its folder."""
     rights = note.get("rights", {})
-    secret = {path for path in rights if any(holds(path, key) for key in note.get("keys", []))}
+    secret = {path for path in rights if any(has_setting(path, key) for key in note.get("keys", []))}
     secret |= {os.path.dirname(path) for path in secret}
     for path, (group, mode) in rights.items():
         if path in secret:
             continue
         for folder in (True, False):
-            descriptor = open_one(path, folder=folder)
+            descriptor = open_plain(path, folder=folder)
             if descriptor is not None:
                 set_permissions(descriptor, group, mode)
 
@@ -118,40 +140,43 @@ def noted(kept: str) -> Dict[str, Any]:
     return record_in(os.path.join(kept, NOTE))
 
 
-def holds(path: str, key: str) -> bool:
+def has_setting(path: str, key: str) -> bool:
     """Whether a file has a line for the setting `key`."""
-    descriptor = open_one(path, folder=False)
+    descriptor = open_plain(path, folder=False)
     if descriptor is None:
         return False
+    line = rb"(?m)^[^\S\n]*" + re.escape(key.encode()) + rb"\s*[=:]"
     with os.fdopen(descriptor, "rb") as file:
-        return re.search(rb"(?m)^[^\S\n]*" + re.escape(key.encode()) + rb"\s*[=:]", read_whole(file)) is not None
+        return re.search(line, read_whole(file)) is not None
 
 
-def open_one(path: str, folder: bool) -> Any:
+def open_plain(path: str, folder: bool) -> Optional[int]:
     """A descriptor of a folder, or of a file without further hard links; None for anything else."""
     try:
         with Place(path) as (inside, name):
             descriptor = os.open(name, OPEN_FILE, dir_fd=inside)
     except OSError:
         return None
-    found = os.fstat(descriptor)
-    if stat.S_ISDIR(found.st_mode) if folder else stat.S_ISREG(found.st_mode) and found.st_nlink == 1:
+    status = os.fstat(descriptor)
+    is_single_file = stat.S_ISREG(status.st_mode) and status.st_nlink == 1
+    is_expected = stat.S_ISDIR(status.st_mode) if folder else is_single_file
+    if is_expected:
         return descriptor
     os.close(descriptor)
     return None
 
 
-def answer(a: Dict[str, Any]) -> Dict[str, Any]:
-    kept = os.path.join(a["control"], "before-" + a["run"])
+def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+    kept = os.path.join(arguments["control"], "before-" + arguments["run"])
 
     def act() -> Any:
-        if a["act"] == "noted":
+        if arguments["act"] == "noted":
             return noted(kept)
-        check_fence(a["control"], a["run"], a["attempt"])
-        if a["act"] == "reopen":
-            reopen(a["note"])
+        check_fence(arguments["control"], arguments["run"], arguments["attempt"])
+        if arguments["act"] == "reopen":
+            reopen(arguments["note"])
             return True
-        return close(kept, a["places"], a["keys"], a["data"], a["user"])
+        return close(kept, arguments["places"], arguments["keys"], arguments["data"], arguments["user"])
 
     return result_of(act, disk_problem)
 

@@ -3,9 +3,9 @@
 import os
 import re
 
-from ..files.history import HEAD, RECORD, named
+from ..files.history import CHECKSUM_AND_LENGTH, HEAD, RECORD, list_data_files
+from ..files.records import write
 from ..files.safe_files import list_folder, may_read, open_file, status_of
-from ..process.host_state import write
 from .server_files import check_files, check_plain_file
 
 TYPE_CHECKING = False
@@ -23,7 +23,7 @@ def newest_dynamic_file(zoo_cfg: str, folders: "Iterable[str]") -> "Dict[str, st
     Files with another name than that of zoo.cfg belong to another server. A moved zoo.cfg is always named `zoo.cfg`.
     """
     prefixes = (os.path.basename(zoo_cfg), "zoo.cfg")
-    found = []  # type: List[Tuple[int, str]]
+    versions = []  # type: List[Tuple[int, str]]
     for folder in folders:
         try:
             names = list_folder(folder)
@@ -32,8 +32,9 @@ def newest_dynamic_file(zoo_cfg: str, folders: "Iterable[str]") -> "Dict[str, st
         for name in names:
             match = DYNAMIC_FILE.fullmatch(name)
             if match and match.group(1) in prefixes:
-                found.append((int(match.group(2), 16), os.path.join(folder, name)))
-    for _, path in sorted(found, reverse=True):
+                versions.append((int(match.group(2), 16), os.path.join(folder, name)))
+
+    for _version, path in sorted(versions, reverse=True):
         try:
             # the server's user can create files here, and must not make root read others
             if may_read(path, status_of(zoo_cfg)):
@@ -57,28 +58,27 @@ def logged_transaction(folder: str, zxid: "Optional[int]") -> "List[int]":
 
     `zxid`: None for the last one
     """
-    logs = sorted(((first, path) for path, first, _ in named(folder, b"log.")), reverse=True)
-    for first, path in logs:
-        if zxid is not None and first > zxid:
+    for log in reversed(list_data_files(folder, b"log.")):
+        if zxid is not None and log.zxid > zxid:
             continue
-        found = []  # type: List[int]
-        for logged, checksum in transactions_in(path):
+        transaction = []  # type: List[int]
+        for logged, checksum in transactions_in(log.path):
             if zxid is not None and logged > zxid:
                 break
             if zxid in (None, logged):
-                found = [logged, checksum]
+                transaction = [logged, checksum]
         # the newest log may have no transaction yet
-        if found or zxid is not None:
-            return found
+        if transaction or zxid is not None:
+            return transaction
     return []
 
 
 def transactions_in(path: bytes) -> "Iterator[Tuple[int, int]]":
     """Zxid and checksum of each complete transaction in a log."""
     with open_file(path) as file:
-        at = HEAD
+        offset = HEAD
         while True:
-            file.seek(at)
+            file.seek(offset)
             piece = file.read(RECORD.size)
             if len(piece) < RECORD.size:
                 return
@@ -86,9 +86,9 @@ def transactions_in(path: bytes) -> "Iterator[Tuple[int, int]]":
             # a length of 0 is preallocated space
             if length <= 0:
                 return
-            at += 12 + length
-            file.seek(at)
+            offset += CHECKSUM_AND_LENGTH + length
+            file.seek(offset)
             if file.read(1) != b"B":
                 return
-            at += 1
+            offset += 1
             yield zxid, checksum

@@ -10,11 +10,13 @@ import os
 import re
 import stat
 
+from ..files.data_folders import COPY, holds_data
 from ..files.file_changes import discard, remove_file, remove_tree, sync_folder
+from ..files.records import record_in, text_in, write
 from ..files.safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
 from ..files.start_paths import drop_in_path, links_folder, links_unit_path, start_folder
 from ..problem import Problem
-from ..process.host_state import COPY, holds_data, record_in, systemctl, text_in, write
+from ..process.systemd import systemctl
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,7 +29,7 @@ MARK = re.compile("[0-9a-f]{16}")
 POINTER = re.compile(rb"^[ \t]*dynamicConfigFile[ \t]*[=:].*$", re.MULTILINE)
 
 
-def lay_list(path: str, content: bytes, folders: "Iterable[str]") -> None:
+def rewrite_dynamic_file(path: str, content: bytes, folders: "Iterable[str]") -> None:
     """Replaces the dynamic file at `path`, with the same owner and permissions. It must be in one of `folders`, perhaps by a link."""
     if not any(is_same_place(os.path.dirname(path), folder) for folder in folders):
         raise Problem("unhealthy", f"{path} is not in the folder of zoo.cfg", "correct dynamicConfigFile in zoo.cfg")
@@ -37,7 +39,7 @@ def lay_list(path: str, content: bytes, folders: "Iterable[str]") -> None:
     write(path, content, before.st_mode & 0o777, before)
 
 
-def index_of(kept: str) -> "Dict[str, str]":
+def kept_files(kept: str) -> "Dict[str, str]":
     """Path → the name of its former content in the folder `kept`; empty if the file did not exist."""
     return record_in(os.path.join(kept, "index"))
 
@@ -45,8 +47,8 @@ def index_of(kept: str) -> "Dict[str, str]":
 def remove_start_files(unit: str) -> bool:
     """Removes what lets the unit start another release, the drop-in first. Returns whether there was a drop-in."""
     drop_in = drop_in_path(unit)
-    found = is_there(drop_in)
-    if found:
+    had_drop_in = is_there(drop_in)
+    if had_drop_in:
         remove_file(drop_in)
         sync_folder(os.path.dirname(drop_in))
     for path in (links_unit_path(unit), start_folder(unit), links_folder(unit)):
@@ -55,7 +57,7 @@ def remove_start_files(unit: str) -> bool:
         # it stays if it has other content
         with contextlib.suppress(OSError):
             os.rmdir(os.path.dirname(path))
-    return found
+    return had_drop_in
 
 
 def forget_layout(control: str, unit: str) -> bool:
@@ -69,71 +71,83 @@ def forget_layout(control: str, unit: str) -> bool:
     return True
 
 
+def read_file(path: str) -> bytes:
+    with open_file(path) as file:
+        return read_whole(file)
+
+
 def read_zoo_cfg(zoo_cfg: str) -> str:
     """The file as latin-1, so that each byte is written back unchanged."""
     check_plain_file(zoo_cfg)
-    with open_file(zoo_cfg) as file:
-        return read_whole(file).decode("latin-1")
+    return read_file(zoo_cfg).decode("latin-1")
 
 
 def edit_zoo_cfg(kept: str, zoo_cfg: str, text: str, was: str) -> None:
     """Replaces the file by `text`. Raises `Problem` if its SHA-256 is no longer `was`."""
-    if hashlib.sha256(read_zoo_cfg(zoo_cfg).encode("latin-1")).hexdigest() != was:
+    present = read_zoo_cfg(zoo_cfg).encode("latin-1")
+    if hashlib.sha256(present).hexdigest() != was:
         raise Problem(
             "unhealthy", f"{zoo_cfg} was changed by another program at the same time", "find out what writes it"
         )
-    lay_files(kept, {zoo_cfg: text}, "", "latin-1")
+    replace_files(kept, {zoo_cfg: text}, unit="", charset="latin-1")
 
 
-def lay_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = "utf-8") -> None:
+def replace_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = "utf-8") -> None:
     """Writes files (path → text), zoo.cfg last, and keeps what they replace in `kept`."""
-    known = index_of(kept)
     check_files(list(files))
-    os.makedirs(kept, mode=0o700, exist_ok=True)
-    for place in files:
-        if place in known:
-            continue
-        name = ""
-        if is_there(place):
-            name = str(len(known))
-            with open_file(place) as file:
-                write(os.path.join(kept, name), read_whole(file))
-        known[place] = name
-        write(os.path.join(kept, "index"), json.dumps(known).encode())
-    sync_folder(os.path.dirname(kept))
-    for place in sorted(files, key=lambda p: p.endswith("/zoo.cfg")):
+    keep_former_files(kept, files)
+    for place in sorted(files, key=lambda place: place.endswith("/zoo.cfg")):
         replace(place, files[place].encode(charset))
     reload_units(files, unit)
 
 
+def keep_former_files(kept: str, places: "Iterable[str]") -> None:
+    """Copies the files to the folder `kept`, except those that this run has replaced before."""
+    index = kept_files(kept)
+    os.makedirs(kept, mode=0o700, exist_ok=True)
+    for place in places:
+        if place in index:
+            continue
+        name = ""
+        if is_there(place):
+            name = str(len(index))
+            write(os.path.join(kept, name), read_file(place))
+        index[place] = name
+        write(os.path.join(kept, "index"), json.dumps(index).encode())
+    sync_folder(os.path.dirname(kept))
+
+
 def put_back(kept: str, unit: str) -> bool:
-    """Restores what `lay_files` replaced, but keeps the member list that zoo.cfg names now (R10). Returns whether there was anything."""
-    known = index_of(kept)
-    for place, name in known.items():
+    """Restores what `replace_files` has replaced. Returns whether there was anything."""
+    index = kept_files(kept)
+    for place, name in index.items():
         if name:
-            with open_file(os.path.join(kept, name)) as file:
-                former = read_whole(file)
-            now = None
-            if is_there(place):
-                check_plain_file(place)
-                with open_file(place) as file:
-                    now = read_whole(file)
-            pointer = POINTER.findall(now or b"")
-            if pointer and not POINTER.search(former):
-                # the list became a dynamic one meanwhile
-                continue
-            if pointer:
-                former = POINTER.sub(lambda _: pointer[-1], former)  # noqa: B023
-            # an unchanged file is not written, so that the server can start even if the disk is full or read-only now
-            if former != now:
-                replace(place, former)
+            restore_file(place, read_file(os.path.join(kept, name)))
         elif is_there(place):
             remove_file(place)
             sync_folder(os.path.dirname(place))
-    reload_units(known, unit)
+    reload_units(index, unit)
     with contextlib.suppress(OSError):
         drop_former(kept)
-    return bool(known)
+    return bool(index)
+
+
+def restore_file(place: str, former: bytes) -> None:
+    """Writes the former content, but keeps the dynamic file that zoo.cfg names now (R10)."""
+    present = None
+    if is_there(place):
+        check_plain_file(place)
+        present = read_file(place)
+
+    pointers = POINTER.findall(present or b"")
+    if pointers:
+        if not POINTER.search(former):
+            # the configuration has become a dynamic one meanwhile
+            return
+        former = POINTER.sub(lambda _: pointers[-1], former)
+    # an unchanged file is not written, so that the server can start even if the disk is full or read-only now
+    if former != present:
+        replace(place, former)
 
 
 def drop_former(kept: str) -> None:
@@ -159,17 +173,18 @@ def check_files(places: "List[str]") -> None:
 
 def check_plain_file(place: str) -> os.stat_result:
     """The status of a plain file. Raises `Problem` for anything else, such as a link."""
-    found = status_of(place, follow=False)
-    if stat.S_ISLNK(found.st_mode):
+    status = status_of(place, follow=False)
+    if stat.S_ISLNK(status.st_mode):
         raise Problem(
             "unhealthy", f"{place} is a link", "name the folder of the file itself, or replace the link by the file"
         )
-    if not stat.S_ISREG(found.st_mode):
+    if not stat.S_ISREG(status.st_mode):
         raise Problem("unhealthy", f"{place} is not a file", "check it on the host")
-    return found
+    return status
 
 
 def replace(place: str, content: bytes) -> None:
+    """Writes a file. An existing one keeps its owner and permissions."""
     if is_there(place):
         before = check_plain_file(place)
         write(place, content, before.st_mode & 0o777, before)
@@ -192,18 +207,24 @@ def mark_disk(
     `version-2` gets its copy of the mark.
     """
     data_dir = folders[0]
-    versions = [os.path.join(f, "version-2") for f in dict.fromkeys(folders)]
+    version_dirs = [os.path.join(folder, "version-2") for folder in dict.fromkeys(folders)]
     mark = mark_in(os.path.join(data_dir, DISK))
-    noted = bool(mark) and mark_in(os.path.join(data_dir, NOTE)) == mark
-    data = any(holds_data(f) for f in folders)
-    if not mark or (noted and not (data and all(mark_in(os.path.join(v, COPY)) == mark for v in versions))):
+    data_was_marked = bool(mark) and mark_in(os.path.join(data_dir, NOTE)) == mark
+    has_data = any(holds_data(folder) for folder in folders)
+
+    def data_has_mark() -> bool:
+        return has_data and all(mark_in(os.path.join(folder, COPY)) == mark for folder in version_dirs)
+
+    is_wiped = data_was_marked and not data_has_mark()
+    if not mark or is_wiped:
         mark = os.urandom(8).hex()
-        noted = False
+        data_was_marked = False
         write(os.path.join(data_dir, DISK), f"{mark}\n".encode())
-    if not noted and data and all(is_folder(v) for v in versions):
+
+    if not data_was_marked and has_data and all(is_folder(folder) for folder in version_dirs):
         with contextlib.suppress(*spared):
-            for version in versions:
-                write(os.path.join(version, COPY), f"{mark}\n".encode())
+            for folder in version_dirs:
+                write(os.path.join(folder, COPY), f"{mark}\n".encode())
             write(os.path.join(data_dir, NOTE), f"{mark}\n".encode())
     return mark
 

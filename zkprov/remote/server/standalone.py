@@ -9,10 +9,11 @@ import socket
 from typing import Any, Dict, List
 
 from ..files.file_changes import move, remove_file, sync_folder, write_file
+from ..files.records import own_zoo_cfg, text_in
 from ..files.safe_files import is_there, status_of
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
-from ..problem import result_of
-from ..process.host_state import check_fence, disk_problem, own_zoo_cfg, text_in
+from ..problem import disk_problem, result_of
+from ..process.fence import check_fence
 from .server_files import POINTER, read_zoo_cfg, replace
 
 
@@ -26,13 +27,15 @@ def try_ports(address: str, ports: List[int], on_all: bool) -> Dict[str, Any]:
     except (OSError, UnicodeError):
         return {"problem": "it does not resolve there"}
     # Java prefers IPv4
-    family, _, _, _, place = min(resolved, key=lambda one: one[0] != socket.AF_INET)
+    family, _, _, _, place = min(resolved, key=lambda address_info: address_info[0] != socket.AF_INET)
+    listen_at = "" if on_all else place[0]
+
     taken = []
     for port in ports:
         try:
             with socket.socket(family) as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                probe.bind(("" if on_all else place[0], port))
+                probe.bind((listen_at, port))
         except OSError as error:
             if error.errno == errno.EADDRNOTAVAIL:
                 return {"problem": "no network interface there has it"}
@@ -76,22 +79,25 @@ def forget_dynamic_config(zoo_cfg: str) -> None:
         replace(zoo_cfg, POINTER.sub(b"", text.encode("latin-1")))
     # the server's user can write zoo.cfg, so only the version is taken from there
     version = re.search(r"\.dynamic\.[0-9a-f]{1,16}\Z", named)
-    for ending in [".dynamic.next", *([version.group()] if version else [])]:
+    endings = [".dynamic.next"]
+    if version:
+        endings.append(version.group())
+    for ending in endings:
         with contextlib.suppress(FileNotFoundError):
             remove_file(zoo_cfg + ending)
 
 
-def answer(a: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
     def act() -> Any:
-        if a["act"] == "try_ports":
-            return try_ports(a["address"], a["ports"], a["on_all"])
-        check_fence(a["control"], a["run"], a["attempt"])
-        if a["act"] == "write_myid":
-            write_myid(a["data_dir"], a["server"], a["run"])
-        elif a["act"] == "restore_myid":
-            restore_myid(a["data_dir"], a["server"], a["run"])
+        if arguments["act"] == "try_ports":
+            return try_ports(arguments["address"], arguments["ports"], arguments["on_all"])
+        check_fence(arguments["control"], arguments["run"], arguments["attempt"])
+        if arguments["act"] == "write_myid":
+            write_myid(arguments["data_dir"], arguments["server"], arguments["run"])
+        elif arguments["act"] == "restore_myid":
+            restore_myid(arguments["data_dir"], arguments["server"], arguments["run"])
         else:
-            forget_dynamic_config(own_zoo_cfg(a["control"], zoo_cfg_in_use(a)))
+            forget_dynamic_config(own_zoo_cfg(arguments["control"], zoo_cfg_in_use(arguments)))
         return True
 
     return result_of(act, disk_problem)

@@ -7,9 +7,13 @@ would begin 0.1 s later.
 import os
 import time
 
+from ..files.records import own_zoo_cfg
 from ..files.safe_files import open_file
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..process.host_state import answer_of, check_fence, expect_server, own_zoo_cfg
+from ..process.fence import check_fence
+from ..process.programs import answer_of
+from ..process.service import expect_server
+from ..waiting import wait_until
 from .unit_start import check_enabled, start_unit
 from .unit_stop import runs, stop_unit
 
@@ -24,28 +28,34 @@ If it ended before that, they would elect a new leader, which takes longer.
 """
 
 
-def stop(a: "dict[str, Any]") -> bool:
+def stop(arguments: "dict[str, Any]") -> bool:
     """With `observer` (arguments of `await_observer`), returns False and stops nothing if the server has not become one."""
-    expect_server(a["user"], a["data_folders"])
-    check_fence(a["control"], a["run"], a["attempt"])
-    if a["starts"]:
-        check_enabled(a["control"])
-    zoo_cfg = own_zoo_cfg(a["control"], zoo_cfg_in_use(a))
-    may_stop = "observer" not in a
+    control = arguments["control"]
 
-    def wait(running: "List[Tuple[int, int]]") -> bool:
+    def check_own_fence() -> None:
+        check_fence(control, arguments["run"], arguments["attempt"])
+
+    expect_server(arguments["user"], arguments["data_folders"])
+    check_own_fence()
+    if arguments["starts"]:
+        check_enabled(control)
+    zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(arguments))
+    may_stop = "observer" not in arguments
+
+    def await_handover(running: "List[Tuple[int, int]]") -> bool:
         nonlocal may_stop
         if not may_stop:
+            # the empty line tells zkprov that it can send the reconfig
             print(flush=True)
-            may_stop = await_observer(zoo_cfg, running, **a["observer"])
-            check_fence(a["control"], a["run"], a["attempt"])
+            may_stop = await_observer(zoo_cfg, running, **arguments["observer"])
+            check_own_fence()
         return may_stop
 
-    stop_unit(zoo_cfg, a["unit"], a["patience"], wait)
-    if a["starts"]:
+    stop_unit(zoo_cfg, arguments["unit"], arguments["patience"], await_handover)
+    if arguments["starts"]:
         # the stop may have taken long
-        check_fence(a["control"], a["run"], a["attempt"])
-        start_unit(a, False)
+        check_own_fence()
+        start_unit(arguments, check=False)
     return may_stop
 
 
@@ -54,23 +64,33 @@ def await_observer(zoo_cfg: str, running: "List[Tuple[int, int]]", server: int, 
 
     Once it is committed, ZooKeeper names its file in zoo.cfg. Returns False after `wait_s` seconds, or if the server ends.
     """
-    deadline = time.monotonic() + wait_s
-    while time.monotonic() < deadline and any(map(runs, running)):
+
+    def is_running() -> bool:
+        return any(map(runs, running))
+
+    def has_handed_over() -> bool:
         members = dynamic_file(zoo_cfg)
-        if version_of(members) > version and is_observer(members, server):
-            time.sleep(SPREAD_S)
-            return any(map(runs, running))
-        time.sleep(0.002)
-    return False
+        return version_of(members) > version and is_observer(members, server)
+
+    is_decided = wait_until(lambda: not is_running() or has_handed_over(), wait_s, interval_s=0.002)
+    if not is_decided or not is_running():
+        return False
+    time.sleep(SPREAD_S)
+    return is_running()
+
+
+def lines_of(path: str) -> "List[str]":
+    with open_file(path) as file:
+        return file.read(1000000).decode("latin-1").splitlines()
 
 
 def dynamic_file(zoo_cfg: str) -> str:
     """The file with the members that zoo.cfg names; empty if there is none."""
-    with open_file(zoo_cfg) as file:
-        lines = file.read(1000000).decode("latin-1").splitlines()
-    named = [line.partition("=")[2].strip() for line in lines if line.startswith("dynamicConfigFile=")]
+    named = [line.partition("=")[2].strip() for line in lines_of(zoo_cfg) if line.startswith("dynamicConfigFile=")]
+    if not named:
+        return ""
     # a server that was started with a relative path names a relative one
-    return os.path.join(os.path.dirname(os.path.realpath(zoo_cfg)), named[-1]) if named else ""
+    return os.path.join(os.path.dirname(os.path.realpath(zoo_cfg)), named[-1])
 
 
 def version_of(members: str) -> int:
@@ -82,18 +102,16 @@ def version_of(members: str) -> int:
 
 
 def is_observer(members: str, server: int) -> bool:
-    with open_file(members) as file:
-        lines = file.read(1000000).decode("latin-1").splitlines()
     start = "server.%d=" % server
-    return any(line.startswith(start) and ":observer" in line for line in lines)
+    return any(line.startswith(start) and ":observer" in line for line in lines_of(members))
 
 
-def answer(a: "dict[str, Any]") -> "dict[str, Any]":
-    return answer_of(lambda: stop(a))
+def answer(arguments: "dict[str, Any]") -> "dict[str, Any]":
+    return answer_of(lambda: stop(arguments))
 
 
 if "ARGUMENTS" in globals():
-    said = answer(globals()["ARGUMENTS"])
+    reply = answer(globals()["ARGUMENTS"])
     import json  # only now, because it takes as long as the end of a server
 
-    print(json.dumps(said))
+    print(json.dumps(reply))

@@ -6,7 +6,9 @@ import shlex
 
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
-from ..process.host_state import run_program, servers, systemctl, unit_state
+from ..process.programs import run_program
+from ..process.service import servers
+from ..process.systemd import systemctl, unit_state
 from .bound_units import start_bound_units
 
 TYPE_CHECKING = False
@@ -20,53 +22,60 @@ def check_enabled(control: str) -> None:
         raise Problem("unhealthy", "this server was disabled when it was removed", "enable it first")
 
 
-def start_unit(p: "dict[str, Any]", check: bool) -> bool:
+def start_unit(arguments: "dict[str, Any]", check: bool) -> bool:
     """Enables and starts the unit, and does not wait until the server serves. Returns whether anything changed, or would with `check`."""
-    check_enabled(p["control"])
-    unit = p["unit"] + ".service"
-    state = unit_state(p["unit"])
+    check_enabled(arguments["control"])
+    unit = arguments["unit"] + ".service"
+    state = unit_state(arguments["unit"])
     if not state:
         raise Problem(
             "unhealthy", "no systemd here", "set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"
         )
     if state.get("LoadState") != "loaded":
         raise Problem("unhealthy", f"no unit {unit}", "install first, or correct zkprov_unit")
+
     changed = False
     if state.get("UnitFileState") == "disabled":
         changed = True
         if not check:
             systemctl("enable", "--quiet", unit)
-    if not servers(zoo_cfg_in_use(p)) and (state.get("ActiveState") != "active"):
+    if not servers(zoo_cfg_in_use(arguments)) and state.get("ActiveState") != "active":
         changed = True
         if not check:
-            launch(p, unit, state)
+            launch(arguments, unit, state)
     return changed
 
 
-def launch(p: "dict[str, Any]", unit: str, state: "dict[str, str]") -> None:
-    zoo_cfg = zoo_cfg_in_use(p)
+def launch(arguments: "dict[str, Any]", unit: str, state: "dict[str, str]") -> None:
+    zoo_cfg = zoo_cfg_in_use(arguments)
     if not os.path.isfile(zoo_cfg):
         raise Problem("unhealthy", f"no {zoo_cfg}", "configure the host first")
-    ports_are_free(p)
+    check_ports_free(arguments)
     if state.get("NeedDaemonReload") == "yes":
         systemctl("daemon-reload")
     # systemd would refuse a unit that was started often (StartLimitBurst), also if each start was requested
     run_program(["systemctl", "reset-failed", unit], 90.0)
     systemctl("start", unit)
-    state = unit_state(p["unit"])
+
+    state = unit_state(arguments["unit"])
     if state.get("ActiveState") not in ("active", "activating"):
         text = f"{unit} does not start: {state.get('ActiveState')}, {state.get('Result')}"
         raise Problem("unhealthy", text, f"see: journalctl -u {shlex.quote(unit)}")
     start_bound_units(unit)
 
 
-def ports_are_free(p: "dict[str, Any]") -> None:
-    """A server without its election port follows, is promoted, and ends seconds later by itself (3.9.5, measured)."""
+def check_ports_free(arguments: "dict[str, Any]") -> None:
+    """Raises `Problem` if a port is taken.
+
+    A server without its election port still follows and gets its vote, but ends seconds later (measured with 3.9.5).
+    """
     import socket  # a program that stops the server first begins sooner without it
 
-    for variable, port in (p["ports"] or {}).items():
+    for variable, port in (arguments["ports"] or {}).items():
         try:
-            family, kind, _, _, address = socket.getaddrinfo(p["address"], int(port), type=socket.SOCK_STREAM)[0]
+            family, kind, _, _, address = socket.getaddrinfo(arguments["address"], int(port), type=socket.SOCK_STREAM)[
+                0
+            ]
             with socket.socket(family, kind) as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 probe.bind(address)

@@ -8,10 +8,14 @@ import subprocess
 import time
 
 from ..files.file_changes import remove_file
+from ..files.records import write
 from ..problem import Problem
-from ..process.host_state import run_program, servers, systemctl, unit_state, write
+from ..process.programs import run_program
 from ..process.server_processes import process_state, unit_of
+from ..process.service import servers
 from ..process.shared_unit import why_not_stopped
+from ..process.systemd import systemctl, unit_state
+from ..waiting import wait_until
 from .bound_units import record_bound_units
 
 TYPE_CHECKING = False
@@ -22,9 +26,13 @@ if TYPE_CHECKING:
 ENDED = ("inactive", "failed")
 """States of a unit without a process."""
 EXEC_STOP_S = 30.0
+"""The least time for a unit with `ExecStop=`."""
 RUNTIME_UNITS = "/run/systemd/system"
 """Systemd forgets what is here at the next boot."""
 RELOAD_S = 10.0
+KILL_S = 5.0
+"""The time that a process gets to end after SIGKILL."""
+STOP_DROP_IN = b"# Written by zkprov while it stops the server.\n[Service]\nSuccessExitStatus=143 SIGKILL\n"
 
 
 def stop_unit(
@@ -35,44 +43,65 @@ def stop_unit(
     The unit is not left as failed, because monitoring would report it. `may_stop` gets the running servers. It is called just before
     the stop, and may wait; if it returns False, nothing is stopped.
     """
-    name = unit + ".service"
     running = servers(zoo_cfg)
     state = unit_state(unit)
-    active = state.get("ActiveState", "inactive") not in ENDED
-    if not active and not may_stop(running):
-        return False
-    if active:
-        own = [server for server in running if unit_of(server[0]) == name]
-        shared = why_not_stopped(name, own[0][0] if own else 0)
-        if shared:
-            raise Problem("unhealthy", shared + ", so zkprov does not stop it", "give ZooKeeper a unit of its own")
+    was_active = is_started(state)
+    if was_active:
         if state.get("ExecStop"):
             # the operator's own command may do more than end the server
             timeout_s = max(timeout_s, EXEC_STOP_S)
+        name = unit + ".service"
+        own = [(pid, started) for pid, started in running if unit_of(pid) == name]
+        check_not_shared(name, own)
         record_bound_units(name, state.get("BoundBy", "").split())
         with expected_end(unit, state):
             if not may_stop(running):
                 return False
-            # otherwise systemd would also stop units that require this one, such as a Kafka broker, and not start them again
-            systemctl("stop", "--no-block", "--job-mode=ignore-requirements", name)
-            if not unit_ended(unit, timeout_s, own):
-                try:
-                    systemctl("kill", "--signal=SIGKILL", name)
-                except Problem:
-                    # if it has just ended, systemd no longer knows the unit, because it is disabled
-                    if not unit_ended(unit, 0, []):
-                        raise
-                unit_ended(unit, 5.0, own)
+            end_unit(unit, timeout_s, own)
+    elif not may_stop(running):
+        return False
+
     # a server that was started manually belongs to no unit
-    ended = end(zoo_cfg, timeout_s) if active or running else True
+    has_run = was_active or bool(running)
+    all_ended = end_servers(zoo_cfg, timeout_s) if has_run else True
+
     state = unit_state(unit)
-    if not ended or (active and state.get("ActiveState", "inactive") not in ENDED):
-        raise Problem(
-            "unhealthy", "the server does not exit, even after SIGKILL", f"see: systemctl status {shlex.quote(name)}"
-        )
+    if not all_ended or (was_active and is_started(state)):
+        remedy = "see: systemctl status " + shlex.quote(unit + ".service")
+        raise Problem("unhealthy", "the server does not exit, even after SIGKILL", remedy)
     if state.get("ActiveState") == "failed":
-        systemctl("reset-failed", name)
-    return active or bool(running)
+        systemctl("reset-failed", unit + ".service")
+    return has_run
+
+
+def is_started(state: "Dict[str, str]") -> bool:
+    """Whether a unit in this state has a process, or is about to get one."""
+    return state.get("ActiveState", "inactive") not in ENDED
+
+
+def check_not_shared(name: str, own: "List[Tuple[int, int]]") -> None:
+    """Raises `Problem` if the unit `name` runs other programs besides its servers `own`."""
+    pid = own[0][0] if own else 0
+    reason = why_not_stopped(name, pid)
+    if reason:
+        raise Problem("unhealthy", reason + ", so zkprov does not stop it", "give ZooKeeper a unit of its own")
+
+
+def end_unit(unit: str, timeout_s: float, own: "List[Tuple[int, int]]") -> None:
+    """Stops the unit, and kills it after `timeout_s` seconds. `own`: its servers."""
+    name = unit + ".service"
+    # otherwise systemd would also stop units that require this one, such as a Kafka broker, and not start them again
+    systemctl("stop", "--no-block", "--job-mode=ignore-requirements", name)
+    if await_unit_end(unit, timeout_s, own):
+        return
+
+    try:
+        systemctl("kill", "--signal=SIGKILL", name)
+    except Problem:
+        # if it has just ended, systemd no longer knows the unit, because it is disabled
+        if is_started(unit_state(unit)):
+            raise
+    await_unit_end(unit, KILL_S, own)
 
 
 @contextlib.contextmanager
@@ -81,8 +110,8 @@ def expected_end(unit: str, state: "Dict[str, str]") -> "Iterator[None]":
 
     Otherwise it would report `Failed with result 'signal'` or `'exit-code'`, and start the units of `OnFailure=`.
     """
-    normal = state.get("SuccessExitStatus")
-    if normal is None or {"143", "KILL"} <= set(normal.split()):
+    normal_ends = state.get("SuccessExitStatus")
+    if normal_ends is None or {"143", "KILL"} <= set(normal_ends.split()):
         yield
         return
     folder = os.path.join(RUNTIME_UNITS, unit + ".service.d")
@@ -90,9 +119,7 @@ def expected_end(unit: str, state: "Dict[str, str]") -> "Iterator[None]":
     # if this fails, the unit is reset after its end
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
         os.makedirs(folder, mode=0o755, exist_ok=True)
-        write(
-            place, b"# Written by zkprov while it stops the server.\n[Service]\nSuccessExitStatus=143 SIGKILL\n", 0o644
-        )
+        write(place, STOP_DROP_IN, 0o644)
         run_program(["systemctl", "daemon-reload"], RELOAD_S)
     try:
         yield
@@ -103,19 +130,15 @@ def expected_end(unit: str, state: "Dict[str, str]") -> "Iterator[None]":
             os.rmdir(folder)
 
 
-def unit_ended(unit: str, wait_s: float, own: "List[Tuple[int, int]]") -> bool:
+def await_unit_end(unit: str, wait_s: float, own: "List[Tuple[int, int]]") -> bool:
     """Waits up to `wait_s` seconds for the unit to end. Returns whether it has.
 
     `own`: its servers. While one of them runs, systemd is not asked, because that takes longer than to look at a process.
     """
     deadline = time.monotonic() + wait_s
-    while True:
-        left = any(map(runs, own))
-        if not left and unit_state(unit).get("ActiveState") in (*ENDED, None):
-            return True
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.005 if left else 0.02)
+    if not wait_until(lambda: not any(map(runs, own)), wait_s, interval_s=0.005):
+        return False
+    return wait_until(lambda: not is_started(unit_state(unit)), deadline - time.monotonic(), interval_s=0.02)
 
 
 def runs(server: "Tuple[int, int]") -> bool:
@@ -126,25 +149,32 @@ def runs(server: "Tuple[int, int]") -> bool:
     pid, started = server
     try:
         state, since = process_state(pid)
-        return since == started and (state not in (b"Z", b"X") or len(os.listdir("/proc/%d/task" % pid)) > 1)
+        if since != started:
+            # another process has this number now
+            return False
+        is_zombie = state in (b"Z", b"X")
+        return not is_zombie or len(os.listdir("/proc/%d/task" % pid)) > 1
     except OSError:
         return False
 
 
-def end(zoo_cfg: str, timeout_s: float) -> bool:
-    """Ends the servers on this zoo.cfg: SIGTERM, then SIGKILL after `timeout_s` seconds. Returns whether all have ended 5 s later."""
+def end_servers(zoo_cfg: str, timeout_s: float) -> bool:
+    """Ends the servers on this zoo.cfg: SIGTERM, then SIGKILL after `timeout_s` seconds. Returns whether all have ended in time."""
     left = servers(zoo_cfg)
-    for number, wait_s in ((signal.SIGTERM, timeout_s), (signal.SIGKILL, 5.0)):
-        if not left or (number == signal.SIGTERM and timeout_s <= 0):
-            continue
-        for pid, _ in left:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, number)
-                if number == signal.SIGTERM:
-                    # a stopped process handles SIGTERM only when it continues
-                    os.kill(pid, signal.SIGCONT)
-        deadline = time.monotonic() + wait_s
-        while any(map(runs, left)) and time.monotonic() < deadline:
-            time.sleep(0.005)
-        left = [server for server in left if runs(server)]
+    if timeout_s > 0:
+        # a stopped process handles SIGTERM only when it continues
+        left = signal_and_wait(left, [signal.SIGTERM, signal.SIGCONT], timeout_s)
+    left = signal_and_wait(left, [signal.SIGKILL], KILL_S)
     return not left and not servers(zoo_cfg)
+
+
+def signal_and_wait(
+    running: "List[Tuple[int, int]]", signals: "List[signal.Signals]", wait_s: float
+) -> "List[Tuple[int, int]]":
+    """Returns the servers that still run after `wait_s` seconds."""
+    for pid, _started in running:
+        with contextlib.suppress(ProcessLookupError):
+            for number in signals:
+                os.kill(pid, number)
+    wait_until(lambda: not any(map(runs, running)), wait_s, interval_s=0.005)
+    return [server for server in running if runs(server)]

@@ -45,7 +45,7 @@ def test_files_with_odd_names_are_saved(either: Host, server: Server, tmp_path: 
     assert saved["zoo.cfg.%FF"] == b"zoo.cfg.\xff"
 
 
-def test_what_is_no_small_file_is_left_out(either: Host, server: Server, tmp_path: Path) -> None:
+def test_large_and_special_files_are_left_out(either: Host, server: Server, tmp_path: Path) -> None:
     (server.config / "zoo.cfg.d").mkdir()
     (server.config / "zoo.cfg.gone").symlink_to("nowhere")
     (server.config / "zoo.cfg.loop").symlink_to("zoo.cfg.loop")

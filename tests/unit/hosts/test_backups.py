@@ -32,7 +32,7 @@ from zkprov.remote.backup import load as backup_load
 __all__ = ["either", "host", "server"]
 
 
-def test_config_and_epochs_on_either_way(either: Host) -> None:
+def test_configuration_and_epochs_are_saved_locally_and_over_ssh(either: Host) -> None:
     made(either, data=False)
     (found,) = backups.list_backups(either)
     assert (found.name, found.state, found.what, found.count) == (NAME, "whole", "config, epochs", 5)
@@ -46,7 +46,7 @@ def test_config_and_epochs_on_either_way(either: Host) -> None:
         backups.damaged_files(either, "../../etc")
 
 
-def test_what_is_saved(host: InventoryHost, server: Server) -> None:
+def test_a_backup_has_the_expected_files(host: InventoryHost, server: Server) -> None:
     saved = made(LocalHost(host))
     folder = place(host)
     assert contents(folder) == {
@@ -91,14 +91,16 @@ def test_what_is_saved(host: InventoryHost, server: Server) -> None:
         ),
     ],
 )
-def test_which_data_is_saved(host: InventoryHost, server: Server, change: Any, expected: set[str]) -> None:
+def test_a_backup_has_the_expected_snapshots_and_logs(
+    host: InventoryHost, server: Server, change: Any, expected: set[str]
+) -> None:
     change(server)
     made(LocalHost(host))
     found = {p.name for p in (place(host) / "data/version-2").iterdir()}
     assert found == expected | {"currentEpoch", "acceptedEpoch"}
 
 
-def test_a_list_that_lies_elsewhere_is_saved_too(host: InventoryHost, server: Server, tmp_path: Path) -> None:
+def test_a_dynamic_file_in_another_folder_is_saved_too(host: InventoryHost, server: Server, tmp_path: Path) -> None:
     (tmp_path / "members.100000003").write_text("server.1=zk1:2888:3888;2181\n")
     (server.config / "zoo.cfg").write_text(f"dynamicConfigFile={tmp_path}/members.100000003\n")
     made(LocalHost(host), data=False)
@@ -113,7 +115,9 @@ def test_without_a_finished_snapshot_nothing_is_saved(host: InventoryHost, serve
     assert "--data-of SERVER" in refused.value.remedy and "--no-backup" not in refused.value.remedy
 
 
-def test_no_room(host: InventoryHost, server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_backup_is_refused_without_enough_disk_space(
+    host: InventoryHost, server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(program, "RESERVE", 1 << 60)
     with pytest.raises(
         NotHealthyError, match=r"not enough disk space for a backup in .*stay free for ZooKeeper"
@@ -123,7 +127,7 @@ def test_no_room(host: InventoryHost, server: Server, monkeypatch: pytest.Monkey
     assert contents(Path(host.backups)) == {".lock"} and backups.list_backups(LocalHost(host)) == ()
 
 
-def test_a_disk_that_is_full_in_the_middle(
+def test_a_backup_fails_if_the_disk_fills_up_during_the_copy(
     host: InventoryHost, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made(LocalHost(host))
@@ -142,7 +146,7 @@ def test_a_disk_that_is_full_in_the_middle(
     assert not place(host, LATER).exists()
 
 
-def test_a_folder_where_others_may_write(either: Host, host: InventoryHost) -> None:
+def test_a_backup_folder_that_others_can_write_is_refused(either: Host, host: InventoryHost) -> None:
     Path(host.backups).mkdir()
     Path(host.backups).chmod(0o777)
     with pytest.raises(NotHealthyError, match="other users can write"):
@@ -154,14 +158,14 @@ def test_a_folder_where_others_may_write(either: Host, host: InventoryHost) -> N
             use()
 
 
-def test_a_folder_that_is_a_link(either: Host, host: InventoryHost, tmp_path: Path) -> None:
+def test_a_backup_folder_that_is_a_link_is_refused(either: Host, host: InventoryHost, tmp_path: Path) -> None:
     (tmp_path / "elsewhere").mkdir()
     Path(host.backups).symlink_to(tmp_path / "elsewhere")
     with pytest.raises(NotHealthyError, match="other users can write"):
         backups.copy(either, NAME, "", data=False)
 
 
-def test_through_no_link_of_the_server_s_user(
+def test_a_backup_follows_no_link_of_the_server_s_user(
     host: InventoryHost, server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "secret").write_text("secret")
@@ -172,7 +176,7 @@ def test_through_no_link_of_the_server_s_user(
         backups.copy(LocalHost(host), NAME, "", data=False)
 
 
-def test_two_at_once(either: Host, host: InventoryHost, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_two_backups_cannot_run_at_once(either: Host, host: InventoryHost, monkeypatch: pytest.MonkeyPatch) -> None:
     made(either, data=False)
     if isinstance(either, AnsibleHost):
         text = "WAIT_S = 30.0"
@@ -194,7 +198,9 @@ def _without_patience(text: str) -> Any:
     return read
 
 
-def test_what_the_playbook_gets(host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_backup_playbook_gets_its_variables(
+    host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     given: list[Mapping[str, Any]] = []
 
     def played(self: Plays, name: str, on: str, extra: Mapping[str, Any], *_: Any, **__: Any) -> Any:
@@ -210,7 +216,7 @@ def test_what_the_playbook_gets(host: InventoryHost, tmp_path: Path, monkeypatch
     assert (said["zkprov_backup_data"], said["zkprov_backup_seal"]) == (True, False)
 
 
-def test_a_digest_that_is_told_twice_and_differs_is_none(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_two_different_digests_count_as_no_digest(monkeypatch: pytest.MonkeyPatch) -> None:
     told = [(128, 7), (256, 8), (256, 9), (384, 5), (384, 5)]
     body = json.dumps({"digests": [{"zxid": zxid, "digest": digest} for zxid, digest in told]}).encode()
     monkeypatch.setattr(backup_load.urllib.request, "urlopen", lambda *_, **__: io.BytesIO(body))

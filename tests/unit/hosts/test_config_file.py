@@ -86,6 +86,6 @@ def test_a_backup_has_it_as_zoo_cfg(host):
 @pytest.mark.parametrize(
     ("file", "problem"), [(NAME, "not an absolute path"), (f"/etc/kafka/{NAME}", "would move all of /etc/kafka aside")]
 )
-def test_mistakes_in_the_inventory(file, problem):
+def test_an_invalid_config_file_in_the_inventory_is_refused(file, problem):
     with pytest.raises(BadInput, match=problem):
         host_of("zk1", {"zkprov_config_dir": "/etc/kafka", "zkprov_config_file": file}, "hosts.yml")

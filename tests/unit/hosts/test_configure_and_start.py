@@ -75,7 +75,7 @@ def bring_up(plays: Told, connections: Asked) -> None:
     ],
     ids=lambda x: "-".join(x) or "none",
 )
-def test_they_are_one_unless_a_hook_stands_between(
+def test_configure_and_start_are_one_act_unless_a_hook_is_between(
     tmp_path: Path, hooks: tuple[str, ...], told: list[str], by_play: bool
 ) -> None:
     for name in (*hooks, *(("configure.yml", "start.yml") if by_play else ())):
@@ -88,7 +88,7 @@ def test_they_are_one_unless_a_hook_stands_between(
     assert acts == ([] if by_play else [x for x in told if not x.startswith(("before", "after"))])
 
 
-def test_one_that_is_to_stay_down_is_enabled_in_between(tmp_path: Path) -> None:
+def test_a_disabled_server_is_enabled_between_configure_and_start(tmp_path: Path) -> None:
     plays = Told(tmp_path)
     connections = Asked(plays.told, disabled=True)
     bring_up(plays, connections)
@@ -96,7 +96,7 @@ def test_one_that_is_to_stay_down_is_enabled_in_between(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("disabled", [True, False])
-def test_what_refuses_the_files_enables_nothing(tmp_path: Path, disabled: bool) -> None:
+def test_a_server_is_not_enabled_if_its_files_are_refused(tmp_path: Path, disabled: bool) -> None:
     """A retired server, say, whose data lies there: it must not come back."""
     plays = Told(tmp_path)
     first = "configure" if disabled else "configure_and_start"
@@ -106,7 +106,7 @@ def test_what_refuses_the_files_enables_nothing(tmp_path: Path, disabled: bool) 
     assert connections.asked == ["disabled", first]
 
 
-def test_of_which_playbook_an_event_is() -> None:
+def test_an_event_is_assigned_to_its_playbook() -> None:
     def of(name: str, play: object) -> str:
         return part_of(name, {"event_data": {"play": play}})
 

@@ -1,4 +1,4 @@
-"""Backups that are fetched from their host: what was saved or nothing, and nothing else."""
+"""A backup is fetched exactly as it was saved, or not at all."""
 
 from __future__ import annotations
 
@@ -26,7 +26,9 @@ def test_size_of_the_data_is_known_before_the_copy(either: Host, host: Inventory
     assert 0 < expected == sum(p.stat().st_size for p in data)
 
 
-def test_fetched(either: Host, host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_backup_is_fetched_with_its_files(
+    either: Host, host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(backups, "PIECE", 50)
     made(either, data=False)
     into = tmp_path / "here"
@@ -38,7 +40,7 @@ def test_fetched(either: Host, host: InventoryHost, tmp_path: Path, monkeypatch:
     assert size == sum(p.stat().st_size for p in into.rglob("*") if p.is_file() and p.name != "manifest.json")
 
 
-def test_fetched_is_what_was_saved_or_nothing(either: Host, host: InventoryHost, tmp_path: Path) -> None:
+def test_a_backup_that_has_changed_is_not_fetched(either: Host, host: InventoryHost, tmp_path: Path) -> None:
     made(either, data=False)
     (place(host) / "data/myid").write_text("2\n")
     (tmp_path / "here").mkdir()
@@ -46,7 +48,7 @@ def test_fetched_is_what_was_saved_or_nothing(either: Host, host: InventoryHost,
         backups.fetch(either, NAME, tmp_path / "here")
 
 
-def test_a_host_that_names_files_elsewhere(tmp_path: Path) -> None:
+def test_a_manifest_with_a_path_outside_the_backup_is_refused(tmp_path: Path) -> None:
     """A manifest is what a host says it is."""
 
     class Hostile:
@@ -63,7 +65,7 @@ def test_a_host_that_names_files_elsewhere(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_the_program_reads_nothing_else(host: InventoryHost, server: Server) -> None:
+def test_the_program_reads_no_file_outside_the_backup(host: InventoryHost, server: Server) -> None:
     made(LocalHost(host), data=False)
     for path in ("../../../zk1/config/jaas.conf", "/etc/passwd", "config/../manifest.json", "unsealed.json"):
         with pytest.raises(NotHealthyError, match="invalid path in the backup"):

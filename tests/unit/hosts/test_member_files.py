@@ -1,4 +1,4 @@
-"""A member's files: laid in place of those before, put back, edited, and nobody else's written over."""
+"""A member's files are replaced, edited and put back. A change by another program is never overwritten."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ OWN = b"# ours, f\xfcr alle\r\ntickTime=2000\r\nreconfigEnabled=false\r\nserver.
 WANTED = {"reconfigEnabled": "true", "standaloneEnabled": "false"}
 
 
-def test_a_list_is_found_by_its_canonical_path(either: Host, host: InventoryHost) -> None:
+def test_a_dynamic_file_is_found_by_its_canonical_path(either: Host, host: InventoryHost) -> None:
     put(host.config_dir, {"zoo.cfg.dynamic.1": "server.1=before\n", "zoo.cfg": "dynamicConfigFile=x\n"})
     config = Path(host.config_dir)
     real = config.rename(config.with_name("unpacked"))
@@ -34,7 +34,7 @@ def test_a_list_is_found_by_its_canonical_path(either: Host, host: InventoryHost
     assert (config / "zoo.cfg.dynamic.1").read_text() == "server.1=after\n"
 
 
-def test_a_list_is_laid_in_place_of_the_one_before(either: Host, host: InventoryHost) -> None:
+def test_a_dynamic_file_is_rewritten_in_place(either: Host, host: InventoryHost) -> None:
     dynamic = Path(host.config_dir) / "zoo.cfg.dynamic.100000000"
     put(host.config_dir, {dynamic.name: "server.1=before\n", "zoo.cfg": "dynamicConfigFile=x\n"})
     dynamic.chmod(0o640)
@@ -107,7 +107,7 @@ def own_disk(host: InventoryHost) -> Iterator[Callable[[], None]]:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="to mount takes root")
-def test_what_is_as_it_was_needs_no_disk_that_can_be_written(
+def test_unchanged_files_are_put_back_on_a_read_only_disk(
     own_disk: Callable[[], None], either: Host, host: InventoryHost
 ) -> None:
     """To lay them failed halfway, and its server is to be started on what lies there."""
@@ -124,7 +124,7 @@ def test_what_is_as_it_was_needs_no_disk_that_can_be_written(
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="to give files away takes root")
-def test_a_file_that_is_replaced_stays_its_owner_s(either: Host, host: InventoryHost) -> None:
+def test_a_replaced_file_keeps_its_owner(either: Host, host: InventoryHost) -> None:
     """zkprov may be root, and the server somebody who must read it."""
     nobody = 65534
     folder = Path(host.config_dir)
@@ -141,7 +141,7 @@ def test_a_file_that_is_replaced_stays_its_owner_s(either: Host, host: Inventory
     ]
 
 
-def test_what_was_replaced_is_dropped_once_it_is_not_needed(either: Host, host: InventoryHost) -> None:
+def test_replaced_files_can_be_dropped(either: Host, host: InventoryHost) -> None:
     """It may hold passwords."""
     put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
     either.fence.take(FenceHolder("r1"))
@@ -169,7 +169,7 @@ def test_files_are_checked_before_a_server_is_stopped_for_them(either: Host, hos
     assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=2000\n"
 
 
-def test_what_is_not_to_be_replaced_is_not(either: Host, host: InventoryHost) -> None:
+def test_files_that_must_not_be_replaced_are_refused(either: Host, host: InventoryHost) -> None:
     put(host.config_dir, {"zoo.cfg": "tickTime=2000\n"})
     link = Path(host.config_dir) / "jvm_flags"
     link.symlink_to(Path(host.config_dir) / "zoo.cfg")
@@ -213,7 +213,7 @@ def test_lines_of_a_zoo_cfg_are_changed_and_put_back(either: Host, own_zoo_cfg: 
     assert not either.files.has_replaced("r1") and either.files.put_back(FenceHolder("r1"), running=True) is False
 
 
-def test_a_zoo_cfg_whose_list_has_a_version_since_is_not_put_back(either: Host, own_zoo_cfg: Path) -> None:
+def test_a_zoo_cfg_that_has_become_dynamic_is_not_put_back(either: Host, own_zoo_cfg: Path) -> None:
     either.fence.take(FenceHolder("r1"))
     either.files.edit_zoo_cfg(WANTED, FenceHolder("r1"))
     # as ZooKeeper writes it, once the list has a version
@@ -225,7 +225,7 @@ def test_a_zoo_cfg_whose_list_has_a_version_since_is_not_put_back(either: Host, 
 
 
 @pytest.mark.parametrize("kind", ["a link", "a folder", "nothing", "no properties"])
-def test_a_zoo_cfg_that_is_not_to_be_edited_is_not(either: Host, own_zoo_cfg: Path, kind: str) -> None:
+def test_a_zoo_cfg_that_must_not_be_edited_is_refused(either: Host, own_zoo_cfg: Path, kind: str) -> None:
     either.fence.take(FenceHolder("r1"))
     own_zoo_cfg.unlink()
     aside = own_zoo_cfg.with_name("own.cfg")
@@ -242,7 +242,7 @@ def test_a_zoo_cfg_that_is_not_to_be_edited_is_not(either: Host, own_zoo_cfg: Pa
     assert aside.read_bytes() == OWN and not either.files.has_replaced("r1")
 
 
-def test_only_who_has_the_host_edits(either: Host, own_zoo_cfg: Path) -> None:
+def test_only_the_holder_of_the_fence_edits_zoo_cfg(either: Host, own_zoo_cfg: Path) -> None:
     either.fence.take(FenceHolder("r1", 1))
     with pytest.raises(BusyError):
         either.files.edit_zoo_cfg(WANTED, FenceHolder("r2"))
@@ -251,7 +251,7 @@ def test_only_who_has_the_host_edits(either: Host, own_zoo_cfg: Path) -> None:
     assert own_zoo_cfg.read_bytes() == OWN
 
 
-def test_who_else_writes_at_this_moment_is_not_written_over(
+def test_a_concurrent_change_of_zoo_cfg_is_not_overwritten(
     remote: AnsibleHost, own_zoo_cfg: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     remote.fence.take(FenceHolder("r1"))
@@ -318,13 +318,13 @@ class TestClosed:
     def found(uid: int, gid: int, mode: int) -> os.stat_result:
         return os.stat_result((mode, 0, 0, 1, uid, gid, 0, 0, 0, 0))
 
-    def test_its_owner_is_the_server(self) -> None:
+    def test_a_file_of_the_server_s_user_is_closed_to_others(self) -> None:
         assert private_files.closed(self.found(5001, 5002, 0o644), 5001, 5001) == (5002, 0o640)
 
-    def test_the_server_reads_it_by_its_group(self) -> None:
+    def test_a_file_of_the_server_s_group_keeps_that_group(self) -> None:
         assert private_files.closed(self.found(0, 5001, 0o644), 5001, 5001) == (5001, 0o640)
 
-    def test_the_server_was_one_of_the_others(self) -> None:
+    def test_a_file_that_the_server_read_as_another_user_gets_its_group(self) -> None:
         assert private_files.closed(self.found(0, 0, 0o664), 5001, 5001) == (5001, 0o640)
 
     @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")

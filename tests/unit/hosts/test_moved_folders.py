@@ -1,4 +1,4 @@
-"""Folders are set aside, onto nothing, and never deleted; a mount point stays."""
+"""Folders are moved aside, never onto existing ones, and never deleted. A mount point stays."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from zkprov.remote.files import file_changes
 __all__ = ["either", "host", "remote"]
 
 
-def test_data_is_what_version_2_holds(either: Host, host: InventoryHost) -> None:
+def test_only_the_content_of_version_2_counts_as_data(either: Host, host: InventoryHost) -> None:
     assert not either.data.has_content()
     put(host.data_log_dir, {f"version-2/{COPY}": "mark"})
     assert not either.data.has_content()
@@ -55,7 +55,7 @@ def test_folders_of_the_operating_system_stay(host: InventoryHost, monkeypatch: 
     assert Path(host.data_dir).stat().st_mode == before
 
 
-def test_folders_within_each_other_go_as_one(remote: AnsibleHost, host: InventoryHost) -> None:
+def test_nested_folders_are_moved_as_one(remote: AnsibleHost, host: InventoryHost) -> None:
     within = msgspec.structs.replace(host, data_dir=f"{host.config_dir}/data", data_log_dir=f"{host.config_dir}/log")
     put(within.data_dir, {"myid": "1"})
     inner = AnsibleHost(within, Here(), plays_of(remote))
@@ -63,7 +63,7 @@ def test_folders_within_each_other_go_as_one(remote: AnsibleHost, host: Inventor
     assert Path(f"{host.config_dir}.gone/data/myid").exists()
 
 
-def test_nothing_is_set_aside_onto_something(either: Host, host: InventoryHost) -> None:
+def test_no_folder_is_moved_onto_an_existing_one(either: Host, host: InventoryHost) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
     put(host.data_dir, {"myid": "1"})
     put(f"{host.data_dir}.gone", {"myid": "2"})
@@ -110,7 +110,7 @@ def test_a_mount_point_stays_and_what_it_holds_is_set_aside_within(
     assert (aside / "version-2/log.1").read_text() == "data"
 
 
-def test_within_a_mount_point_nothing_is_set_aside_onto_something(
+def test_no_folder_is_moved_onto_an_existing_one_within_a_mount_point(
     either: Host, host: InventoryHost, mounted: Path
 ) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
@@ -140,7 +140,7 @@ def test_a_folder_that_is_bound_to_its_place_is_a_mount_point_too(
         subprocess.run(["umount", "-l", host.data_dir], check=True)
 
 
-def test_installed_folders_without_anything_are_no_leavings(remote: AnsibleHost, host: InventoryHost) -> None:
+def test_empty_installed_folders_are_no_remains_of_a_server(remote: AnsibleHost, host: InventoryHost) -> None:
     for folder in (host.config_dir, host.data_dir, host.data_log_dir):
         Path(folder).mkdir(parents=True)
     (Path(host.data_dir) / "lost+found").mkdir()

@@ -55,7 +55,7 @@ def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return said
 
 
-def test_what_a_host_tells_of_its_boot(remote: AnsibleHost, tools: Path) -> None:
+def test_a_host_reports_its_boot(remote: AnsibleHost, tools: Path) -> None:
     seen = remote.machine.boot()
     ident, began, space = seen.boot.split()
     assert ident == Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -82,7 +82,7 @@ def test_a_server_of_another_ensemble_is_named(remote: AnsibleHost) -> None:
             process.communicate(b"")
 
 
-def test_it_is_noted_once_for_a_run_and_a_server(remote: AnsibleHost, tmp_path: Path) -> None:
+def test_a_reboot_is_noted_once_for_a_run_and_a_server(remote: AnsibleHost, tmp_path: Path) -> None:
     note = tmp_path / "control" / "zk1" / "reboot"
     with pytest.raises(InterruptedRun):
         remote.machine.note_reboot(1, FenceHolder(RUN, 0))
@@ -109,13 +109,13 @@ def test_it_is_noted_once_for_a_run_and_a_server(remote: AnsibleHost, tmp_path: 
 
 
 @pytest.mark.parametrize("text", ["", "one", "one two three", "4f1c x y", "\x00 1 "])
-def test_a_note_that_is_none(remote: AnsibleHost, tmp_path: Path, text: str) -> None:
+def test_an_invalid_note_is_ignored(remote: AnsibleHost, tmp_path: Path, text: str) -> None:
     remote.fence.take(FenceHolder(RUN, 0))
     (tmp_path / "control" / "zk1" / "reboot").write_text(text)
     assert not remote.machine.boot().was_rebooted(RUN, 1) and remote.machine.note_reboot(1, FenceHolder(RUN, 0))
 
 
-def test_it_is_ordered_in_that_boot_alone_and_by_its_run(remote: AnsibleHost, tools: Path, tmp_path: Path) -> None:
+def test_a_reboot_is_ordered_only_in_its_boot_and_by_its_run(remote: AnsibleHost, tools: Path, tmp_path: Path) -> None:
     control = str(tmp_path / "control" / "zk1")
     remote.fence.take(FenceHolder(RUN, 1))
     assert not program.order(control, RUN, 1, "another boot")
@@ -127,7 +127,7 @@ def test_it_is_ordered_in_that_boot_alone_and_by_its_run(remote: AnsibleHost, to
     assert tools.read_text().split()[-2:] == ["systemctl", "reboot"]
 
 
-def test_an_order_that_is_refused_is_told(remote: AnsibleHost, tools: Path, tmp_path: Path) -> None:
+def test_a_refused_reboot_is_reported(remote: AnsibleHost, tools: Path, tmp_path: Path) -> None:
     (tools.parent / "bin" / "systemd-run").write_text("#!/bin/sh\necho 'a package is being installed' >&2\nexit 1\n")
     remote.fence.take(FenceHolder(RUN, 0))
     with pytest.raises(program.Problem, match="cannot reboot: systemd-run: a package is being installed"):
@@ -152,6 +152,6 @@ def test_one_machine_is_known_by_its_boot() -> None:
     assert one_machine(boots, "zk1") == ("zk2",) and not one_machine(boots, "zk3") and not one_machine(boots, "zk4")
 
 
-def test_there_must_be_time_for_it() -> None:
+def test_a_time_limit_that_is_too_short_is_refused() -> None:
     with pytest.raises(BadInput, match="--reboot-timeout"):
         check_options(Options(reboot=True, reboot_timeout_s=0.0), inventory(3))

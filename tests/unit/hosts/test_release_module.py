@@ -1,4 +1,4 @@
-"""The module that unpacks a release: what it refuses before it writes anything, and what it leaves when it is cut off."""
+"""The module that unpacks a release: what it refuses before it writes anything, and what remains after an interruption."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def tarball(path: Path, *members: tuple[str, str], lib: str = f"{TOP}/lib/zookee
     return path
 
 
-def test_a_release_is_laid_beside_others(module: ModuleType, tmp_path: Path) -> None:
+def test_a_release_is_installed_next_to_the_others(module: ModuleType, tmp_path: Path) -> None:
     p = parameters(tmp_path, tarball(tmp_path / "a.tgz", (f"{TOP}/bin/x", "x")))
     (tmp_path / "opt" / "apache-zookeeper-3.8.6-bin").mkdir()
     (tmp_path / "opt" / ".unpacking-cut-off").mkdir()
@@ -96,7 +96,9 @@ def test_a_release_is_laid_beside_others(module: ModuleType, tmp_path: Path) -> 
     assert (tmp_path / "opt" / TOP / "bin" / "x").stat().st_mode & 0o7777 == 0o755, "no set-user-id comes along"
 
 
-def test_one_is_laid_beside_what_runs(module: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_release_is_installed_while_another_one_runs(
+    module: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """As `release.yml` asks for it: whatever runs, and whatever `current` leads to."""
     p = parameters(tmp_path, tarball(tmp_path / "a.tgz"), current=False)
     (tmp_path / "opt" / "apache-zookeeper-3.8.6-bin").mkdir()
@@ -127,7 +129,7 @@ def test_one_is_laid_beside_what_runs(module: ModuleType, tmp_path: Path, monkey
     ],
     ids=lambda member: f"{member[0]} {member[1]}",
 )
-def test_nothing_of_an_archive_that_climbs_out_is_written(
+def test_an_archive_with_a_path_outside_its_folder_is_not_unpacked(
     module: ModuleType, tmp_path: Path, member: tuple[str, str]
 ) -> None:
     p = parameters(tmp_path, tarball(tmp_path / "a.tgz", member))
@@ -137,7 +139,7 @@ def test_nothing_of_an_archive_that_climbs_out_is_written(
     assert sorted(f.name for f in tmp_path.iterdir()) == ["a.tgz", "opt"]
 
 
-def test_archives_that_are_none(module: ModuleType, tmp_path: Path) -> None:
+def test_invalid_archives_are_refused(module: ModuleType, tmp_path: Path) -> None:
     cut, odd, empty = (tmp_path / name for name in ("cut", "odd", "empty"))
     cut.write_bytes(tarball(tmp_path / "a.tgz", (f"{TOP}/x", "x" * 9000)).read_bytes()[:-60])
     odd.write_bytes(b"no archive at all")
@@ -148,7 +150,7 @@ def test_archives_that_are_none(module: ModuleType, tmp_path: Path) -> None:
         assert list((tmp_path / "opt").iterdir()) == []
 
 
-def test_what_is_not_vouched_for(module: ModuleType, tmp_path: Path) -> None:
+def test_an_archive_that_cannot_be_verified_is_refused(module: ModuleType, tmp_path: Path) -> None:
     path = tarball(tmp_path / "a.tgz")
     with pytest.raises(module.Problem, match="does not match its sha512 in the inventory"):
         install(module, parameters(tmp_path, path, sha512="0" * 128))
@@ -159,7 +161,9 @@ def test_what_is_not_vouched_for(module: ModuleType, tmp_path: Path) -> None:
     assert list((tmp_path / "opt").iterdir()) == []
 
 
-def test_what_there_is_no_room_for(module: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_archive_that_is_too_large_is_refused(
+    module: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = tarball(tmp_path / "a.tgz")
     with pytest.raises(module.Problem, match=r"not enough space at .*/opt: "):
         install(module, parameters(tmp_path, path, size=10**15))
@@ -185,7 +189,7 @@ def test_the_release_under_a_running_server_is_not_changed(
     assert (tmp_path / "opt" / "current").resolve().name == TOP
 
 
-def test_what_is_fetched_from_nowhere(module: ModuleType, tmp_path: Path) -> None:
+def test_a_failed_download_is_reported(module: ModuleType, tmp_path: Path) -> None:
     p = {**parameters(tmp_path, tarball(tmp_path / "a.tgz")), "archive": f"file://{tmp_path}/none.tgz", "sent": {}}
     with pytest.raises(module.Problem, match=r"cannot fetch file://.*none\.tgz: .*No such file"):
         install(module, p)

@@ -116,7 +116,9 @@ def test_variables_lead_to_the_machine_that_ansible_changes() -> None:
 
 
 @pytest.mark.parametrize("by", ["environment", "ansible.cfg"])
-def test_so_do_settings(by: str, write, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_settings_lead_to_the_machine_that_ansible_changes(
+    by: str, write, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Those of the environment and of ansible.cfg; a host's own variables go before them."""
     for option, value in VALUES.items():
         for n, source in enumerate(DOCUMENTED[option].get("env", ()), start=1):
@@ -137,14 +139,14 @@ def test_so_do_settings(by: str, write, tmp_path: Path, monkeypatch: pytest.Monk
         assert host.access.port in (2201, 2299)
 
 
-def test_settings_decide_who_is_root(write) -> None:
+def test_settings_decide_whether_zkprov_becomes_root(write) -> None:
     write("[defaults]\ninterpreter_python = /usr/bin/python3.11\n[privilege_escalation]\nbecome = yes\n", "ansible.cfg")
     one, other = read_inventory(write("[zk]\nzk1\nzk2 ansible_become=no\n")).hosts
     assert one.access and one.access.sudo and one.access.python == "/usr/bin/python3.11"
     assert other.access and not other.access.sudo
 
 
-def test_a_configuration_file_and_a_client_of_one_s_own(write, tmp_path: Path) -> None:
+def test_a_custom_ssh_configuration_and_client_are_recognized(write, tmp_path: Path) -> None:
     config = write("Host zk1\n  HostName 10.9.9.9\n  User filed\n", "ssh.cfg")
     client = write('#!/bin/sh\nexec ssh "$@" -p 2244\n', "client")
     Path(client).chmod(0o755)

@@ -1,4 +1,4 @@
-"""How a server is ended: told, and by force a tenth of a second later; not where a unit has a way of its own to end it."""
+"""A server gets SIGTERM and soon SIGKILL, unless its unit has its own stop command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rendering and its judge: what our templates give is right, and a hostile template cannot talk zkprov into a bad list."""
+"""Our templates render correct files, and the check refuses an unsafe file from any template."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def lay(folder: Path, **templates: str) -> Path:
     return folder
 
 
-def test_a_joiner() -> None:
+def test_the_files_of_a_joiner_are_rendered() -> None:
     files = render_host(HOST, WISH, release=NOW)
     assert set(files) == {"zoo.cfg", "zoo.cfg.dynamic", "myid", "jvm_flags", "logback.xml"}
     assert judged(files) == ()
@@ -62,13 +62,13 @@ def test_a_joiner() -> None:
     assert files["myid"] == "4\n"
 
 
-def test_the_joiners_list_is_the_live_one_and_itself() -> None:
+def test_a_joiner_starts_with_the_running_configuration_plus_itself() -> None:
     assert WISH.voters == LIVE.voters
     assert WISH.observers == {4}
     assert WISH.version == 0
 
 
-def test_an_inventory_may_say_what_the_rules_say() -> None:
+def test_an_inventory_may_repeat_the_value_of_a_rule() -> None:
     rules = {"standaloneEnabled": "false", "reconfigEnabled": "TRUE", "db.autocreate": "false"}
     host = msgspec.structs.replace(HOST, settings=rules)
     assert judged(render_host(host, WISH, release=NOW)) == ()
@@ -99,7 +99,7 @@ def test_releases_with_log4j_get_its_configuration(release: str, named: bool) ->
         assert judged(files, release=Release.parse(release)) == ()
 
 
-def test_a_founder_is_a_participant() -> None:
+def test_a_first_server_is_a_participant() -> None:
     wish = Members.of(server(4))
     files = render_host(HOST, wish, release=NOW)
     assert judged(files, wish=wish, joiner=False) == ()
@@ -114,9 +114,7 @@ def test_a_founder_is_a_participant() -> None:
         (Role.OBSERVER, {}, None),
     ],
 )
-def test_who_is_to_vote_does_not_wait_before_its_promotion(
-    role: Role, settings: dict[str, str], delay: str | None
-) -> None:
+def test_a_future_voter_gets_no_observer_delay(role: Role, settings: dict[str, str], delay: str | None) -> None:
     host = msgspec.structs.replace(HOST, role=role, settings=settings)
     text = render_host(host, WISH, release=NOW)["zoo.cfg"]
     assert parse_zoo_cfg(text, "zoo.cfg").settings.get("observer.election.DelayMs") == delay
@@ -152,7 +150,7 @@ MEMBER = Disk(
 )
 
 
-def test_a_member_keeps_its_list() -> None:
+def test_a_member_keeps_its_dynamic_file() -> None:
     stale = LIVE.with_server(server(4)).with_server(server(5))
     files = render_host(HOST, stale, release=NOW, live=MEMBER)
     assert "zoo.cfg.dynamic" not in files
@@ -161,7 +159,7 @@ def test_a_member_keeps_its_list() -> None:
     assert judged(files, live=MEMBER) == ()
 
 
-def test_a_member_is_never_pointed_at_another_list() -> None:
+def test_a_member_is_never_pointed_at_another_dynamic_file() -> None:
     files = render_host(HOST, WISH, release=NOW, live=MEMBER)
     old = files | {"zoo.cfg": files["zoo.cfg"].replace(".dynamic.100000007", ".dynamic")}
     assert [v.rule for v in judged(old, live=MEMBER)] == ["R10"]
@@ -193,7 +191,7 @@ def test_a_static_server_stays_static() -> None:
 OURS = '{% extends "zkprov/zoo.cfg.j2" %}'
 
 
-def test_operators_lay_their_own_over_ours(tmp_path: Path) -> None:
+def test_the_operator_s_templates_override_ours(tmp_path: Path) -> None:
     lay(tmp_path, zoo__cfg=OURS + "{% block settings %}{{ super() }}maxClientCnxns=99\n{% endblock %}")
     files = render_host(HOST, WISH, release=NOW, templates=tmp_path)
     assert parse_zoo_cfg(files["zoo.cfg"], "z").settings["maxClientCnxns"] == "99"
@@ -277,7 +275,7 @@ def block(name: str, text: str) -> str:
         ("jvm_flags", "rm -rf /\n", "files", "jvm_flags:1"),
     ],
 )
-def test_a_template_cannot_talk_zkprov_into_a_bad_file(
+def test_an_unsafe_file_from_a_template_is_refused(
     tmp_path: Path, template: str, text: str, rule: str, place: str
 ) -> None:
     files = render_host(HOST, WISH, release=NOW, templates=lay(tmp_path, **{template: text}))
@@ -286,7 +284,7 @@ def test_a_template_cannot_talk_zkprov_into_a_bad_file(
 
 
 @pytest.mark.parametrize("name", ["initialize", "../../etc/passwd", "zoo.cfg.dynamic.next", "zoo.cfg.dynamic.ffff"])
-def test_no_other_file_goes_out(name: str) -> None:
+def test_only_the_known_files_are_accepted(name: str) -> None:
     assert [v.place for v in judged(render_host(HOST, WISH, release=NOW) | {name: "x"})] == [name]
 
 
@@ -317,13 +315,13 @@ def test_a_template_that_fails_gets_one_error_with_its_line(tmp_path: Path, text
     assert refused.value.exit_code == 2
 
 
-def test_a_template_that_extends_itself(tmp_path: Path) -> None:
+def test_a_template_that_extends_itself_is_reported(tmp_path: Path) -> None:
     lay(tmp_path, zoo__cfg='{% extends "zoo.cfg.j2" %}')
     with pytest.raises(BadInput, match="without end"):
         render_host(HOST, WISH, release=NOW, templates=tmp_path)
 
 
-def test_templates_that_are_not_there_or_not_text(tmp_path: Path) -> None:
+def test_missing_or_binary_templates_are_bad_input(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match="no such folder"):
         render_host(HOST, WISH, release=NOW, templates=tmp_path / "none")
     (tmp_path / "myid.j2").write_bytes(b"\xff\xfe\x00")
@@ -355,7 +353,7 @@ def test_the_inventory_cannot_smuggle_lines_in(change: dict[str, object], reason
     assert refused.value.place == "zk4"
 
 
-def test_a_server_must_be_in_its_own_list() -> None:
+def test_a_server_must_be_in_its_own_configuration() -> None:
     with pytest.raises(BadInput, match="server 4 is not in the configuration"):
         render_host(HOST, LIVE, release=NOW)
     nameless = msgspec.structs.replace(HOST, id=None)

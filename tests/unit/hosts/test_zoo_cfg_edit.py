@@ -33,7 +33,7 @@ ADDED = b"reconfigEnabled=true\nstandaloneEnabled=false\n"
         ("# für Zoë\n".encode() + b"dataDir=/d\xe9\n", "# für Zoë\n".encode() + b"dataDir=/d\xe9\n" + ADDED),
     ],
 )
-def test_edited(before: bytes, after: bytes | None) -> None:
+def test_settings_are_put_into_their_lines(before: bytes, after: bytes | None) -> None:
     found = with_settings(before, WANTED, "zoo.cfg")
     if after is not None:
         assert found == after
@@ -59,7 +59,7 @@ LINES = st.lists(
 
 
 @given(LINES, st.sampled_from([b"\n", b"\r\n", b"\r"]), st.booleans())
-def test_the_others_stay(lines: list[bytes], end: bytes, ended: bool) -> None:
+def test_other_lines_stay_as_they_are(lines: list[bytes], end: bytes, ended: bool) -> None:
     before = end.join(lines) + (end if ended else b"")
     was = scan_zoo_cfg(before.decode("latin-1"), "")
     found = scan_zoo_cfg(with_settings(before, WANTED, "zoo.cfg").decode("latin-1"), "")
@@ -86,7 +86,7 @@ def test_a_digest_of_any_password_is_read_back(password: str, monkeypatch: pytes
     assert scan_zoo_cfg(found.decode("latin-1"), "").settings.items() >= settings.items()
 
 
-def test_a_password_with_a_line_break_is_none(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_password_with_a_line_break_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     from tests.support.surveys import inventory
     from zkprov.inventory.super_user import super_settings
 
@@ -95,6 +95,6 @@ def test_a_password_with_a_line_break_is_none(monkeypatch: pytest.MonkeyPatch) -
         super_settings(inventory(3))
 
 
-def test_what_is_no_properties_text() -> None:
+def test_a_file_that_is_no_properties_text_is_refused() -> None:
     with pytest.raises(BadInput, match=r"zoo\.cfg:1"):
         with_settings(b"x=\\u12\n", WANTED, "zoo.cfg")

@@ -16,7 +16,7 @@ from zkprov.resources import resource_folder
 pytestmark = pytest.mark.matrix(keep=16, of="plays")
 
 
-def test_what_is_kept_of_an_event_has_no_values() -> None:
+def test_the_record_of_an_event_has_no_values() -> None:
     told = PlaySummary()
     result = {"changed": True, "stdout": CANARY, "invocation": {"module_args": {"content": CANARY}}}
     event = {"event": "runner_on_ok", "event_data": {"host": HOST, "task": "Lays", "res": result, "task_args": CANARY}}
@@ -29,7 +29,7 @@ def test_what_is_kept_of_an_event_has_no_values() -> None:
     assert message_of({}) == "it failed without a message"
 
 
-def test_our_playbooks_are_playbooks() -> None:
+def test_our_playbooks_are_valid() -> None:
     ours = sorted(resource_folder("playbooks").glob("*.yml"))
     assert {p.stem for p in ours} == {
         "preflight",

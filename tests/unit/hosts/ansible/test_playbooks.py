@@ -1,4 +1,4 @@
-"""Playbooks carried out by the real Ansible on this machine: what is laid over what, what fails how, and what is left behind."""
+"""Playbooks run by the real Ansible on this machine: the operator's files, failures, hooks, and what remains afterwards."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def everything_below(folder: Path) -> str:
     )
 
 
-def test_what_changed_and_what_was_given_back(
+def test_a_play_returns_its_changes_and_facts(
     plays: Plays, folder: Path, tmp_path: Path, events: list[dict[str, Any]]
 ) -> None:
     playbook(
@@ -115,7 +115,7 @@ def test_a_failed_task_is_named_with_its_reason(plays: Plays, folder: Path, even
     assert events[-1]["message"].startswith("first second")
 
 
-def test_a_failure_that_the_playbook_takes_care_of_is_none(plays: Plays, folder: Path) -> None:
+def test_a_failure_that_the_playbook_handles_is_no_error(plays: Plays, folder: Path) -> None:
     playbook(
         folder,
         "careful",
@@ -131,7 +131,7 @@ def test_a_failure_that_the_playbook_takes_care_of_is_none(plays: Plays, folder:
     assert plays.play("careful", HOST).facts == {"rescued": True}
 
 
-def test_a_host_that_is_not_reached(tmp_path: Path, folder: Path) -> None:
+def test_an_unreachable_host_is_reported(tmp_path: Path, folder: Path) -> None:
     path = tmp_path / "inventory.ini"
     # a port on which nothing listens: the discard protocol's, on the loopback
     path.write_text(f"{HOST} ansible_host=127.0.0.1 ansible_port=9 ansible_user=nobody\n")
@@ -151,7 +151,9 @@ def test_a_host_that_is_not_reached(tmp_path: Path, folder: Path) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) and " " in value else "",
 )
-def test_a_playbook_that_is_none(plays: Plays, folder: Path, name: str, text: str, expected: str | None) -> None:
+def test_an_invalid_playbook_is_reported(
+    plays: Plays, folder: Path, name: str, text: str, expected: str | None
+) -> None:
     (folder / "odd.yml").write_text(text)
     if expected is None:
         assert plays.play("odd", HOST).changed == 0
@@ -160,27 +162,27 @@ def test_a_playbook_that_is_none(plays: Plays, folder: Path, name: str, text: st
         plays.play("odd", HOST)
 
 
-def test_a_host_that_ansible_does_not_know(plays: Plays, folder: Path) -> None:
+def test_a_host_that_ansible_does_not_know_is_reported(plays: Plays, folder: Path) -> None:
     playbook(folder, "any", "- ansible.builtin.debug:")
     with pytest.raises(NotHealthyError, match=r"zk9: any\.yml: .*no hosts"):
         plays.play("any", "zk9")
 
 
-def test_a_playbook_or_folder_that_is_not_there(plays: Plays, inventory: Path, tmp_path: Path) -> None:
+def test_a_missing_playbook_or_folder_is_bad_input(plays: Plays, inventory: Path, tmp_path: Path) -> None:
     with pytest.raises(BadInput, match=r"no playbook nothing\.yml"):
         plays.play("nothing", HOST)
     with pytest.raises(BadInput, match="no such folder of playbooks"):
         Plays(str(inventory), playbooks=tmp_path / "none", artifacts=tmp_path)
 
 
-def test_too_much_in_a_folder_of_playbooks(plays: Plays, folder: Path) -> None:
+def test_a_folder_of_playbooks_that_is_too_large_is_refused(plays: Plays, folder: Path) -> None:
     with (folder / "image.iso").open("wb") as image:
         image.truncate(OWN_FOLDER.most + 1)
     with pytest.raises(TooLarge):
         plays.play("stop", HOST)
 
 
-def test_without_ansible(plays: Plays, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_ansible_is_reported(plays: Plays, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     playbook(folder, "any", "- ansible.builtin.debug:")
     monkeypatch.setitem(sys.modules, "ansible_runner", None)
     with pytest.raises(NotHealthyError, match="ansible-runner cannot be loaded") as failed:
@@ -208,7 +210,7 @@ def until(true: Callable[[], object]) -> None:
         time.sleep(0.02)
 
 
-def test_a_play_that_does_not_end(inventory: Path, folder: Path, tmp_path: Path) -> None:
+def test_a_play_is_ended_at_its_time_limit(inventory: Path, folder: Path, tmp_path: Path) -> None:
     playbook(folder, "long", f"- name: Waits\n  ansible.builtin.command: sleep 6{os.getpid()}")
     plays = Plays(str(inventory), playbooks=folder, artifacts=tmp_path / "artifacts", timeout_s=4)
     with pytest.raises(NotHealthyError, match=r"zk1: long\.yml.*: took more than 4 s"):
@@ -251,7 +253,7 @@ def test_a_play_of_a_zkprov_that_was_killed_is_ended_by_the_next(plays: Plays, f
     assert not left.exists()
 
 
-def test_no_secret_is_left_behind_or_told(plays: Plays, folder: Path, tmp_path: Path, events: list[Any]) -> None:
+def test_no_secret_is_left_on_disk_or_reported(plays: Plays, folder: Path, tmp_path: Path, events: list[Any]) -> None:
     seen = tmp_path / "seen"
     hook(folder, "watch", f"for p in /proc/[0-9]*; do tr '\\0' ' ' <$p/cmdline; done >{seen} 2>/dev/null || true")
     playbook(
@@ -283,13 +285,13 @@ def test_no_secret_is_left_behind_or_told(plays: Plays, folder: Path, tmp_path: 
     assert [line["outcome"] for line in lines] == ["ok", "ok", "ok", "failed"]
 
 
-def test_a_folder_that_cannot_be_written(inventory: Path, folder: Path, tmp_path: Path) -> None:
+def test_an_unwritable_folder_for_records_is_reported(inventory: Path, folder: Path, tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(NotHealthyError, match="cannot write"):
         Plays(str(inventory), playbooks=folder, artifacts=tmp_path / "file" / "artifacts").play("stop", HOST)
 
 
-def test_the_operator_s_own_settings_hold(
+def test_the_operator_s_ansible_settings_apply(
     plays: Plays, folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = tmp_path / "home"
@@ -309,7 +311,7 @@ def test_the_operator_s_own_settings_hold(
     assert int(plays.play("vault", HOST).facts["length"]) == len("hidden")
 
 
-def test_a_hook_gets_to_know_what_it_is_for(plays: Plays, folder: Path, tmp_path: Path) -> None:
+def test_a_hook_gets_its_host_phase_and_run(plays: Plays, folder: Path, tmp_path: Path) -> None:
     hook(folder, "before-start", f'echo "$ZKPROV_HOST $ZKPROV_PHASE $ZKPROV_RUN" >{tmp_path}/told')
     task = (
         f"- ansible.builtin.copy: {{dest: {tmp_path}/played, content: '{{{{ zkprov_phase }}}} {{{{ zkprov_run }}}}'}}"
@@ -329,7 +331,7 @@ def test_a_hook_is_found_however_its_name_is_written(plays: Plays, folder: Path,
         plays.hooks("before", "restart", HOST, "r1")
 
 
-def test_a_hook_that_fails_stops_what_it_is_for(plays: Plays, folder: Path) -> None:
+def test_a_failed_hook_raises_an_error(plays: Plays, folder: Path) -> None:
     path = hook(folder, "before-start", "echo one; echo 'no change window' >&2; exit 3")
     expected = r"^zk1: the hook before-start failed with exit code 3: no change window$"
     with pytest.raises(NotHealthyError, match=expected) as failed:
@@ -340,7 +342,7 @@ def test_a_hook_that_fails_stops_what_it_is_for(plays: Plays, folder: Path) -> N
         plays.hooks("after", "start", HOST, "r1")
 
 
-def test_a_hook_that_cannot_be_run_or_does_not_end(inventory: Path, folder: Path, tmp_path: Path) -> None:
+def test_a_hook_that_cannot_run_or_takes_too_long_is_reported(inventory: Path, folder: Path, tmp_path: Path) -> None:
     hook(folder, "before-start", "").chmod(0o644)
     hook(folder, "before-stop", "sleep 1000")
     plays = Plays(str(inventory), playbooks=folder, artifacts=tmp_path / "artifacts", timeout_s=paced(0.3))
@@ -354,7 +356,7 @@ def test_without_a_folder_of_their_own_there_are_no_hooks(inventory: Path, tmp_p
     assert not Plays(str(inventory), artifacts=tmp_path).hooks("before", "start", HOST, "r1")
 
 
-def test_plays_on_several_hosts_at_once(folder: Path, tmp_path: Path) -> None:
+def test_plays_run_on_several_hosts_at_once(folder: Path, tmp_path: Path) -> None:
     """Each waits for all of the others, so that none would end if they came one after another; and all write into one folder of records."""
     names = [f"zk{i}" for i in range(1, 5)]
     here = f"ansible_connection=local ansible_python_interpreter={sys.executable}"
@@ -384,7 +386,7 @@ def test_plays_on_several_hosts_at_once(folder: Path, tmp_path: Path) -> None:
     assert [name[:3] for name in kept] == ["001", "002", "003", "004"] and not list(artifacts.glob(".play-*"))
 
 
-def test_no_play_takes_another_s_workplace_for_one_that_was_left(inventory: Path, tmp_path: Path) -> None:
+def test_a_play_does_not_remove_the_folder_of_a_running_play(inventory: Path, tmp_path: Path) -> None:
     def work(number: int) -> None:
         plays = Plays(str(inventory), artifacts=tmp_path / "artifacts")
         for turn in range(40):

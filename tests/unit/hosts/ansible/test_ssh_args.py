@@ -1,4 +1,4 @@
-"""What Ansible's ssh is told besides what the operator tells it."""
+"""The options that zkprov adds to the operator's options for Ansible's ssh."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def config(path: Path, value: str) -> Path:
     return path
 
 
-def test_the_operators_own_go_first(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_the_operator_s_options_come_first(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     assert ssh_extra_args() == ALIVE
     config(tmp_path / "home/.ansible.cfg", "-o A=home")
     assert ssh_extra_args() == f"-o A=home {ALIVE}"
@@ -40,7 +40,7 @@ def test_the_operators_own_go_first(monkeypatch: pytest.MonkeyPatch, tmp_path: P
     assert ssh_extra_args() == f"-o A=env {ALIVE}"
 
 
-def test_what_ansible_does_not_read(tmp_path: Path) -> None:
+def test_an_ansible_cfg_that_ansible_ignores_is_ignored(tmp_path: Path) -> None:
     here = config(tmp_path / "here/ansible.cfg", "-o A=anybody").parent
     here.chmod(0o777)
     assert ssh_extra_args() == ALIVE
@@ -49,7 +49,7 @@ def test_what_ansible_does_not_read(tmp_path: Path) -> None:
     assert ssh_extra_args() == ALIVE
 
 
-def test_ssh_takes_the_first() -> None:
+def test_ssh_uses_the_first_value_of_an_option() -> None:
     """As this reads them, and as ssh does."""
     told = ["ssh", "-G", "-F", "none", "-o", "ServerAliveInterval=7", *ALIVE.split(), "zk1"]
     said = subprocess.run(told, capture_output=True, text=True, check=True).stdout

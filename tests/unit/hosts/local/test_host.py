@@ -26,13 +26,13 @@ from zkprov.model.inventory.hosts import InventoryHost
 __all__ = ["host", "local"]
 
 
-def test_it_is_a_host(local: LocalHost) -> None:
+def test_a_local_host_has_the_name_of_its_inventory_host(local: LocalHost) -> None:
     as_host: Host = local
     assert as_host.name == "zk1"
 
 
 class TestFence:
-    def test_one_run_has_it_and_may_ask_again(self, local: LocalHost) -> None:
+    def test_one_run_has_the_fence_and_may_take_it_again(self, local: LocalHost) -> None:
         assert local.fence.held_by() is None
         local.fence.take(FenceHolder("r1"))
         local.fence.take(FenceHolder("r1"))
@@ -41,7 +41,7 @@ class TestFence:
             local.fence.take(FenceHolder("r2"))
         assert local.fence.held_by() == "r1"
 
-    def test_only_its_run_gives_it_back(self, local: LocalHost) -> None:
+    def test_only_its_run_releases_the_fence(self, local: LocalHost) -> None:
         local.fence.release(FenceHolder("r1"))
         local.fence.take(FenceHolder("r1"))
         with pytest.raises(BusyError, match="r1"):
@@ -51,13 +51,13 @@ class TestFence:
         local.fence.take(FenceHolder("r2"))
         assert local.fence.held_by() == "r2"
 
-    def test_it_keeps_other_runs_from_configuring(self, local: LocalHost) -> None:
+    def test_the_fence_keeps_other_runs_from_configuring(self, local: LocalHost) -> None:
         local.fence.take(FenceHolder("r1"))
         with pytest.raises(BusyError):
             local.new_server.configure(FILES, FenceHolder("r2"))
         assert not local.data.has_folders()
 
-    def test_a_later_attempt_takes_it_over_and_keeps_it(self, local: LocalHost) -> None:
+    def test_a_later_attempt_takes_the_fence_over_and_keeps_it(self, local: LocalHost) -> None:
         assert not local.fence.take(FenceHolder("r1"))
         assert local.fence.take(FenceHolder("r1", 1)), "an attempt at this run had it before"
         with pytest.raises(InterruptedRun, match="taken over"):
@@ -69,7 +69,7 @@ class TestFence:
         local.fence.release(FenceHolder("r1", 1))
         assert local.fence.held_by() is None and not local.data.has_folders()
 
-    def test_who_lost_it_does_not_take_it_again_by_configuring(self, local: LocalHost) -> None:
+    def test_an_attempt_that_lost_the_fence_cannot_configure(self, local: LocalHost) -> None:
         """A process that was frozen before it wrote, and wakes when the run that took over has ended."""
         local.fence.take(FenceHolder("r1"))
         local.fence.release(FenceHolder("r1", 1))
@@ -77,7 +77,7 @@ class TestFence:
             local.new_server.configure(FILES, FenceHolder("r1"))
         assert local.fence.held_by() is None and not local.data.has_folders()
 
-    def test_of_many_at_once_one_gets_it(self, local: LocalHost) -> None:
+    def test_one_of_many_concurrent_runs_gets_the_fence(self, local: LocalHost) -> None:
         from concurrent.futures import ThreadPoolExecutor
 
         def take(run: str) -> bool:
@@ -92,7 +92,7 @@ class TestFence:
 
 
 class TestConfigure:
-    def test_each_file_lies_where_zookeeper_looks_for_it(self, local: LocalHost) -> None:
+    def test_each_file_is_written_where_zookeeper_reads_it(self, local: LocalHost) -> None:
         for _ in range(2):
             configure(local, FILES, "r1")
             assert Path(local.host.config_dir, "zoo.cfg").read_text() == FILES["zoo.cfg"]
@@ -119,7 +119,7 @@ class TestConfigure:
             configure(local, FILES, "r1")
 
     @pytest.mark.parametrize("name", ["../zoo.cfg", "/etc/passwd", "a/b", "", ".", "..", "a\nb", "-x", "x" * 200])
-    def test_names_that_could_leave_the_folder(self, local: LocalHost, name: str) -> None:
+    def test_names_that_could_leave_the_folder_are_refused(self, local: LocalHost, name: str) -> None:
         with pytest.raises(BadInput, match="not a plain file name"):
             configure(local, {name: "x"}, "r1")
         assert not local.data.has_folders()
@@ -130,7 +130,9 @@ class TestConfigure:
             configure(local, FILES, "r1")
 
     @pytest.mark.parametrize("option, word", [("ro", "Read-only file system"), ("size=4k", "No space left")])
-    def test_a_read_only_or_full_disk(self, local: LocalHost, tmp_path: Path, option: str, word: str) -> None:
+    def test_a_read_only_or_full_disk_is_reported(
+        self, local: LocalHost, tmp_path: Path, option: str, word: str
+    ) -> None:
         disk = tmp_path / "zk1"
         disk.mkdir()
         mounting = ["mount", "-t", "tmpfs", "-o", option, "none", str(disk)]
@@ -148,7 +150,7 @@ class TestConfigure:
 
 
 class TestServer:
-    def test_started_once_found_and_ended(self, local: LocalHost) -> None:
+    def test_a_server_is_started_once_found_and_ended(self, local: LocalHost) -> None:
         assert not local.service.is_active()
         process = started(local)
         local.service.start()
@@ -158,7 +160,7 @@ class TestServer:
         local.service.stop(5)
         assert not local.service.is_active() and server_process(process.pid) is None
 
-    def test_found_without_its_record(self, local: LocalHost) -> None:
+    def test_a_server_is_found_without_its_record(self, local: LocalHost) -> None:
         process = started(local)
         Path(f"{local.host.config_dir}.zkprov", "server").unlink()
         assert LocalHost(local.host).processes() == [process]
@@ -168,7 +170,7 @@ class TestServer:
         assert not local.service.is_active()
 
     @pytest.mark.parametrize("record", [b"", b"{", b'{"pid":1}', b"[]"])
-    def test_found_with_a_damaged_record(self, local: LocalHost, record: bytes) -> None:
+    def test_a_server_is_found_with_a_damaged_record(self, local: LocalHost, record: bytes) -> None:
         process = started(local)
         Path(f"{local.host.config_dir}.zkprov", "server").write_bytes(record)
         assert local.processes() == [process]
@@ -193,13 +195,13 @@ class TestServer:
             other = msgspec.structs.replace(local.host, config_dir=str(tmp_path / "zk1" / folder))
             assert not LocalHost(other).service.is_active()
 
-    def test_one_that_does_not_listen_is_ended_by_force(self, local: LocalHost) -> None:
+    def test_a_server_that_ignores_sigterm_is_killed(self, local: LocalHost) -> None:
         deaf = LocalHost(msgspec.structs.replace(local.host, jvm_flags=("-Dstubborn",)))
         process = started(deaf)
         deaf.service.stop(0.2)
         assert server_process(process.pid) is None
 
-    def test_a_frozen_one_is_active_and_is_ended(self, local: LocalHost) -> None:
+    def test_a_frozen_server_is_active_and_can_be_stopped(self, local: LocalHost) -> None:
         process = started(local)
         send(process, signal.SIGSTOP)
         assert local.service.is_active()
@@ -220,7 +222,9 @@ class TestServer:
         assert b"-Dfrom=file" in arguments and b"-Xmx80m" in arguments and b"" not in arguments[:-1]
         assert b"-Dfrom=inventory" not in arguments
 
-    def test_it_gets_none_of_the_commands_environment(self, local: LocalHost, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_server_does_not_inherit_zkprov_s_environment(
+        self, local: LocalHost, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         monkeypatch.setenv("SOME_TOKEN", "hidden")
         process = started(local)
         assert b"hidden" not in Path(f"/proc/{process.pid}/environ").read_bytes()
@@ -238,14 +242,14 @@ class TestServer:
         local.service.start()
         assert local.service.is_active()
 
-    def test_java_that_cannot_be_run_is_said_so(self, local: LocalHost) -> None:
+    def test_java_that_cannot_be_run_is_reported(self, local: LocalHost) -> None:
         Path(local.host.java).write_bytes(b"\x7fELF no program")
         configure(local, FILES, "r1")
         with pytest.raises(NotHealthyError, match=r"java cannot be run: Exec format error"):
             local.service.start()
         assert not local.service.is_active()
 
-    def test_one_that_ends_at_once_leaves_its_last_words(self, local: LocalHost) -> None:
+    def test_a_server_that_exits_at_once_is_reported_with_its_last_line(self, local: LocalHost) -> None:
         Path(local.host.java).write_text("#!/bin/sh\necho 'Unrecognized option: -Xnonsense'\nexit 1\n")
         configure(local, FILES, "r1")
         # It may end before or after `start` has seen it run.
@@ -268,7 +272,7 @@ class TestSetAside:
         assert Path(f"{local.host.config_dir}.retired-1", "zoo.cfg").exists()
         assert local.data.set_aside("retired-1") == moved
 
-    def test_after_a_crash_half_way_it_goes_on(self, local: LocalHost) -> None:
+    def test_the_move_continues_after_a_crash(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
         Path(local.host.config_dir).rename(f"{local.host.config_dir}.x1")
         with pytest.raises(NotHealthyError, match=r"no .*zoo\.cfg"):
@@ -291,7 +295,7 @@ class TestSetAside:
         assert Path(local.host.config_dir).exists() and Path(local.host.data_dir).exists()
 
     @pytest.mark.parametrize("label", ["", "../x", "a/b", "a b", "x" * 80, "a\n"])
-    def test_labels_that_cannot_be(self, local: LocalHost, label: str) -> None:
+    def test_invalid_labels_are_refused(self, local: LocalHost, label: str) -> None:
         with pytest.raises(BadInput, match="label"):
             local.data.set_aside(label)
 
@@ -327,12 +331,12 @@ class TestCommands:
         commanded.service.stop(1)
         assert not commanded.service.is_active()
 
-    def test_a_shells_signs_are_nothing_special(self, commanded: LocalHost, tmp_path: Path) -> None:
+    def test_shell_characters_have_no_special_meaning(self, commanded: LocalHost, tmp_path: Path) -> None:
         hostile = LocalHost(msgspec.structs.replace(commanded.host, start_command=f"true ; touch {tmp_path}/pwned"))
         hostile.service.start()
         assert not (tmp_path / "pwned").exists()
 
     @pytest.mark.parametrize("command, word", [("false", "exit code 1"), ("/nowhere/x", "cannot be run: No such file")])
-    def test_one_that_fails_is_said_so(self, commanded: LocalHost, command: str, word: str) -> None:
+    def test_a_failed_command_is_reported(self, commanded: LocalHost, command: str, word: str) -> None:
         with pytest.raises(NotHealthyError, match=word):
             LocalHost(msgspec.structs.replace(commanded.host, start_command=command)).service.start()

@@ -1,4 +1,4 @@
-"""Processes of servers: what has ended, and what only looks so."""
+"""When the process of a server counts as ended."""
 
 import subprocess
 import sys
@@ -59,7 +59,7 @@ def test_a_server_runs_until_its_last_thread_is_gone(process) -> None:
     assert await_end([server], 10) == []
 
 
-def test_it_is_ended_whole(process) -> None:
+def test_a_server_is_ended_with_all_its_threads(process) -> None:
     server = _found(process)
     assert end([server], 10) == []
     assert process.wait(0) == -15

@@ -1,4 +1,4 @@
-"""ZooKeeper's software on a host on this machine: installed, and the release that is in force."""
+"""The installed releases of a local host, and the current one."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["host", "local"]
 
 
 class TestInstall:
-    def test_what_is_there(self, local: LocalHost) -> None:
+    def test_an_installed_release_is_accepted(self, local: LocalHost) -> None:
         local.new_server.install()
 
     @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ class TestInstall:
             ({"classpath": ""}, "no ZooKeeper jars"),
         ],
     )
-    def test_what_is_missing(self, host: InventoryHost, change: dict[str, str], word: str) -> None:
+    def test_missing_software_is_named(self, host: InventoryHost, change: dict[str, str], word: str) -> None:
         with pytest.raises(NotHealthyError, match=word) as caught:
             LocalHost(msgspec.structs.replace(host, **change)).new_server.install()
         assert "zkprov_" in caught.value.remedy
@@ -44,7 +44,7 @@ class TestReleases:
         known = {"3.8.6": ReleaseSource(host.classpath), "3.9.5": ReleaseSource(str(tmp_path / "nine.jar"))}
         return LocalHost(msgspec.structs.replace(host, release="3.8.6", classpath="", releases=known))
 
-    def test_laid_out_and_switched(self, two: LocalHost, tmp_path: Path) -> None:
+    def test_a_release_is_installed_and_switched(self, two: LocalHost, tmp_path: Path) -> None:
         two.new_server.install()
         assert two.releases.installed() == ("3.8.6",) and two.releases.current() == "3.8.6"
         two.fence.take(FenceHolder("r1"))
@@ -89,7 +89,7 @@ class TestReleases:
         cached.releases.switch("3.9.5", FenceHolder("r1"))
         assert cached._server._flags(cached._server.software()) == ("-Xmx80m",)
 
-    def test_the_one_in_force_is_started(self, two: LocalHost, tmp_path: Path) -> None:
+    def test_the_current_release_is_started(self, two: LocalHost, tmp_path: Path) -> None:
         configure(two, FILES, "r1")
         (tmp_path / "nine.jar").touch()
         two.releases.switch("3.9.5", FenceHolder("r1"))
@@ -107,7 +107,7 @@ class TestReleases:
             forgetful.service.start()
         assert "zkprov_releases" in caught.value.remedy and not forgetful.service.is_active()
 
-    def test_what_was_started_is_in_force_whatever_the_inventory_says_by_then(self, two: LocalHost) -> None:
+    def test_the_started_release_stays_current_if_the_inventory_changes(self, two: LocalHost) -> None:
         configure(two, FILES, "r1")
         assert not Path(f"{two.host.config_dir}.zkprov", "release").exists()
         two.service.start()
@@ -128,7 +128,7 @@ class TestReleases:
         LocalHost(plain).service.stop(5)
         assert not Path(f"{plain.config_dir}.zkprov", "release").exists()
 
-    def test_only_whoever_has_the_host(self, two: LocalHost) -> None:
+    def test_only_the_holder_of_the_fence_installs_and_switches(self, two: LocalHost) -> None:
         two.fence.take(FenceHolder("r1", 1))
         for act in (two.releases.install, two.releases.switch):
             with pytest.raises(BusyError):
@@ -136,7 +136,7 @@ class TestReleases:
             with pytest.raises(InterruptedRun):
                 act("3.8.6", FenceHolder("r1", 0))
 
-    def test_one_that_comes_in_runs_what_the_inventory_says(self, two: LocalHost, tmp_path: Path) -> None:
+    def test_a_new_server_runs_the_release_of_the_inventory(self, two: LocalHost, tmp_path: Path) -> None:
         (tmp_path / "nine.jar").touch()
         two.fence.take(FenceHolder("r1"))
         two.releases.switch("3.9.5", FenceHolder("r1"))

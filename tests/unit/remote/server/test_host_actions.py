@@ -33,7 +33,7 @@ pytestmark = pytest.mark.matrix(keep=20, of="actions on hosts")
 __all__ = ["either", "host", "remote"]
 
 
-def test_a_fence_is_one_run_s(either: Host) -> None:
+def test_a_fence_belongs_to_one_run(either: Host) -> None:
     assert either.fence.held_by() is None
     assert either.fence.take(FenceHolder("r1")) is False
     assert either.fence.take(FenceHolder("r1")) is True
@@ -87,14 +87,14 @@ def test_the_fence_is_the_file_that_a_local_host_writes(remote: AnsibleHost, tmp
     assert fence.parent.stat().st_mode & 0o777 == 0o700
 
 
-def test_a_control_folder_that_cannot_be_made(remote: AnsibleHost, tmp_path: Path) -> None:
+def test_a_control_folder_that_cannot_be_created_is_reported(remote: AnsibleHost, tmp_path: Path) -> None:
     (tmp_path / "control").write_text("a file")
     with pytest.raises(NotHealthyError, match=r"cannot write .*control/zk1: Not a directory"):
         remote.fence.take(FenceHolder("r1"))
     assert remote.fence.held_by() is None
 
 
-def test_who_was_taken_over_neither_stops_nor_starts_here(host: InventoryHost) -> None:
+def test_an_attempt_that_lost_the_fence_neither_stops_nor_starts(host: InventoryHost) -> None:
     """(Over SSH the play looks for itself.) Also when the run that took it is over, and the host free."""
     slept = LocalHost(host)
     later = LocalHost(host)
@@ -131,14 +131,14 @@ def test_the_mark_tells_a_wiped_disk(either: Host, host: InventoryHost, mutate: 
     assert (either.data.mark_disk() == before) is (mutate is None)
 
 
-def test_both_read_each_other_s_marks(remote: AnsibleHost, host: InventoryHost) -> None:
+def test_local_and_ssh_hosts_read_each_other_s_marks(remote: AnsibleHost, host: InventoryHost) -> None:
     put(host.data_dir, {"version-2/snapshot.0": "s"})
     put(host.data_log_dir, {"version-2/log.1": "l"})
     assert remote.data.mark_disk() == LocalHost(host).mark_disk()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
-def test_a_mark_is_the_folder_s_owner_s(remote: AnsibleHost, host: InventoryHost) -> None:
+def test_a_mark_belongs_to_the_owner_of_its_folder(remote: AnsibleHost, host: InventoryHost) -> None:
     Path(host.data_dir).mkdir(parents=True)
     os.chown(host.data_dir, 12345, 12346)
     remote.data.mark_disk()
@@ -177,7 +177,7 @@ def test_a_server_is_a_process_on_this_zoo_cfg(
     assert Path(host.config_dir).exists()
 
 
-def test_what_left_is_kept_down_by_a_file(remote: AnsibleHost, tmp_path: Path) -> None:
+def test_a_file_keeps_a_removed_server_from_starting(remote: AnsibleHost, tmp_path: Path) -> None:
     marker = tmp_path / "control" / "zk1" / "disabled"
     remote.service.disable()
     remote.service.disable()
@@ -248,7 +248,9 @@ def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Systemd:
 
 
 @pytest.mark.parametrize("ended", [True, False])
-def test_a_unit_that_ends_just_before_it_is_killed(remote: AnsibleHost, systemd: Systemd, ended: bool) -> None:
+def test_a_unit_that_ends_just_before_the_kill_counts_as_stopped(
+    remote: AnsibleHost, systemd: Systemd, ended: bool
+) -> None:
     """Disabled before, as one that is fenced or retired: systemd has forgotten it by then, and that is its end and no failure."""
     systemd.acts("deactivating", "echo ActiveState=inactive >state" if ended else "true")
     if ended:
@@ -330,7 +332,7 @@ def test_a_restart_runs_the_operator_s_hooks(
 
 
 @pytest.mark.parametrize("why", ["disabled", "taken over"])
-def test_nothing_is_stopped_that_may_not_start(
+def test_a_restart_does_not_stop_a_server_that_may_not_start(
     remote: AnsibleHost, host: InventoryHost, systemd: Systemd, why: str
 ) -> None:
     put(host.config_dir, {"zoo.cfg": "x"})
@@ -359,7 +361,7 @@ class Programs:
         monkeypatch.setattr(Here, "run", counted)
 
 
-def test_whether_it_is_to_stay_down_is_told(remote: AnsibleHost) -> None:
+def test_the_host_reports_whether_its_server_is_disabled(remote: AnsibleHost) -> None:
     assert remote.transport.act("disabled") is False
     remote.service.disable()
     assert remote.transport.act("disabled") is True

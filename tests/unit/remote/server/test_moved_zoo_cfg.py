@@ -38,7 +38,7 @@ def test_a_static_zoo_cfg_returns_as_it_was(moved: tuple[Path, Path, dict[str, A
     assert zoo_cfg.stat().st_mode & 0o777 == 0o644
 
 
-def test_a_dynamic_configuration_returns_with_its_list(moved: tuple[Path, Path, dict[str, Any], str]) -> None:
+def test_a_dynamic_zoo_cfg_returns_with_its_dynamic_file(moved: tuple[Path, Path, dict[str, Any], str]) -> None:
     zoo_cfg, folder, known, control = moved
     (folder / "zoo.cfg").write_text(f"a=b\ndynamicConfigFile={folder}/zoo.cfg.dynamic.200000000\n")
     (folder / "zoo.cfg.dynamic.200000000").write_text("server.1=zk1:2888:3888:participant\n")
@@ -62,7 +62,7 @@ def test_the_server_s_user_chooses_no_other_file_of_root(
     assert [path.name for path in zoo_cfg.parent.iterdir()] == ["zoo.cfg"]
 
 
-def test_one_that_was_down_gets_the_live_list(moved: tuple[Path, Path, dict[str, Any], str]) -> None:
+def test_a_server_that_was_down_gets_the_running_configuration(moved: tuple[Path, Path, dict[str, Any], str]) -> None:
     """The others have a dynamic configuration by now, and it has never joined them."""
     zoo_cfg, _, known, control = moved
     moved_zoo_cfg.return_zoo_cfg(control, str(zoo_cfg), known, "server.1=zk1:2888:3888:participant\n", "200000000")

@@ -250,6 +250,9 @@ class Plays:
             target = project / path.relative_to(self.playbooks)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, target)
+            if target.suffix == ".py" and target.is_relative_to(project / "module_utils"):
+                # in a copy of earlier playbooks, `backup.py` is a module; Ansible would prefer our package `backup/`
+                _remove_package_of_same_name(target, path)
 
     def _run(self, play: _Play) -> PlayResult:
         ansible_runner = _ansible_runner(play.host)
@@ -449,6 +452,13 @@ def _write_private(path: Path, content: bytes) -> None:
     descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
     with os.fdopen(descriptor, "wb") as file:
         file.write(content)
+
+
+def _remove_package_of_same_name(module: Path, original: Path) -> None:
+    """`module`: the copy of the operator's file `original`. A package that the operator has too stays."""
+    package = module.with_suffix("")
+    if package.is_dir() and not original.with_suffix("").is_dir():
+        shutil.rmtree(package)
 
 
 def _write_input(work: Path, extra: Mapping[str, Any], files: Mapping[str, str | bytes]) -> None:

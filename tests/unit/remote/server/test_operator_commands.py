@@ -119,12 +119,12 @@ def test_a_stop_command_that_leaves_the_server_running_fails(home: Path, monkeyp
     with subprocess.Popen(
         ["sh", "-c", "read line", MAIN_CLASS, f"{home}/conf/zoo.cfg"], stdin=subprocess.PIPE
     ) as server:
-        wait_for(commands(home).running, what="its command line")
+        wait_for(commands(home).is_server_running, what="its command line")
         with pytest.raises(Problem) as failed:
             commands(home).stop("true", 0.0)
         assert "the server still runs" in failed.value.text
         commands(home).stop(f"sh -c '(sleep 0.2; kill {server.pid}) &'", 60.0)
-        assert not commands(home).running()
+        assert not commands(home).is_server_running()
 
 
 @as_root

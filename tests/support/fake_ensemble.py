@@ -71,7 +71,7 @@ class FakeMachines:
 def fake_ensemble(inventory: Inventory, survey: Survey | None = None, **machines: Any) -> Ensemble:
     """`machines`: the fields of `FakeMachines`."""
     ensemble = Ensemble(inventory, servers=FixedServers(survey), machines=FakeMachines(**machines))
-    ensemble.last = survey
+    ensemble.surveys.last = survey
     return ensemble
 
 

@@ -1,4 +1,7 @@
-"""The part of an `Ensemble` that is needed by the code which talks to its real servers and clients."""
+"""The part of an `Ensemble` that is needed by the code which talks to its real servers and clients.
+
+That code cannot import `Ensemble`, because `Ensemble` imports it.
+"""
 
 from __future__ import annotations
 
@@ -12,20 +15,35 @@ if TYPE_CHECKING:
     from zkprov.observe.sessions import Sessions
 
 
+class SurveysView(Protocol):
+    last: Survey | None
+
+    def recent(self, *, clients: bool = True) -> Survey: ...
+
+
+class ClientsView(Protocol):
+    def own_session_ids(self) -> frozenset[str]: ...
+
+
+class CredentialsView(Protocol):
+    def for_changes(self) -> Keyring: ...
+
+
 class EnsembleView(Protocol):
     """`Ensemble` explains each of these."""
 
     inventory: Inventory
     timeout_s: float
     stop: threading.Event
-    last: Survey | None
 
     @property
     def sessions(self) -> Sessions: ...
 
     @property
-    def own_session_ids(self) -> frozenset[str]: ...
+    def surveys(self) -> SurveysView: ...
 
-    def acting_keyring(self) -> Keyring: ...
+    @property
+    def clients(self) -> ClientsView: ...
 
-    def recent_survey(self, *, clients: bool = True) -> Survey: ...
+    @property
+    def credentials(self) -> CredentialsView: ...

@@ -63,7 +63,7 @@ class NumberedWrites:
     def __init__(self, ensemble: EnsembleView, acl: Sequence[Any], folder: Path) -> None:
         self._ensemble = ensemble
         self._acl = acl
-        self._keyring = ensemble.acting_keyring()
+        self._keyring = ensemble.credentials.for_changes()
         self._answer_s = ANSWER_S
         name = secrets.token_hex(6)
         self.folder = f"{CANARY}/{name}"
@@ -129,7 +129,7 @@ class NumberedWrites:
         if self._loop is not None:
             if patience_s > BRIEF_S:
                 with contextlib.suppress(ZkprovError):
-                    self._ensemble.recent_survey(clients=False)  # the last change may have added or removed a member
+                    self._ensemble.surveys.recent(clients=False)  # the last change may have added or removed a member
             with contextlib.suppress(TimeoutError):
                 self._loop.run(self._guarded(self._finish(patience_s)), 2 * patience_s + 2 * ANSWER_S)
             self._loop.close(self._close())
@@ -162,7 +162,7 @@ class NumberedWrites:
             await asyncio.sleep(0.1)
 
     def _use_last_survey(self) -> None:
-        survey = self._ensemble.last
+        survey = self._ensemble.surveys.last
         if survey is None or survey is self._survey:
             return
         self._survey = survey

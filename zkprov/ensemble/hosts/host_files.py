@@ -57,7 +57,7 @@ def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailur
     if failure is None:
         return None
     # a log may quote a value without its name, as in `For input string: "…"`
-    disks = [facts.disk.value for facts in ensemble.last.servers] if ensemble.last else []
+    disks = [facts.disk.value for facts in ensemble.surveys.last.servers] if ensemble.surveys.last else []
     known = [Withheld(host.settings), *(disk.withheld for disk in disks if disk is not None)]
     said = failure.said
     for withheld in known:

@@ -23,4 +23,4 @@ def check_pythons(ensemble: Ensemble, names: Iterable[str]) -> None:
     """Raises `NotHealthyError` for a host without a Python for Ansible. A host that is down is left to the gates."""
     hosts = [h for name in names if (h := ensemble.inventory.host(name)) is not None and over_ssh(h)]
     if hosts:
-        ensemble.machines.check_pythons(hosts, ensemble.play_settings)
+        ensemble.machines.check_pythons(hosts, ensemble.play_settings())

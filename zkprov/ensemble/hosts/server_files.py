@@ -74,7 +74,7 @@ def render_checked(
 
     host = with_super_user(ensemble.inventory, host).able_to_read(wish)
     if host.kept_settings:
-        survey = ensemble.last or ensemble.survey(clients=False)
+        survey = ensemble.surveys.last or ensemble.survey(clients=False)
         members = {facts.name for facts in topology_of(survey).members}
         kept = kept_settings(host, live, survey, members)
         host = msgspec.structs.replace(host, settings={**kept, **host.settings})

@@ -117,7 +117,15 @@ class Ledger(LedgerRequests):
     ) -> Ledger:
         """The ledger of `ensemble`, through one of its clients."""
         take_lock = ensemble.servers.take_lock
-        return cls(client, ensemble.is_known, stop, fixed, clock=ensemble.clock, ids=ensemble.ids, take_lock=take_lock)
+        return cls(
+            client,
+            ensemble.credentials.has_identity,
+            stop,
+            fixed,
+            clock=ensemble.clock,
+            ids=ensemble.ids,
+            take_lock=take_lock,
+        )
 
     def close_to_others(self, ours: Set[Identity]) -> tuple[str, ...]:
         """Correct open ACLs, left by an older release or by another client that created the ledger. Returns the znodes

@@ -62,7 +62,7 @@ async def _look(ensemble: EnsembleView, topology: Topology, dependents: Sequence
         metrics[leader.name] = fresh.value or {}
     answers = dict(zip((server.name for server in servers), await lists, strict=True))
 
-    own = ensemble.own_session_ids
+    own = ensemble.clients.own_session_ids()
     serving = [f for f in topology.members if f.serving]
     # zkprov's own sessions for reading are local ones then
     has_local_sessions = any(_number(values, LOCAL) for values in metrics.values())

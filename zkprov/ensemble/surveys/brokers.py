@@ -143,7 +143,7 @@ def _without_brokers(kafka: Dependent) -> str:
 
 def _has_znode(ensemble: Ensemble, path: str) -> bool:
     """Whether the znode exists, as the first server says that answers."""
-    survey = ensemble.last
+    survey = ensemble.surveys.last
     serving = [f.client for f in survey.servers if f.client and f.config.value] if survey is not None else []
     answers = (ensemble.servers.has_znode(at, path, ensemble.timeout_s) for at in serving)
     return next((answer for answer in answers if answer is not None), False)

@@ -37,7 +37,7 @@ def find_in_tree(ensemble: Ensemble) -> tuple[Dependent, ...]:
 def _search_tree(ensemble: Ensemble) -> Found:
     """As the first member says that answers."""
     why = "no member serves"
-    for at in reading_order(topology_of(ensemble.last)) if ensemble.last is not None else ():
+    for at in reading_order(topology_of(ensemble.surveys.last)) if ensemble.surveys.last is not None else ():
         answer = _find_at(ensemble, at)
         if answer.value is not None:
             return answer.value
@@ -47,7 +47,7 @@ def _search_tree(ensemble: Ensemble) -> Found:
 
 def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientLook:
     """Asks the servers that the last survey has shown. Never raises for what a server does."""
-    topology = topology_of(ensemble.last or ensemble.survey(clients=False))
+    topology = topology_of(ensemble.surveys.last or ensemble.survey(clients=False))
     return ensemble.servers.look_at_clients(ensemble, topology, dependents)
 
 
@@ -70,9 +70,9 @@ def watch_brokers(ensemble: Ensemble, survey: Survey) -> bool:
 
 def watch_kafka(ensemble: Ensemble, chroots: Set[str]) -> bool:
     """Has every later survey read the Kafka clusters at these chroots. Returns whether any of them is new."""
-    known = {d.chroot for d in ensemble.dependents if d.paths.found == KAFKA.found}
+    known = {d.chroot for d in ensemble.surveys.dependents if d.paths.found == KAFKA.found}
     new = [Dependent("kafka", KAFKA, chroot, watch=Watch.DETECTED) for chroot in sorted(chroots - known)]
-    ensemble.dependents = (*ensemble.dependents, *new)
+    ensemble.surveys.dependents = (*ensemble.surveys.dependents, *new)
     return bool(new)
 
 

@@ -18,16 +18,16 @@ def look_where_it_is(ensemble: Ensemble, plan: Plan, live: Members) -> None:
     for moved in plan.moved:
         present = live.get(moved.server.id)
         former = present is not None and present.canonical == moved.server.canonical
-        ensemble.places[moved.host] = moved.server if former else moved.to
+        ensemble.hosts.places[moved.host] = moved.server if former else moved.to
 
 
 def look_where_they_are(ensemble: Ensemble, survey: Survey) -> Survey:
     """Where the inventory has another port for the clients of a whole group, each member is looked at where it is shown to serve still,
     until it is moved in its turn. `survey` itself where that is so of nobody.
     """
-    seen = {h.name: survey.by_name(h.name) for h in ensemble.inventory.hosts if h.name not in ensemble.places}
+    seen = {h.name: survey.by_name(h.name) for h in ensemble.inventory.hosts if h.name not in ensemble.hosts.places}
     found = {name: line for name, facts in seen.items() if facts is not None and (line := serves_at(facts)) is not None}
     if not found:
         return survey
-    ensemble.places |= found
+    ensemble.hosts.places |= found
     return ensemble.survey()

@@ -32,9 +32,13 @@ def cause_digest(ensemble: Ensemble, health: Health) -> bool:
     next_digest = (head.zxid // DIGEST_EVERY + 1) * DIGEST_EVERY
     deadline = ensemble.clock.monotonic() + WITHIN_S
     for _ in range(SESSIONS + 1):
-        zxid = ensemble.zxid_at(server.client)
+        zxid = ensemble.probes.zxid_at(server.client)
         if zxid is None or zxid >= next_digest:
             return zxid is not None
-        if ensemble.stop.is_set() or ensemble.clock.monotonic() > deadline or not ensemble.opens_session(server.client):
+        if (
+            ensemble.stop.is_set()
+            or ensemble.clock.monotonic() > deadline
+            or not ensemble.probes.opens_session(server.client)
+        ):
             break
     return False

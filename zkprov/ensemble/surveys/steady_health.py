@@ -29,7 +29,7 @@ def steady_health(
     the last write counts, so that no newcomer seems older than it is.
     """
     began = ensemble.clock.monotonic()
-    survey = ensemble.recent_survey()
+    survey = ensemble.surveys.recent()
     known = ledger_of(survey)
     if known is not None and any(not m.seasoned for m in known.members.values()):
         with contextlib.suppress(NotAllowed), writer(ensemble) as ledger:

@@ -32,7 +32,7 @@ class Watcher:
 
     def __init__(self, ensemble: Ensemble, *, clients: bool = True, starts: bool = False) -> None:
         """`clients`: whether to ask for each server's clients. `starts`: whether to read what would start on each host."""
-        ensemble.surveys_starts = starts
+        ensemble.surveys.targets.reads_next_starts = starts
         self._ensemble = ensemble
         self._clients = clients
         self._last: Survey | None = None
@@ -89,7 +89,7 @@ class Watcher:
             commits=self._commits(survey, now),
             trees=trees,
             shut_s=0.0 if self._shut_since is None else now - self._shut_since,
-            credentials=self._ensemble.has_credentials,
+            credentials=self._ensemble.credentials.are_configured,
         )
         log_gates(health)
         several = sum(not x.stranger for x in health.leaders) > 1
@@ -121,7 +121,7 @@ class Watcher:
         if self._still[:2] != (name, zxid):
             self._still = name, zxid, now
             return None
-        return self._ensemble.opens_session(leading[0].client) if now - self._still[2] >= STILL_S else None
+        return self._ensemble.probes.opens_session(leading[0].client) if now - self._still[2] >= STILL_S else None
 
     def watch_until_clear(self) -> Health:
         """Survey until it is clear whether there are two leaders, for at most (syncLimit + 1) × tickTime.

@@ -22,7 +22,7 @@ def rights_remedy(refused: str, ensemble: Ensemble) -> str:
             f"set superUser={host.sasl_user} in zoo.cfg of every member; or use the super user's digest: zkprov_sasl_super: false, "
             "and zkprov_super_password or zkprov_auth_file"
         )
-    if right and ensemble.tls:
+    if right and ensemble.credentials.uses_tls:
         # the servers compare it, letter by letter, with the certificate's subject as Java prints it
         return (
             "zkprov_super_dn must be the subject of zkprov_cert_file (openssl x509 -noout -subject -nameopt RFC2253) on every member; "
@@ -45,7 +45,7 @@ def missing_right(ensemble: Ensemble, plan: Plan) -> tuple[str, str]:
     if not plan.servers or not plan.reconfigures:
         return "", ""
     try:
-        with acting_session(ensemble, ensemble.last) as client:
+        with acting_session(ensemble, ensemble.surveys.last) as client:
             refused = why_no_reconfig(client, plan.servers[0], ensemble.clock)
     except NotAllowed as rejected:
         return rejected.problem, rejected.remedy

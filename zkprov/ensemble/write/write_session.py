@@ -22,7 +22,7 @@ def acting_session(
     ensemble: Ensemble, survey: Survey | None = None, stop: threading.Event | None = None
 ) -> Iterator[KazooClient]:
     """A client connected to the members that serve in `survey`. Raises `NotHealthyError` if there are none."""
-    endpoints = endpoints_of(survey or ensemble.recent_survey())
+    endpoints = endpoints_of(survey or ensemble.surveys.recent())
     if not endpoints and survey is None:
         # the recent survey may be from a moment before they served
         endpoints = endpoints_of(ensemble.survey())
@@ -30,7 +30,7 @@ def acting_session(
         raise NotHealthyError(
             "no member of the ensemble could be read", place=ensemble.inventory.path, remedy="zkprov status"
         )
-    client = ensemble.connect(endpoints, stop)
+    client = ensemble.clients.connect(endpoints, stop)
     try:
         yield client
     finally:
@@ -47,5 +47,5 @@ def writer(ensemble: Ensemble) -> Iterator[Ledger]:
 def ledger_writer(ensemble: Ensemble) -> Iterator[Ledger]:
     """The ledger, for commands that write one entry. Its ACLs are corrected first."""
     with writer(ensemble) as ledger:
-        ledger.close_to_others(ensemble.identities)
+        ledger.close_to_others(ensemble.credentials.identities)
         yield ledger

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import msgspec
@@ -132,13 +133,14 @@ class SteppedClock:
 class FakeWorld:
     """Shows one survey after the other; the last for ever."""
 
-    has_credentials = True
-
     def __init__(self, *made: FakeSurvey, opens: bool | None = True) -> None:
         self._surveys = [m.survey for m in made]
         self.opens = opens
         self.asked = 0
         self.clock = SteppedClock()
+        self.credentials = SimpleNamespace(are_configured=True)
+        self.surveys = SimpleNamespace(targets=SimpleNamespace())
+        self.probes = SimpleNamespace(opens_session=self.opens_session)
 
     def survey(self, **_: object) -> Survey:
         # each survey is another object: the same one again is not compared with itself

@@ -1,0 +1,63 @@
+"""Decides which addresses a survey asks, and how it reads their hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from zkprov.connect.tunnels import Tunnels
+from zkprov.ensemble.hosts.ensemble_hosts import EnsembleHosts
+from zkprov.ensemble.machines import DiskReader, Machines
+from zkprov.ensemble.surveys.recent_starts import RecentStarts
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.survey.ledger_entries import Retired
+from zkprov.observe.target import Target
+from zkprov.system.clock import Clock
+
+
+class SurveyTargets:
+    def __init__(self, hosts: EnsembleHosts, machines: Machines, tunnels: Tunnels, clock: Clock) -> None:
+        self.reads_next_starts = False
+        """Whether surveys also read what would start on each host. A run reads that only before a stop."""
+        self._hosts = hosts
+        self._machines = machines
+        self._tunnels = tunnels
+        self._recent_starts = RecentStarts(hosts.read_next_start, clock.monotonic)
+
+    @property
+    def ensemble_name(self) -> str:
+        return self._hosts.inventory.ensemble
+
+    def of_hosts(self, names: Sequence[str] | None) -> list[Target]:
+        """The hosts in `names` (None: all of the inventory), and the addresses of `--connect`."""
+        read_disk = self._machines.disk_reader()
+        hosts = [host for host in self._hosts.inventory.hosts if names is None or host.name in names]
+        targets = [self._of_host(self._hosts.located(host), read_disk) for host in hosts]
+        return targets + [Target(str(at), at, known_as=("connect",)) for at in self._hosts.endpoints]
+
+    def of_retired(self, retired: Sequence[Retired]) -> list[Target]:
+        """The former addresses of retired servers, except those that a host of the inventory has now."""
+        in_use = {host.client for host in self._hosts.inventory.hosts}
+        return [
+            Target(f"{server.host} (retired {server.id})", server.client, known_as=("retired",))
+            for server in retired
+            if server.client is not None and server.fate != "destroyed" and server.client not in in_use
+        ]
+
+    def _of_host(self, host: InventoryHost, read_disk: DiskReader) -> Target:
+        is_tunneled = host.client in self._tunnels
+        # With TLS or a tunnel, the configuration does not name the address that zkprov connects to.
+        is_hidden = host.posture.clients or is_tunneled
+        return Target(
+            host.name,
+            host.client,
+            host.admin,
+            known_as=("inventory",),
+            disk=partial(read_disk, host),
+            address=host.server_address if is_hidden else None,
+            tunnel_host=host.access.host if host.access and is_tunneled else "",
+            admin_access=AdminAccess.of(host.effective),
+            disk_here=host.connection == "local",
+            start=partial(self._recent_starts.of, host.name) if self.reads_next_starts else None,
+        )

@@ -2,50 +2,39 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
 import threading
 from collections.abc import Callable, Sequence
 from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
-from weakref import WeakSet
 
-from zkprov.checks.changes.data_size import DataSize, data_size
-from zkprov.checks.cluster.time_limits import QUICK_S, cut_short
-from zkprov.connect.keyring import Credentials, Keyring
+from zkprov.checks.changes.data_size import DataSize
+from zkprov.connect.keyring import Keyring
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
-from zkprov.ensemble.machines import DiskReader, Machines, PlaySettings, is_accessible, why_inaccessible
-from zkprov.ensemble.real.network_servers import NetworkServers
-from zkprov.ensemble.real.real_machines import RealMachines
 from zkprov.ensemble.credentials import OwnCredentials
 from zkprov.ensemble.hosts.ensemble_hosts import EnsembleHosts
+from zkprov.ensemble.machines import Machines, PlaySettings
+from zkprov.ensemble.real.network_servers import NetworkServers
+from zkprov.ensemble.real.real_machines import RealMachines
+from zkprov.ensemble.servers import Questions, Servers
 from zkprov.ensemble.surveys.probes import ServerProbes
 from zkprov.ensemble.surveys.surveys import Surveys
 from zkprov.ensemble.surveys.targets import SurveyTargets
 from zkprov.ensemble.write.change_clients import ChangeClients
-from zkprov.model.inventory.dependents import Dependent
-from zkprov.ensemble.servers import Questions, Servers
 from zkprov.hosts.host import Host
-from zkprov.inventory.identities import digest_of, known_identities
 from zkprov.inventory.sasl_users import sasl_of
-from zkprov.inventory.super_user import acting_credential, credential_of
 from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import UNCHANGED, StartChange, StartFacts
-from zkprov.model.inventory.dependents import unsigned
-from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
+from zkprov.model.inventory.dependents import Dependent
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.security.acls import Identity
-from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.security.tls_mode import ClientFiles
 from zkprov.model.survey.facts import Fact, ServerFacts, Survey
-from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
-from zkprov.observe.questions import WORDS
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.sessions import Loop, Sessions
-from zkprov.observe.target import Target
 from zkprov.system.clock import SYSTEM_CLOCK, Clock
 from zkprov.system.ids import SYSTEM_IDS, Ids
 from zkprov.system.tasks import THREADS, Tasks
@@ -68,7 +57,7 @@ class Ensemble:
     The parts reach servers and hosts only through `servers` and `machines`, which the simulation replaces.
     """
 
-    def __init__(  # noqa: PLR0913 - optional keywords, five of which are the seam for the simulation
+    def __init__(
         self,
         inventory: Inventory,
         *,
@@ -209,7 +198,7 @@ class Ensemble:
     def acting_keyring(self) -> Keyring:
         return self.credentials.for_changes()
 
-    def connect(self, endpoints: Sequence[HostPort], stop: threading.Event | None=None) -> KazooClient:
+    def connect(self, endpoints: Sequence[HostPort], stop: threading.Event | None = None) -> KazooClient:
         return self.clients.connect(endpoints, stop)
 
     def connect_as(self, who: Identity, endpoints: Sequence[HostPort]) -> KazooClient:
@@ -218,7 +207,7 @@ class Ensemble:
     def use_endpoints(self, endpoints: Sequence[HostPort]) -> None:
         self.clients.use_endpoints(endpoints)
 
-    def recent_survey(self, *, clients: bool=True) -> Survey:
+    def recent_survey(self, *, clients: bool = True) -> Survey:
         return self.surveys.recent(clients=clients)
 
     def forget_survey(self) -> None:
@@ -227,7 +216,7 @@ class Ensemble:
     def whole_survey(self) -> Survey:
         return self.surveys.take_patiently()
 
-    def questions(self, names: Sequence[str] | None=None, *, clients: bool=True) -> Questions:
+    def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
         return self.surveys.questions(names, clients=clients)
 
     def opens_session(self, at: HostPort) -> bool | None:
@@ -248,10 +237,10 @@ class Ensemble:
     def has_hook(self, name: str) -> bool:
         return self.hosts.has_hook(name)
 
-    def hooks(self, when: str, phase: str, host: str, run: str, *, limit_s: float=0.0) -> bool:
+    def hooks(self, when: str, phase: str, host: str, run: str, *, limit_s: float = 0.0) -> bool:
         return self.hosts.run_hooks(when, phase, host, run, limit_s=limit_s)
 
-    def next_start_of(self, name: str, change: StartChange=UNCHANGED) -> Fact[StartFacts]:
+    def next_start_of(self, name: str, change: StartChange = UNCHANGED) -> Fact[StartFacts]:
         return self.hosts.read_next_start(name, change)
 
     def disk_of(self, name: str) -> Disk | None:

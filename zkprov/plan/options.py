@@ -12,7 +12,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Options
 
-NEVER = {
+NEVER: dict[str, str] = {
     Rule.ONE_QUORUM: "one quorum",
     Rule.NEWCOMERS: "newcomers are never a quorum",
     Rule.NO_OTHER_ENSEMBLE: "a server that led or followed elsewhere is never promoted",

@@ -21,6 +21,7 @@ from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import Joiner, Options, Refusal
 from zkprov.plan.promotion import Promotion, too_few_in_sync
@@ -76,7 +77,7 @@ def group_notes(joiners: Sequence[Joiner], steps: Sequence[Step]) -> tuple[str, 
     return tuple(notes)
 
 
-def advice_for_weights(step: Step) -> tuple[tuple[str, str], ...]:
+def advice_for_weights(step: Step) -> Suggestions:
     """What to do if a vote with a weight above 1 is not proved safe: it counts as several votes at once (R3)."""
     seat = step.after.seat(step.server)
     return (_lighter(seat),) if step.kind is StepKind.PROMOTE and seat is not None and seat.weight > 1 else ()
@@ -91,8 +92,8 @@ def refuse_lone_quorum(after: Members, server_id: int, name: str) -> Refusal | N
     return Refusal(Rule.NEWCOMERS, headline, (f"{name} alone would be a quorum: {after.seats}",), (_lighter(seat),))
 
 
-def _lighter(seat: Seat) -> tuple[str, str]:
-    return "", f"set {WEIGHT}: 1, or give it a group of its own: its weight adds {seat.weight} votes at once"
+def _lighter(seat: Seat) -> Suggestion:
+    return manual_step(f"set {WEIGHT}: 1, or give it a group of its own: its weight adds {seat.weight} votes at once")
 
 
 def _nowhere(name: str, live: Members, command: str) -> Refusal:

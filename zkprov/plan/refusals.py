@@ -19,17 +19,23 @@ from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, parse_suggestion
+from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 
-Ways = tuple[tuple[str, str], ...]
-"""Commands and their purposes, as in `Refusal.next`."""
+Ways = tuple[tuple[str, str], ...]  # TRANSITION: use Suggestions
+
 AGAIN = "again, when this is fixed"
-"""Purpose of a suggested command that repeats the refused one."""
+AFTER_THAT = "again, after that"
+"""Purposes of a suggested command that repeats the refused one."""
+
+SHOW_SERVERS = Suggestion("zkprov status", "shows all servers")
+SHOW_GATES = Suggestion("zkprov check", "shows all gates")
+SHOW_QUORUMS = Suggestion("zkprov prove", "shows which servers could elect a leader")
+ADD_VOTER_FIRST = Suggestion("zkprov add-node HOST", "adds another voter first")
 
 
 def why_state_forbids(health: Health, command: str, unneeded: Set[str] = frozenset()) -> Refusal | None:
@@ -37,19 +43,23 @@ def why_state_forbids(health: Health, command: str, unneeded: Set[str] = frozens
 
     `unneeded`: the gates that this change does not need
     """
-    first = next(iter(current_blockers(health)), None)
-    if first is not None:
-        return _refuse_blocked(first, health, command)
-    static = dynamic(health.topology, Purpose.LOOK)
-    if static.verdict is Verdict.FAIL and static.gate not in unneeded:
-        return refuse_static(static, command)
-    if static.gate not in unneeded and (closed := refuse_closed_folder(health.topology, command)):
-        return closed
-    stop = first_stop([g for g in health.gates if g.gate not in unneeded])
-    return None if stop is None else refuse_by_gate(stop, command, start_members(health))
+    for blocker in current_blockers(health):
+        return _refuse_blocked(blocker, health, command)
+
+    dynamic_gate = dynamic(health.topology, Purpose.LOOK)
+    if dynamic_gate.gate not in unneeded:
+        if dynamic_gate.verdict is Verdict.FAIL:
+            return refuse_static(dynamic_gate, command)
+        if refusal := refuse_closed_folder(health.topology, command):
+            return refusal
+
+    stopping_gate = first_stop([gate for gate in health.gates if gate.gate not in unneeded])
+    if stopping_gate is None:
+        return None
+    return refuse_by_gate(stopping_gate, command, start_members(health))
 
 
-def name_open_run(refused: Refusal, run: OpenRun, repairs: Ways = ()) -> Refusal:
+def name_open_run(refused: Refusal, run: OpenRun, repairs: Suggestions = ()) -> Refusal:
     """The refusal of a new change, with an unfinished run as its first reason. The rule and the exit code stay.
 
     What else forbids the change is often only what that run left, such as a stopped member.
@@ -62,135 +72,197 @@ def name_open_run(refused: Refusal, run: OpenRun, repairs: Ways = ()) -> Refusal
 
 def refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:
     """Refuse a change of the configuration if a member could not write the new one to disk."""
-    if not (closed := cannot_write_list(topology)):
+    evidence = cannot_write_list(topology)
+    if not evidence:
         return None
-    ways = (Suggestion("zkprov adopt", "moves the file to a folder where it can"), Suggestion(command, AGAIN))
-    return Refusal(Rule.DYNAMIC_CONFIG, "ZooKeeper cannot write its configuration next to zoo.cfg.", closed, ways)
+    return Refusal(
+        rule=Rule.DYNAMIC_CONFIG,
+        headline="ZooKeeper cannot write its configuration next to zoo.cfg.",
+        evidence=evidence,
+        next=(Suggestion("zkprov adopt", "moves the file to a folder where it can"), Suggestion(command, AGAIN)),
+    )
 
 
 def cannot_write_list(topology: Topology) -> tuple[str, ...]:
     """The members that could not write a new configuration to disk, in words. ZooKeeper only logs that."""
-    closed = (f for f in topology.members if f.disk.value is not None and f.disk.value.config_writable is False)
-    return tuple(f"{facts.name}: the server's user cannot create files there" for facts in closed)
-
-
-def _refuse_blocked(reason: Reason, health: Health, command: str) -> Refusal:
-    """`reason`: one of `current_blockers`. The advice of its gate follows `zkprov status`."""
-    danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
-    gate = danger or health.gate(Gate.ONE_LEADER)
-    ways = [Suggestion("zkprov status", "shows all servers")]
-    if danger is None and (to_quorum := ways_to_quorum(health.topology)):
-        return msgspec.structs.replace(
-            refusal_for(reason, command), next=(*ways, *to_quorum, Suggestion(command, AGAIN))
-        )
-    if gate.remedy:
-        ways.append(as_command(gate.remedy))
-    if danger is None:
-        lost = gate.verdict is Verdict.FAIL and _quorum_is_down(health)
-        ways += (
-            [Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost")]
-            if lost
-            else []
-        )
-        ways.append(Suggestion(command, AGAIN))
-    return msgspec.structs.replace(refusal_for(reason, command), next=tuple(ways))
-
-
-def _quorum_is_down(health: Health) -> bool:
-    """Whether so many voters are down that the others are no quorum."""
-    live = health.topology.live
-    members = health.topology.members
-    return live is not None and not live.quorums.contains_quorum(
-        live.voters - {health.topology.member_id(f) for f in members if not f.up}
+    return tuple(
+        f"{member.name}: the server's user cannot create files there"
+        for member in topology.members
+        if member.disk.value is not None and member.disk.value.config_writable is False
     )
 
 
+def failed_safety_gate(health: Health) -> GateResult | None:
+    """The first gate which says that the ensemble is unsafe."""
+    for gate in health.gates:
+        if gate.unsafe and gate.verdict is Verdict.FAIL:
+            return gate
+    return None
+
+
+def _refuse_blocked(blocker: Reason, health: Health, command: str) -> Refusal:
+    """Refuse to change an ensemble that is unsafe or has no leader. `blocker`: one of `current_blockers`."""
+    if danger := failed_safety_gate(health):
+        suggestions = (SHOW_SERVERS, *danger.next)
+    else:
+        suggestions = (SHOW_SERVERS, *_how_to_get_leader(health), Suggestion(command, AGAIN))
+    return msgspec.structs.replace(refusal_for(blocker, command), next=suggestions)
+
+
+def _how_to_get_leader(health: Health) -> Suggestions:
+    if to_quorum := ways_to_quorum(health.topology):
+        return tuple(map(Suggestion._make, to_quorum))
+
+    gate = health.gate(Gate.ONE_LEADER)
+    if gate.verdict is Verdict.FAIL and _is_quorum_down(health.topology):
+        recover = Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost")
+        return (*gate.next, recover)
+    return gate.next
+
+
+def _is_quorum_down(topology: Topology) -> bool:
+    """Whether so many voters are down that the others are no quorum."""
+    live = topology.live
+    if live is None:
+        return False
+    down = {topology.member_id(member) for member in topology.members if not member.up}
+    return not live.quorums.contains_quorum(live.voters - down)
+
+
 def refuse_static(gate: GateResult, command: str) -> Refusal:
-    """`gate`: the failed gate `dynamic`."""
-    evidence = tuple(map(str, gate.evidence))
-    ways = (as_command(gate.remedy), Suggestion(command, AGAIN))
-    return Refusal(Rule.DYNAMIC_CONFIG, "ZooKeeper cannot change members here yet.", evidence, ways)
+    """Refuse to change a static configuration. `gate`: the failed gate `dynamic`."""
+    return Refusal(
+        rule=Rule.DYNAMIC_CONFIG,
+        headline="ZooKeeper cannot change members here yet.",
+        evidence=tuple(map(str, gate.evidence)),
+        next=(*gate.next, Suggestion(command, AGAIN)),
+    )
 
 
-def refuse_by_gate(gate: GateResult, command: str, starts: Ways = ()) -> Refusal:
-    """`starts`: the command that starts members that are down (`start_members`)."""
-    headline = f"gate `{gate.gate}` {'failed' if gate.verdict is Verdict.FAIL else 'is unknown'}."
-    evidence = tuple(map(str, gate.evidence)) or (gate.summary,)
-    ways = [as_command(gate.remedy)] if gate.remedy else []
-    ways += starts if gate.gate == Gate.MEMBERS_ANSWER else ()
-    if not any(way == "zkprov check" for way, _ in ways):
-        ways.append(Suggestion("zkprov check", "shows all gates"))
-    return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, (*ways, Suggestion(command, AGAIN)), ExitCode.NOT_HEALTHY)
+def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> Refusal:
+    """Refuse a change because `gate` stops it. `starts`: how to start the members that are down (`start_members`)."""
+    suggestions = list(gate.next)
+    if gate.gate == Gate.MEMBERS_ANSWER:
+        suggestions += starts
+    if not any(suggestion.command == SHOW_GATES.command for suggestion in suggestions):
+        suggestions.append(SHOW_GATES)
+    suggestions.append(Suggestion(command, AGAIN))
+
+    has_failed = gate.verdict is Verdict.FAIL
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"gate `{gate.gate}` failed." if has_failed else f"gate `{gate.gate}` is unknown.",
+        evidence=tuple(map(str, gate.evidence)) or (gate.summary,),
+        next=tuple(suggestions),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
-def as_command(remedy: str) -> tuple[str, str]:
-    """The command in a gate's remedy, and its purpose after two blanks. A remedy without a command is a purpose."""
-    command, _, purpose = remedy.partition("  ")
-    return (command, purpose.strip()) if purpose or command.startswith("zkprov ") else ("", remedy)
+def as_command(remedy: str) -> Suggestion:
+    # TRANSITION: use gate.next, or parse_suggestion
+    return parse_suggestion(remedy)
 
 
-def start_members(health: Health, ids: Set[int] | None = None) -> Ways:
-    """The commands that start the members that are down (of those in `ids`), each as its disk requires.
-
-    Nothing listens at their client ports, which are those of the configuration.
-    """
+def start_members(health: Health, ids: Set[int] | None = None) -> Suggestions:
+    """How to start the members that are down, each as its disk requires. `ids`: consider only these members."""
     topology = health.topology
-    names = list[str]()
-    others = list[tuple[str, str]]()
-    for server in topology.live.servers if topology.live is not None else ():
-        facts = topology.member(server.id)
-        if facts is None or "inventory" not in facts.known_as or (ids is not None and server.id not in ids):
-            continue
-        if facts.srvr.outcome is not Outcome.REFUSED or facts.client != client_of(server) or expected_elsewhere(facts):
-            continue
-        disk = facts.disk.value
-        if not why_not_new(facts, server):
-            others += _wait_for_newcomers(health, server)
-            others.append(Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk"))
-        elif corrected := how_to_correct_id(facts.name, disk, server):
-            others.append(corrected)
-        elif disk is not None and (why := why_not_start(disk, server)):
-            others.append(("", f"{facts.name} cannot be started: {why}"))
-        else:
-            names.append(facts.name)
-    purpose = "starts them, if their hosts run" if len(names) > 1 else "starts it, if its host runs"
-    start = [Suggestion(f"zkprov restart --only {','.join(names)}", purpose)] if names else []
-    return (*start, *others)
-
-
-def _wait_for_newcomers(health: Health, server: Server) -> Ways:
-    """The wait that R2 demands before a member returns on an empty disk; empty if there is none."""
-    live = health.topology.live
-    running = [new for new in health.newcomers if (facts := health.topology.member(new.id)) and facts.serving]
-    if live is None or not server.votes or not (awaited := newcomers_to_await(live, running, server.id)):
+    if topology.live is None:
         return ()
-    names = health.topology.names_of(new.id for new in awaited)
-    return (("", f"wait {short_duration(awaited[-1].left_s)}, until the newcomer period of {names} ends (R2)"),)
+
+    startable: list[str] = []
+    repairs: list[Suggestion] = []
+    for server in topology.live.servers:
+        facts = topology.member(server.id)
+        is_wanted = ids is None or server.id in ids
+        if facts is None or not is_wanted or not _is_stopped_inventory_host(facts, server):
+            continue
+        if repair := _repair_before_start(health, facts, server):
+            repairs += repair
+        else:
+            startable.append(facts.name)
+
+    if not startable:
+        return tuple(repairs)
+    purpose = "starts them, if their hosts run" if len(startable) > 1 else "starts it, if its host runs"
+    return (Suggestion(f"zkprov restart --only {','.join(startable)}", purpose), *repairs)
 
 
-def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> tuple[tuple[str, str], ...]:
+def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
+    """Whether the member is in the inventory, and nothing listens at the client port that the configuration gives it."""
+    return (
+        "inventory" in facts.known_as
+        and facts.srvr.outcome is Outcome.REFUSED
+        and facts.client == client_of(server)
+        and not expected_elsewhere(facts)
+    )
+
+
+def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
+    """What to do about a stopped member whose disk forbids a plain start; empty if it can simply be started."""
+    has_empty_disk = not why_not_new(facts, server)
+    if has_empty_disk:
+        renew = Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk")
+        return (*_wait_for_newcomers(health, server), renew)
+
+    disk = facts.disk.value
+    if correct_id := how_to_correct_id(facts.name, disk, server):
+        return (Suggestion(*correct_id),)
+    if disk is not None and (why := why_not_start(disk, server)):
+        return (manual_step(f"{facts.name} cannot be started: {why}"),)
+    return ()
+
+
+def _wait_for_newcomers(health: Health, server: Server) -> Suggestions:
+    """The wait that R2 demands before a member returns on an empty disk; empty if there is none."""
+    topology = health.topology
+    if topology.live is None or not server.votes:
+        return ()
+
+    serving = [newcomer for newcomer in health.newcomers if _serves(topology, newcomer.id)]
+    awaited = newcomers_to_await(topology.live, serving, server.id)
+    if not awaited:
+        return ()
+    names = topology.names_of(newcomer.id for newcomer in awaited)
+    duration = short_duration(awaited[-1].left_s)
+    return (manual_step(f"wait {duration}, until the newcomer period of {names} ends (R2)"),)
+
+
+def _serves(topology: Topology, server_id: int) -> bool:
+    facts = topology.member(server_id)
+    return facts is not None and facts.serving
+
+
+def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> Suggestions:
     """What to do if too few voters are in sync. `missing`: those that are not."""
-    if missing:
-        return ("", f"bring {listed(missing, names)} back, then:"), (command, "")
-    return (Suggestion("zkprov add-node HOST", "adds another voter first"),)
+    if not missing:
+        return (ADD_VOTER_FIRST,)
+    return (manual_step(f"bring {listed(missing, names)} back, then:"), Suggestion(command))
 
 
 def refusal_for(reason: Reason, command: str) -> Refusal:
     """The refusal for a reason not to stop or remove servers."""
-    following: tuple[tuple[str, str], ...] = (Suggestion("zkprov status", "shows all servers"),)
-    if reason.rule == Rule.SPARE_VOTER:
-        following = (Suggestion("zkprov add-node HOST", "adds another voter first"),)
-        if not reason.is_last_voter:
-            forced = f"{command} --override R4 --reason …"
-            following += ((forced, "in an emergency, while a quorum of the present members is up"),)
-    elif reason.rule == Rule.NEWCOMERS:
-        following = (
-            Suggestion("zkprov status", "shows how long servers remain newcomers"),
-            (command, "again, after that"),
-        )
-    elif reason.rule == Rule.ONE_QUORUM:
-        following = (Suggestion("zkprov prove", "shows which servers could elect a leader"),)
-    elif reason.rule == Rule.ASK_EVERY_SERVER:
-        following += (Suggestion(command, AGAIN),)
-    exit_code = ExitCode.NOT_HEALTHY if reason.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE
-    return Refusal(reason.rule, f"{reason.what}.", reason.evidence, following, exit_code)
+    return Refusal(
+        rule=Rule(reason.rule),
+        headline=f"{reason.what}.",
+        evidence=reason.evidence,
+        next=_suggestions_for(reason, command),
+        exit_code=ExitCode.NOT_HEALTHY if reason.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE,
+    )
+
+
+def _suggestions_for(reason: Reason, command: str) -> Suggestions:
+    match reason.rule:
+        case Rule.SPARE_VOTER if reason.is_last_voter:
+            return (ADD_VOTER_FIRST,)
+        case Rule.SPARE_VOTER:
+            purpose = "in an emergency, while a quorum of the present members is up"
+            return (ADD_VOTER_FIRST, Suggestion(f"{command} --override R4 --reason …", purpose))
+        case Rule.NEWCOMERS:
+            show_newcomers = Suggestion("zkprov status", "shows how long servers remain newcomers")
+            return (show_newcomers, Suggestion(command, AFTER_THAT))
+        case Rule.ONE_QUORUM:
+            return (SHOW_QUORUMS,)
+        case Rule.ASK_EVERY_SERVER:
+            return (SHOW_SERVERS, Suggestion(command, AGAIN))
+        case _:
+            return (SHOW_SERVERS,)

@@ -11,9 +11,11 @@ from zkprov.checks.cluster.topology import how_to_bring_back
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.suggestions import NarrowSuggestion, SuggestionsOrLines, from_lines
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import Outcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
@@ -39,9 +41,9 @@ class ServerState(NamedTuple):
     """The state of the server that a run was changing."""
 
     text: str = ""
-    needs: tuple[str, ...] = ()
+    needs: SuggestionsOrLines = ()
     """Commands for a member that is not as it was before the run. With any, `abort` ends with exit code 4."""
-    more: tuple[str, ...] = ()
+    more: SuggestionsOrLines = ()
     """Other commands."""
 
 
@@ -54,10 +56,10 @@ def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
         now += f"; {state.text}"
     now += _fences_left(run, fenced, known)
 
-    commands = list(state.needs)
+    commands = list(from_lines(state.needs))
     if known:
-        commands.append(f"make {', '.join(known)} reachable, then: zkprov abort  cleans up there")
-    commands += state.more
+        commands.append(NarrowSuggestion(f"make {', '.join(known)} reachable, then: zkprov abort", "cleans up there"))
+    commands += from_lines(state.more)
     return Result(
         run=run.plan.id,
         state=State.ABORTED,
@@ -65,7 +67,7 @@ def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
         headline=f"Aborted run {run.plan.id}.",
         undone=abort.undone or "",
         stands=now,
-        next=tuple(commands),
+        next=suggestion_lines(commands),
     )
 
 

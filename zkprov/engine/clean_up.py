@@ -13,12 +13,13 @@ from zkprov.engine.handler import Handler
 from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
 from zkprov.engine.run.active_run import RunContext
-from zkprov.engine.run.texts import remedy_before
+from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import Plan
@@ -132,7 +133,7 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
         if host.fence.held_by() != fence.run:
             done.append(f"{fence.host} no longer has the fence of run {fence.run}, which has ended")
     except ZkprovError as problem:
-        remedy = remedy_before(problem, shell_command("zkprov abort {}", fence.run))
+        remedy = suggestions_then(problem, Suggestion(shell_command("zkprov abort {}", fence.run)))
         raise NotHealthyError(f"not cleaned up: {problem.problem}", place=fence.host, remedy=remedy) from None
     return done
 

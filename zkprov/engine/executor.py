@@ -20,16 +20,17 @@ from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, RunAbortin
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, NotRecorded
-from zkprov.engine.run.active_run import ActiveRun, RunContext
+from zkprov.engine.run.active_run import ActiveRun, RunContext, StepReport
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import remedy_before, remedy_of, stop_text
+from zkprov.engine.run.suggestions import each_once, from_lines, suggestions_for, suggestions_then
+from zkprov.engine.run.texts import describe_stop
 from zkprov.engine.steps.closing_events import emit_write_pauses
 from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, parse_suggestion, suggestion_lines
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
@@ -39,6 +40,7 @@ from zkprov.plan.time_window import too_late
 from zkprov.system.clock import Clock
 
 UNKNOWN_STATE = "unknown: see zkprov status"
+REPAIR_ZOO_CFG = parse_suggestion(str(REPAIR))  # TRANSITION: make REPAIR a Suggestion, and use it
 PLAY_FIELDS = ("host", "play", "task", "outcome", "changed")
 
 
@@ -56,8 +58,8 @@ class _Failure(msgspec.Struct, frozen=True, kw_only=True):
     step: Step
     headline: str
     evidence: tuple[str, ...]
-    advice: tuple[str, ...]
-    """The first lines of `next`."""
+    advice: Suggestions
+    """The first suggestions of the result."""
     exit_code: int
     """The exit code if the run is undone completely."""
 
@@ -72,7 +74,7 @@ class _Remainder(NamedTuple):
 
     members: str
     """The present members, in words."""
-    commands: tuple[str, ...]
+    commands: Suggestions
     """The commands for what the run has not done."""
 
 
@@ -119,7 +121,7 @@ class Executor(ActiveRun):
             self.unfence()
             self.end(State.DONE, last)
         except ZkprovError as error:
-            remedy = remedy_before(error, "zkprov resume")
+            remedy = suggestions_then(error, RESUME)
             interruption = InterruptedRun(error.problem, place=error.place, remedy=remedy)
             return self.stopped_result(self.current_step, interruption)
 
@@ -133,7 +135,7 @@ class Executor(ActiveRun):
             state=State.DONE,
             exit_code=ExitCode.DONE,
             headline=f"{headline}.",
-            next=summary.next,
+            next=suggestion_lines(from_lines(summary.next)),
             longest_pause_s=round(longest_pause_s, 3),
         )
 
@@ -167,14 +169,14 @@ class Executor(ActiveRun):
         self._move_sessions(step)
         return step
 
-    def act(self, step: Step) -> tuple[str, float]:
+    def act(self, step: Step) -> StepReport:
         self._run_hook("before", step)
         done = self.handler.of(step).act(self, step)
         self._run_hook("after", step)
         self.dependents.after(step)
         emit_write_pauses(self)
         longest_pause_s = self.canary.take_longest() if self.canary else 0.0
-        return done, longest_pause_s
+        return StepReport(done, longest_pause_s)
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
@@ -218,7 +220,7 @@ class Executor(ActiveRun):
             unreached = self.unfence(given_up=True)
             self.end(State.ABORTED, head)
         except (ZkprovError, GateFailed) as error:
-            remedy = remedy_before(error, "zkprov abort", "zkprov resume    continues it instead")
+            remedy = suggestions_then(error, ABORT, Suggestion("zkprov resume", "continues it instead"))
             return self.stopped_result(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
         result = self.handler.aborted(self, Abort(step=step, live=live, undone=undone, unreached=unreached))
         return with_missing_members(self, result)
@@ -252,22 +254,19 @@ class Executor(ActiveRun):
 
     def _report_failure(self, step: Step, error: GateFailed | ZkprovError) -> _Failure:
         """Emits the events of a failed step, and puts the error into words."""
-        if isinstance(error, GateFailed):
-            why = error.gate.summary
-            gate = error.gate.name
-            headline, evidence = stop_text(self.plan, step, error.gate)
-            exit_code = ExitCode.UNSAFE if error.gate.unsafe else ExitCode.NOT_HEALTHY
-        else:
-            why = str(error)
-            gate = ""
-            headline, evidence = stop_text(self.plan, step, why)
-            exit_code = error.exit_code if isinstance(error, BusyError) else ExitCode.NOT_HEALTHY
-
+        gate_name = error.gate.name if isinstance(error, GateFailed) else ""
         emit_write_pauses(self)
-        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=why, gate=gate))
-        remedy = remedy_of(error) or "zkprov status"
-        advice = tuple(remedy.splitlines())
-        return _Failure(step=step, headline=headline, evidence=evidence, advice=advice, exit_code=exit_code)
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=gate_name))
+
+        text = describe_stop(self.plan, step, error)
+        has_own_exit_code = isinstance(error, GateFailed | BusyError)
+        return _Failure(
+            step=step,
+            headline=text.headline,
+            evidence=text.evidence,
+            advice=suggestions_for(error) or (STATUS,),
+            exit_code=error.exit_code if has_own_exit_code else ExitCode.NOT_HEALTHY,
+        )
 
     def _undo_after(self, failure: _Failure) -> Result:
         """Undoes the failed step if that is safe. The result says what remains (R11)."""
@@ -298,7 +297,7 @@ class Executor(ActiveRun):
             evidence=failure.evidence,
             undone=undone,
             stands=remainder.members,
-            next=(*failure.advice, *remainder.commands),
+            next=suggestion_lines((*failure.advice, *remainder.commands)),
         )
 
     def _stop_halfway(self, failure: _Failure, undone: str | None) -> Result:
@@ -307,13 +306,13 @@ class Executor(ActiveRun):
         self._try_record_stop(owning_step(self.plan, step).number)
 
         advice = failure.advice
-        alternatives = self.handler.commands_without_dead(self, step)
-        if REPAIR in advice:
-            advice = tuple(self.handler.before_repair(self))
-            alternatives = Suggestion("zkprov abort", REPAIR)
+        alternatives = from_lines(self.handler.commands_without_dead(self, step))
+        if REPAIR_ZOO_CFG in advice:
+            advice = from_lines(self.handler.before_repair(self))
+            alternatives = (ABORT, REPAIR_ZOO_CFG)
         if undone is not None:
             self.stands = ""
-            alternatives = alternatives or ("zkprov abort",)
+            alternatives = alternatives or (ABORT,)
         return Result(
             run=self.plan.id,
             state=State.STOPPED,
@@ -322,14 +321,14 @@ class Executor(ActiveRun):
             evidence=failure.evidence,
             undone=undone or "",
             stands=self.handler.state_after_failure(self, step),
-            next=_each_once(*advice, "zkprov resume", *alternatives),
+            next=suggestion_lines(each_once(*advice, RESUME, *alternatives)),
         )
 
     def _stop_after_failed_undo(self, failure: _Failure, undone: str | None, error: GateFailed | ZkprovError) -> Result:
         """Stops the run after a second error, during the undo or after it."""
         self._try_record_stop(self._first_step_to_repeat(failure.step).number)
 
-        advice = remedy_of(error).splitlines() or failure.advice
+        advice = suggestions_for(error) or failure.advice
         problem = "the step could not be undone" if undone is None else "the end of the run could not be recorded"
         state = self.stands or UNKNOWN_STATE
         return Result(
@@ -340,7 +339,7 @@ class Executor(ActiveRun):
             evidence=(*failure.evidence, f"{problem}: {error}"),
             undone=undone or "",
             stands="" if undone else state,
-            next=_each_once(*advice, "zkprov resume", "zkprov abort"),
+            next=suggestion_lines(each_once(*advice, RESUME, ABORT)),
         )
 
     def _with_time_limit(self, result: Result, error: GateFailed) -> Result:
@@ -350,7 +349,7 @@ class Executor(ActiveRun):
             return result
         commands = result.next
         if error.more_time_helps:
-            retries = {"zkprov resume", *self._read_remainder().commands}
+            retries = suggestion_lines((RESUME, *self._read_remainder().commands))
             commands = tuple(f"{line} {limit.longer_option}" if line in retries else line for line in commands)
         return msgspec.structs.replace(result, evidence=(*result.evidence, str(limit)), next=commands)
 
@@ -360,7 +359,7 @@ class Executor(ActiveRun):
         except ZkprovError:
             return _Remainder(UNKNOWN_STATE, commands=())
         as_before = ", as before" if live.same_list(self.plan.base) else ""
-        return _Remainder(f"members {live}{as_before}", self.handler.left_to_do(self.plan, live))
+        return _Remainder(f"members {live}{as_before}", from_lines(self.handler.left_to_do(self.plan, live)))
 
     def _first_step_to_repeat(self, step: Step) -> Step:
         """The step with which `resume` begins. If the joiner was removed again, that is the joiner's first step."""

@@ -14,11 +14,13 @@ from zkprov.engine.abort import Abort, ServerState, aborted_result
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.suggestions import SuggestionsOrLines
 from zkprov.engine.run.texts import server_name
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import ABORT, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import plain_name
 from zkprov.plan.bounds import Bounds
@@ -50,7 +52,7 @@ def only_without_leader(run: ActiveRun, step: Step) -> str:
     """For a step that only an `OwnRun` can take."""
     raise NotHealthyError(
         f"step {step.number} of this run is only possible while the ensemble has no single leader",
-        remedy="zkprov abort",
+        remedy=ABORT,
     )
 
 
@@ -70,7 +72,7 @@ class Summary(NamedTuple):
 
     text: str = ""
     """The end of the headline."""
-    next: tuple[str, ...] = ()
+    next: SuggestionsOrLines = ()
     """Commands for afterwards."""
 
 
@@ -91,7 +93,7 @@ class Handler:
         traits: Traits = DEFAULT_TRAITS,
         *,
         own_run: Callable[..., OwnRun] | None = None,
-        unfinished: str = "",
+        unfinished: Suggestion | str = "",  # TRANSITION: Suggestion | None
     ) -> None:
         """Keeps the arguments as attributes.
 
@@ -147,17 +149,17 @@ class Handler:
         """What remains of a failed step that was not undone, in words."""
         return run.stands
 
-    def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
+    def left_to_do(self, plan: Plan, live: Members) -> SuggestionsOrLines:
         """The commands for what an undone run has not done."""
         return ()
 
-    def commands_without_dead(self, run: ActiveRun, step: Step) -> tuple[str, ...]:
+    def commands_without_dead(self, run: ActiveRun, step: Step) -> SuggestionsOrLines:
         """Commands that leave out a failed member, because `resume` would wait for it forever."""
         return ()
 
-    def before_repair(self, run: ActiveRun) -> list[str]:
+    def before_repair(self, run: ActiveRun) -> SuggestionsOrLines:
         """The first advice if a gate finds an overwritten zoo.cfg. `adopt` cannot repair that while the run is unfinished."""
-        return ["zkprov abort"]
+        return (ABORT,)
 
     # When the operator aborts the run
 

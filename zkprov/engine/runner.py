@@ -32,7 +32,7 @@ from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
 from zkprov.engine.resume.repair import repair_leftovers
 from zkprov.engine.resume.run_origin import as_recorded
 from zkprov.engine.run.canary import with_writes, writing
-from zkprov.engine.run.texts import remedy_before
+from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.engine.run.time_limit import NewLimits
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.ensemble.ensemble import Ensemble
@@ -44,6 +44,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig_rights import rights_remedy
 from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import RESUME, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.options import check_options
@@ -260,7 +261,7 @@ class Runner:
             try:
                 return self._own_run(quorumless).resume(quorumless, only)
             except UnreachableError as error:
-                error.remedy = remedy_before(error, "zkprov resume", "zkprov abort    ends the run instead")
+                error.remedy = suggestions_then(error, RESUME, Suggestion("zkprov abort", "ends the run instead"))
                 raise
 
         survey = repair_leftovers(self, only)

@@ -21,7 +21,7 @@ from zkprov.plan.run_state import OPEN_STATES
 def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
     """How to continue the run `holder` if it has no plan; otherwise empty. The id of such a run begins with its command."""
     command, dash, _ = holder.partition("-")
-    return handlers[command].unfinished if dash and command in handlers else ""
+    return str(handlers[command].unfinished) if dash and command in handlers else ""
 
 
 def is_rebuild(holder: str) -> bool:

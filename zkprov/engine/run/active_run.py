@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events
@@ -23,6 +23,7 @@ from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.traits import Traits
+from zkprov.system import waiting
 from zkprov.system.clock import Clock
 from zkprov.system.tasks import at_once
 
@@ -44,6 +45,15 @@ class RunContext(Protocol):
     readers: list[Callable[[Event], None]]
 
     def traits_of(self, plan: Plan) -> Traits: ...
+
+
+class StepReport(NamedTuple):
+    """What a finished step reports."""
+
+    summary: str
+    """What was done, in words."""
+    longest_pause_s: float = 0.0
+    """The longest write pause during the step."""
 
 
 class BaseRun:
@@ -73,6 +83,15 @@ class BaseRun:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
         if self.clock.wait(self.stop, wait_s):
             raise InterruptedRun("stopped by a signal", remedy=self.again)
+
+    def attempts(self, *, timeout_s: float, every_s: float) -> Iterator[None]:
+        """Yields at once and after each pause, until an attempt ends after the timeout. Raises like `pause`."""
+        deadline = waiting.Deadline(timeout_s, self.clock)
+        return waiting.attempts(deadline, every_s=every_s, pause=self.pause)
+
+    def wait_until(self, condition: Callable[[], object], *, timeout_s: float, every_s: float) -> bool:
+        """Tests `condition` in each of the `attempts`, until it is true. Returns False if it never was."""
+        return any(condition() for _ in self.attempts(timeout_s=timeout_s, every_s=every_s))
 
 
 class PlanRun(BaseRun):
@@ -135,10 +154,15 @@ class PlanRun(BaseRun):
         began = self.clock.monotonic()
         self.events.emit(StepBegun(step=step.name, title=step.title, host=step.host))
         self.record_intent(step)
-        said, pause_s = self.act(step)
+        report = StepReport(*self.act(step))  # TRANSITION: no StepReport(*…)
         took_s = self.clock.monotonic() - began
         self.events.emit(
-            StepDone(step=step.name, said=said, took_s=round(took_s, 2), longest_pause_s=round(pause_s, 3))
+            StepDone(
+                step=step.name,
+                said=report.summary,
+                took_s=round(took_s, 2),
+                longest_pause_s=round(report.longest_pause_s, 3),
+            )
         )
 
     def rest(self, number: int) -> None:
@@ -148,8 +172,8 @@ class PlanRun(BaseRun):
         """Called before a step begins. Returns the step to run, because the order may change."""
         return step
 
-    def act(self, step: Step) -> tuple[str, float]:
-        """Runs a step. Returns what was done, in words, and the longest write pause in seconds."""
+    def act(self, step: Step) -> tuple[str, float]:  # TRANSITION: StepReport
+        """Runs a step."""
         raise NotImplementedError
 
     def record_intent(self, step: Step) -> None:

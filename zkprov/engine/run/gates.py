@@ -17,6 +17,7 @@ from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import cause_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import InterruptedRun
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Options
 from zkprov.plan.watching import unchecked_gates
@@ -44,6 +45,10 @@ class GateFailed(Exception):
         self.gate = gate
         self.limit = limit
         self.more_time_helps = more_time_helps
+
+    @property
+    def exit_code(self) -> ExitCode:
+        return ExitCode.UNSAFE if self.gate.unsafe else ExitCode.NOT_HEALTHY
 
 
 class GateWaiter:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.checks.verdict import GateResult
 from zkprov.engine.run.gates import GateFailed
-from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
+from zkprov.engine.run.suggestions import RunError, suggestions_for
+from zkprov.model.errors import ZkprovError
+from zkprov.model.suggestion import remedy_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
@@ -21,12 +23,10 @@ NOTHING_CHANGED = "this step changed nothing"
 
 def server_name(plan: Plan, server_id: int) -> str:
     """The host of a server that the plan is about; `server 4` if the inventory has no host for it."""
-    hosts = {
-        **{x.server.id: x.host for x in plan.moved},
-        **{x.server.id: x.host for x in plan.restarted},
-        **{x.server.id: x.host for x in plan.leavers},
-        **{x.server.id: x.host for x in plan.joiners},
-    }
+    hosts = {moved.server.id: moved.host for moved in plan.moved}
+    hosts |= {restarted.server.id: restarted.host for restarted in plan.restarted}
+    hosts |= {leaver.server.id: leaver.host for leaver in plan.leavers}
+    hosts |= {joiner.server.id: joiner.host for joiner in plan.joiners}
     return hosts.get(server_id) or f"server {server_id}"
 
 
@@ -41,41 +41,50 @@ def member_name(topology: Topology, server_id: int) -> str:
     return facts.name if facts is not None else f"server {server_id}"
 
 
-def stop_text(plan: Plan, step: Step, why: GateResult | str) -> tuple[str, tuple[str, ...]]:
-    """The headline of a run that stopped at `step`, and the evidence that the headline does not have.
+class StopText(NamedTuple):
+    """Why a run stopped, in words."""
 
-    A rule that the gate checks is named, so that the operator finds it in the docs.
-    """
-    reason = str(why)
-    rule = None
-    evidence: tuple[str, ...] = ()
-    if isinstance(why, GateResult):
-        reason = why.summary
-        evidence = tuple(line for line in why.lines if line != why.summary)
-        rule = re.match(r"R\d+\b", why.name)
-    named = f" ({rule[0]})" if rule and f"({rule[0]})" not in reason else ""
-    return f"Stopped at step {step.number} of {len(plan.steps)}: {reason.rstrip('.')}{named}.", evidence
+    headline: str
+    evidence: tuple[str, ...]
+    """What the headline does not say."""
 
 
-def remedy_of(problem: ZkprovError | GateFailed) -> str:
-    """What the operator must do about the problem; empty if that is unknown."""
-    if isinstance(problem, GateFailed):
-        return problem.gate.remedy
-    if isinstance(problem, UnreachableError) and not problem.remedy:
-        return f"make {problem.place or 'the host'} reachable for zkprov"
-    return problem.remedy
+def describe_stop(plan: Plan, step: Step, error: RunError) -> StopText:
+    """Why a run stopped at `step`. The rule that a gate checks is named, so that the operator finds it in the docs."""
+    if not isinstance(error, GateFailed):
+        return StopText(_stop_headline(plan, step, str(error)), evidence=())
+
+    gate = error.gate
+    reason = gate.summary.rstrip(".")
+    rule = _rule_of(gate)
+    if rule and f"({rule})" not in reason:
+        reason += f" ({rule})"
+    evidence = tuple(line for line in gate.lines if line != gate.summary)
+    return StopText(_stop_headline(plan, step, reason), evidence)
 
 
-def remedy_before(problem: ZkprovError | GateFailed, *commands: str) -> str:
-    """The remedy of the problem, and then those of `commands` that it does not name.
+def time_limit_evidence(error: RunError) -> tuple[str, ...]:
+    """A line about the time limit if that has ended the step; otherwise none."""
+    if isinstance(error, GateFailed) and error.limit is not None:
+        return (str(error.limit),)
+    return ()
 
-    A run that was taken over gets no commands, because another process continues it.
-    """
-    remedy = remedy_of(problem)
-    if remedy and isinstance(problem, InterruptedRun):
-        return remedy
-    more = [command for command in commands if command.partition("  ")[0] not in remedy]
-    return "\n".join((*remedy.splitlines(), *more))
+
+def _stop_headline(plan: Plan, step: Step, reason: str) -> str:
+    return f"Stopped at step {step.number} of {len(plan.steps)}: {reason.rstrip('.')}."
+
+
+def _rule_of(gate: GateResult) -> str:  # TRANSITION: use gate.rule, when no call site has the rule in the gate's name
+    match = re.match(r"R\d+\b", gate.name)
+    return match[0] if match else ""
+
+
+def stop_text(plan: Plan, step: Step, why: GateResult | str) -> StopText:  # TRANSITION: use describe_stop
+    return describe_stop(plan, step, GateFailed(why) if isinstance(why, GateResult) else ZkprovError(why))
+
+
+def remedy_of(problem: RunError) -> str:  # TRANSITION: use suggestions_for
+    return remedy_text(suggestions_for(problem))
 
 
 def paused_text(reason: str) -> str:

@@ -1,0 +1,73 @@
+"""What a run suggests to the operator after a problem. `suggestion_lines` makes the field `next` of a `Result` from it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from zkprov.engine.run.gates import GateFailed
+from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
+from zkprov.model.suggestion import NARROW_GAP, Suggestion, Suggestions, manual_step, parse_suggestion, remedy_text
+
+RunError = ZkprovError | GateFailed
+"""An error that a step is expected to raise. Any other exception is a crash."""
+
+
+class NarrowSuggestion(Suggestion):
+    """A suggestion whose line has two blanks before the purpose, even among suggestions that have four.
+
+    Scripts read these lines in JSON documents, so each line keeps its gap.
+    """
+
+    __slots__ = ()
+
+    def line(self, gap: str = NARROW_GAP) -> str:
+        return super().line(NARROW_GAP)
+
+
+def suggestions_for(error: RunError) -> Suggestions:
+    """What the operator must do about the error; empty if that is unknown."""
+    if isinstance(error, GateFailed):
+        return error.gate.next
+    if isinstance(error, UnreachableError) and not error.next:
+        place = error.place or "the host"
+        return (manual_step(f"make {place} reachable for zkprov"),)
+    if remedy_text(error.next) == error.remedy:
+        return error.next
+    # the remedy is a text with narrow gaps, such as one from a host
+    return tuple(_parse_with_gap(line) for line in error.remedy.splitlines())
+
+
+def suggestions_then(error: RunError, *following: Suggestion) -> Suggestions:
+    """The suggestions for the error, and then those of `following` whose command they do not mention.
+
+    If an interruption has suggestions, nothing follows them, because another process may continue the run.
+    """
+    first = suggestions_for(error)
+    if first and isinstance(error, InterruptedRun):
+        return first
+    missing = [suggestion for suggestion in following if not mentions(first, suggestion.command)]
+    return (*first, *missing)
+
+
+def mentions(suggestions: Iterable[Suggestion], command: str) -> bool:
+    """Whether a suggestion has the command, perhaps with arguments, or within the sentence of a manual step."""
+    return any(command in suggestion.command or command in suggestion.purpose for suggestion in suggestions)
+
+
+def each_once(*suggestions: Suggestion) -> Suggestions:
+    """The suggestions without repetitions, in their order."""
+    return tuple(dict.fromkeys(suggestions))
+
+
+def _parse_with_gap(line: str) -> Suggestion:
+    suggestion = parse_suggestion(line)
+    return suggestion if suggestion.line() == line else NarrowSuggestion(*suggestion)
+
+
+SuggestionsOrLines = Sequence[Suggestion | str]  # TRANSITION: use Suggestions
+
+
+def from_lines(
+    items: SuggestionsOrLines,
+) -> Suggestions:  # TRANSITION: handlers return Suggestions; then unwrap each call
+    return tuple(_parse_with_gap(item) if isinstance(item, str) else item for item in items)

@@ -1,4 +1,4 @@
-"""Fault tests stand on the same real ensembles as the tests of the main path."""
+"""Fault tests use the fixtures of tests/real."""
 
 from __future__ import annotations
 

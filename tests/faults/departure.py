@@ -1,4 +1,4 @@
-"""One ensemble of four whose leader is on its way out: instants at which something breaks, and what must hold afterwards."""
+"""An ensemble of four whose leader is being removed: the instants for faults, and the checks afterwards."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One ensemble of three with zk4 on its way in: instants at which something breaks, and what must hold afterwards."""
+"""An ensemble of three to which zk4 is being added: the instants for faults, and the checks afterwards."""
 
 from __future__ import annotations
 

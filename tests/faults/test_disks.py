@@ -1,4 +1,4 @@
-"""Disks that are full, journals that are damaged, plan files that are not what they were, a member's disk that is wiped."""
+"""Full disks, damaged journals and plan files, and a member whose disk is wiped."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def full(file: Path, pid: int) -> None:
 
 @pytest.mark.matrix(keep=1, of="disks that fail")
 @pytest.mark.real
-def test_a_full_disk_before_the_run(scene: Scene) -> None:
+def test_a_full_disk_before_the_run_changes_nothing(scene: Scene) -> None:
     journal = scene.folder / "full" / "journal.db"
 
     def limited() -> None:
@@ -46,7 +46,7 @@ def test_a_full_disk_before_the_run(scene: Scene) -> None:
 @pytest.mark.parametrize(
     "instant", instants("1 step.done\n2 gates\n2 answer\n3 sample\n3 answer\n4 step.begun"), ids=str
 )
-def test_a_full_disk_in_the_middle(scene: Scene, instant: Instant) -> None:
+def test_a_full_disk_during_the_run_stops_it(scene: Scene, instant: Instant) -> None:
     running = scene.add()
     scene.reach(running, instant)
     full(scene.zkprov.journal.with_name("journal.db-wal"), running.process.pid)
@@ -58,7 +58,7 @@ def test_a_full_disk_in_the_middle(scene: Scene, instant: Instant) -> None:
 
 @pytest.mark.matrix(keep=1, of="disks that fail")
 @pytest.mark.real
-def test_events_that_cannot_be_written(scene: Scene) -> None:
+def test_the_run_continues_if_events_cannot_be_written(scene: Scene) -> None:
     """A reader that fails is told, and the run goes on: what it does is in the journal."""
     done = scene.zkprov("add-node", "zk4", *QUICK, "--events", "/dev/full").expect(0, "No space left")
     assert "\nserver.4=" in live_config(*scene.lab.founders), done
@@ -66,7 +66,7 @@ def test_events_that_cannot_be_written(scene: Scene) -> None:
 
 @pytest.mark.matrix(keep=1, of="disks that fail")
 @pytest.mark.real
-def test_a_damaged_journal_and_damaged_plans(scene: Scene) -> None:
+def test_damaged_journals_and_plans_are_refused(scene: Scene) -> None:
     """All of them: one error with the file's name, exit 2, and nothing is touched."""
     journal = scene.zkprov.journal
     plan = scene.folder / "plan.json"

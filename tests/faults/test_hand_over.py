@@ -1,4 +1,4 @@
-"""Several zkprovs at once: locks, fences, the kill switch, and a run that was taken over while it slept."""
+"""Several zkprov processes at once: locks, fences, `pause`, and a run that was taken over while it was frozen."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def _created(scene: Scene, name: str) -> int:
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_lock_that_lives_is_not_waited_for_for_ever(scene: Scene) -> None:
+def test_the_wait_for_a_held_lock_has_a_limit(scene: Scene) -> None:
     running = scene.add("--settle", "300s")
     scene.reach(running, Instant(4, "settling"))
     began = time.monotonic()
@@ -65,7 +65,7 @@ def test_a_lock_that_lives_is_not_waited_for_for_ever(scene: Scene) -> None:
 
 @pytest.mark.matrix(keep=2, of="two runs at once")
 @pytest.mark.real
-def test_two_at_once(scene: Scene) -> None:
+def test_of_two_runs_at_once_only_one_succeeds(scene: Scene) -> None:
     first = scene.add()
     second = scene.elsewhere.start("add-node", "zk5", *QUICK)
     codes = sorted((first.wait().code, second.wait().code))
@@ -78,7 +78,7 @@ def test_two_at_once(scene: Scene) -> None:
 
 @pytest.mark.matrix(keep=2, of="two runs at once")
 @pytest.mark.real
-def test_the_kill_switch(scene: Scene) -> None:
+def test_pause_stops_the_run_before_its_next_reconfig(scene: Scene) -> None:
     before = version_of(live_config(*scene.lab.founders))
     running = scene.add()
     scene.reach(running, Instant(1, "act"))
@@ -96,7 +96,7 @@ def test_the_kill_switch(scene: Scene) -> None:
 
 @pytest.mark.matrix(keep=2, of="two runs at once")
 @pytest.mark.real
-def test_a_host_that_another_run_has(scene: Scene) -> None:
+def test_a_host_that_another_run_has_fenced_is_refused(scene: Scene) -> None:
     fence = Path(f"{scene.new.config_dir}.zkprov") / "run"
     fence.parent.mkdir(parents=True)
     fence.write_text("abc123")

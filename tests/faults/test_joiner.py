@@ -1,4 +1,4 @@
-"""The joiner, a member or the leader dies or freezes while zk4 is on its way in."""
+"""The joiner, a member or the leader dies or freezes while zk4 is being added."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def voter(scene: Scene) -> bool:
 @pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "paused"])
 @pytest.mark.parametrize("instant", (Instant(1, "act"), *UP_TO_PROMOTION), ids=str)
-def test_the_joiner_fails_before_it_votes(scene: Scene, instant: Instant, how: signal.Signals) -> None:
+def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: Instant, how: signal.Signals) -> None:
     others = scene.servers(1, 2, 3)
     # samples enough that those of the promotion are still being taken
     running = scene.add("--samples", "15", "--step-timeout", "6")
@@ -43,7 +43,7 @@ def test_the_joiner_fails_before_it_votes(scene: Scene, instant: Instant, how: s
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_joiner_that_votes_is_not_taken_back(scene: Scene) -> None:
+def test_a_joiner_that_already_votes_is_not_undone(scene: Scene) -> None:
     running = scene.add("--step-timeout", "12", "--settle", "10m")
     scene.reach(running, Instant(4, "settling"))
     scene.signal(signal.SIGKILL, NEW)
@@ -64,7 +64,9 @@ def test_a_joiner_that_votes_is_not_taken_back(scene: Scene) -> None:
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "paused"])
 @pytest.mark.parametrize("which", ["leader", "follower", "other follower"])
 @pytest.mark.parametrize("instant", instants("1 act\n2 gates\n2 act\n3 sample\n3 act\n3 answer"), ids=str)
-def test_a_member_fails(scene: Scene, instant: Instant, which: str, how: signal.Signals) -> None:
+def test_a_run_in_which_a_member_fails_is_completed_or_undone(
+    scene: Scene, instant: Instant, which: str, how: signal.Signals
+) -> None:
     """One of the three holds the session that asks for the reconfig: it loses its answer. One of them leads: there is an election."""
     leader = scene.leader()
     followers = [i for i in (1, 2, 3) if i != leader]
@@ -107,7 +109,7 @@ def back(scene: Scene, server_id: int, how: signal.Signals) -> None:
 @pytest.mark.matrix(keep=1, of="rarer faults")
 @pytest.mark.parametrize("ends", ["resume", "abort"])
 @pytest.mark.parametrize("instant", instants("2 step.failed\n2 undo\n2 answer 2\n2 undo 2"), ids=str)
-def test_killed_while_it_undoes(scene: Scene, instant: Instant, ends: str) -> None:
+def test_a_run_that_is_killed_while_it_undoes_can_be_ended(scene: Scene, instant: Instant, ends: str) -> None:
     running = scene.add("--step-timeout", "4")
     scene.reach(running, Instant(2, "answer"))
     scene.signal(signal.SIGKILL, NEW)

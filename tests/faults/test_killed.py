@@ -1,4 +1,6 @@
-"""Kill -9 of zkprov at any instant of an add, then `resume` or `abort`: the planned or the former state, never between."""
+"""zkprov is killed at any instant of `add-node`. After `resume` or `abort`, the ensemble is in the planned or the
+former state.
+"""
 
 from __future__ import annotations
 

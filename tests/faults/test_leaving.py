@@ -1,4 +1,4 @@
-"""A leader leaves an ensemble of four, and something breaks at any instant: it has left, completely, or is what it was."""
+"""A fault occurs at any instant while the leader of four is removed. It ends fully removed, or as a member as before."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_killed_and_aborted(scene: Departure, instant: Instant) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-def test_given_up_without_its_host(scene: Departure) -> None:
+def test_a_removal_can_be_aborted_after_its_host_left_the_inventory(scene: Departure) -> None:
     """Who was removed, and not retired yet, is taken out of the inventory: the run can be ended, and its disk stays named."""
     running = scene.remove()
     scene.reach(running, Instant(4, "step.begun"))
@@ -82,7 +82,7 @@ def test_given_up_without_its_host(scene: Departure) -> None:
 
 @pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize("instant", LEAVING[1:], ids=str)
-def test_terminated_it_ends_at_once(scene: Departure, instant: Instant) -> None:
+def test_sigterm_ends_the_run_at_once(scene: Departure, instant: Instant) -> None:
     running = scene.remove()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
     began = time.monotonic()
@@ -97,7 +97,9 @@ def test_terminated_it_ends_at_once(scene: Departure, instant: Instant) -> None:
 @pytest.mark.parametrize(
     "instant", instants("1 act\n2 sample\n2 act\n2 answer\n3 sample\n3 act\n3 answer\n4 gates\n4 act"), ids=str
 )
-def test_who_leaves_need_not_answer(scene: Departure, instant: Instant, how: signal.Signals) -> None:
+def test_a_server_that_fails_during_its_removal_is_still_removed(
+    scene: Departure, instant: Instant, how: signal.Signals
+) -> None:
     """The leader fails as it leaves: there is an election then, and it leaves all the same."""
     assert scene.new.id is not None
     running = scene.remove("--step-timeout", "40")
@@ -115,7 +117,7 @@ def test_who_leaves_need_not_answer(scene: Departure, instant: Instant, how: sig
 @pytest.mark.parametrize(
     "instant", instants("1 act\n2 sample\n2 act\n2 answer\n3 sample\n3 act\n3 answer\n4 gates\n4 act"), ids=str
 )
-def test_another_member_fails(scene: Departure, instant: Instant) -> None:
+def test_a_removal_continues_when_another_failed_member_is_back(scene: Departure, instant: Instant) -> None:
     """With one of the rest down nobody leaves; what is done already stands, and goes on when it is back."""
     other = scene.rng.choice(scene.rest)
     assert other.id is not None

@@ -1,4 +1,4 @@
-"""The lock, where the ensemble has fallen silent: kazoo itself would wait for as long as that lasts."""
+"""Taking and releasing the lock ends in time when the ensemble does not answer. kazoo alone would wait forever."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from zkprov.model.errors import BusyError, InterruptedRun
 
 
 @pytest.mark.real
-def test_taken_and_given_back_in_bounded_time(make_lab: MakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_lock_is_taken_and_released_in_bounded_time(make_lab: MakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
     from kazoo.exceptions import OperationTimeoutError
 
     monkeypatch.setattr(lock, "PATIENCE_S", 1.0)

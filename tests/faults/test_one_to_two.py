@@ -1,4 +1,4 @@
-"""From one voter to two both must be there at once: the joiner dies as it is promoted, and comes in all the same, with nothing lost."""
+"""A change from one voter to two needs both. The joiner dies during its promotion, and is still added without a loss."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def lost(lab: Lab, zkprov: Zkprov, *command: str) -> None:
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
 @pytest.mark.parametrize("how", ["resumed", "started meanwhile", "by hand"])
-def test_the_second_is_lost_as_it_is_promoted(one: Lab, tmp_path: Path, how: str) -> None:
+def test_a_second_voter_that_dies_during_its_promotion_is_added_by_resume(one: Lab, tmp_path: Path, how: str) -> None:
     zkprov = Zkprov(one, tmp_path / "runs")
     first = one.host(1)
     second = one.host(2)
@@ -98,7 +98,7 @@ def by_hand(lab: Lab) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_host_that_is_not_the_runs_any_more_is_left_alone(one: Lab, tmp_path: Path) -> None:
+def test_a_host_that_the_run_no_longer_holds_is_not_changed(one: Lab, tmp_path: Path) -> None:
     zkprov = Zkprov(one, tmp_path / "runs")
     second = one.host(2)
     lost(one, zkprov, "add-node", "zk2", *QUICK)
@@ -113,7 +113,7 @@ def test_a_host_that_is_not_the_runs_any_more_is_left_alone(one: Lab, tmp_path: 
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_bootstrap_goes_on_by_itself(software: None, tmp_path: Path) -> None:
+def test_a_repeated_bootstrap_completes_the_interrupted_promotion(software: None, tmp_path: Path) -> None:
     lab = Lab.create("foundtwo", 3, home=tmp_path / "lab", spares=0)
     try:
         zkprov = Zkprov(lab, tmp_path / "runs")

@@ -1,4 +1,4 @@
-"""A voter stands still as the promotion is asked for, for longer than the leader waits for it: what was proposed can never be committed.
+"""A voter freezes when the promotion is requested, for longer than the leader waits. The proposal can then never be committed.
 
 The joiner's acknowledgement does not count before it votes; who wakes votes by both lists and finds no leader. The run restarts the joiner.
 """
@@ -78,7 +78,7 @@ def next_list(scene: Scene, server_id: int | None) -> bool:
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
 @pytest.mark.parametrize("how", ["by itself", "resume", "abort"])
-def test_a_voter_stands_still_as_the_promotion_is_asked_for(quick: Scene, how: str) -> None:
+def test_a_run_survives_a_voter_that_freezes_during_the_promotion(quick: Scene, how: str) -> None:
     running, _ = stuck(quick)
     if how == "by itself":
         done = running.wait(120).expect(0, "has the members {1,2,3,4}")
@@ -103,7 +103,7 @@ def nobody_is_held(scene: Scene) -> None:
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
 @pytest.mark.parametrize("ends", ["resume", "abort"])
-def test_killed_after_it_has_stopped_the_joiner(quick: Scene, ends: str) -> None:
+def test_a_run_that_is_killed_after_it_stopped_the_joiner_can_be_ended(quick: Scene, ends: str) -> None:
     """The others elect without it meanwhile, and commit."""
     running, _ = stuck(quick)
     was = quick.servers(NEW)
@@ -123,7 +123,7 @@ def test_killed_after_it_has_stopped_the_joiner(quick: Scene, ends: str) -> None
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
-def test_stopped_by_a_signal_while_it_elects(quick: Scene) -> None:
+def test_a_run_that_a_signal_stops_during_the_election_is_resumed(quick: Scene) -> None:
     running, _ = stuck(quick)
     wait_for(lambda: [e for e in events_in(quick.events) if e["kind"] == "mend"], 60, "the restart")
     running.signal(signal.SIGINT)
@@ -133,7 +133,7 @@ def test_stopped_by_a_signal_while_it_elects(quick: Scene) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
-def test_the_voter_is_gone_for_good(quick: Scene) -> None:
+def test_the_joiner_keeps_its_vote_if_the_frozen_voter_never_returns(quick: Scene) -> None:
     """Then who is promoted votes in its place; its run waits for the one that is missing, and stops with the joiner a voter."""
     running, still = stuck(quick, wakes=False)
     quick.signal(signal.SIGKILL, still)

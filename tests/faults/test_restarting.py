@@ -1,4 +1,4 @@
-"""Members are restarted one after another, and something breaks at any instant: in the end every voter votes, and each was restarted."""
+"""A fault occurs at any instant of a rolling restart. In the end, each voter was restarted and has its vote."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ def scene(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Rol
 @pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize("taken_up", ["here", "elsewhere", "given up"])
 @pytest.mark.parametrize("instant", EVERY, ids=str)
-def test_killed(scene: Rolling, instant: Instant, taken_up: str) -> None:
+def test_a_killed_rolling_restart_is_resumed_or_aborted(scene: Rolling, instant: Instant, taken_up: str) -> None:
     running = scene.restart()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
     running.process.kill()
@@ -98,7 +98,7 @@ def test_killed(scene: Rolling, instant: Instant, taken_up: str) -> None:
 @pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize("ended", ["the one that is restarted", "the leader", "another follower"])
 @pytest.mark.parametrize("instant", [*FOLLOWER, *LEADER], ids=str)
-def test_a_server_is_killed(scene: Rolling, instant: Instant, ended: str) -> None:
+def test_the_run_continues_after_a_killed_server_is_back(scene: Rolling, instant: Instant, ended: str) -> None:
     """It is started again, by whoever looks after it, and the run goes on, by itself or by `resume`."""
     running = scene.restart()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
@@ -157,7 +157,7 @@ def _killed_with_one_stopped(scene: Rolling) -> tuple[int, int]:
 
 
 @pytest.mark.matrix(keep=1, of="restarts")
-def test_another_dies_while_one_is_stopped(scene: Rolling) -> None:
+def test_the_stopped_server_is_started_if_another_one_dies(scene: Rolling) -> None:
     """Then nobody can write until the stopped one is back: it is started, whatever the ensemble says."""
     leader = scene.leader()
     first, other = (i for i in (1, 2, 3) if i != leader)
@@ -174,7 +174,7 @@ def test_another_dies_while_one_is_stopped(scene: Rolling) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="restarts")
-def test_the_journal_cannot_be_written_while_one_is_stopped(scene: Rolling) -> None:
+def test_the_stopped_server_is_started_even_if_the_journal_cannot_be_written(scene: Rolling) -> None:
     """What cannot be recorded is not done, but for this: who was stopped is started."""
     first = next(i for i in (1, 2, 3) if i != scene.leader())
     running = scene.restart("--only", f"zk{first}")
@@ -189,7 +189,9 @@ def test_the_journal_cannot_be_written_while_one_is_stopped(scene: Rolling) -> N
 
 @pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize("taken_up", ["resume", "abort"])
-def test_nobody_serves_since_zkprov_was_killed_with_one_stopped(scene: Rolling, taken_up: str) -> None:
+def test_without_a_quorum_the_stopped_server_is_started_once_the_first_zkprov_is_gone(
+    scene: Rolling, taken_up: str
+) -> None:
     """Not before it is gone: as long as its process is there, it may go on at any moment."""
     running, first, other = _frozen_with_one_stopped(scene)
     scene.signal(signal.SIGKILL, other)
@@ -207,7 +209,7 @@ def test_nobody_serves_since_zkprov_was_killed_with_one_stopped(scene: Rolling, 
 
 @pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize("taken_up", ["resume", "abort"])
-def test_its_data_is_gone_when_the_run_is_taken_up(scene: Rolling, taken_up: str) -> None:
+def test_a_stopped_voter_that_lost_its_data_is_not_started(scene: Rolling, taken_up: str) -> None:
     """R5: neither the run nor its undoing starts an empty voter."""
     first, _ = _killed_with_one_stopped(scene)
     host = scene.lab.host(first)
@@ -234,7 +236,7 @@ def test_its_data_is_gone_when_the_run_is_taken_up(scene: Rolling, taken_up: str
 
 
 @pytest.mark.matrix(keep=1, of="restarts")
-def test_who_slept_while_his_run_was_taken_over_stops_nobody(scene: Rolling) -> None:
+def test_a_frozen_run_that_was_taken_over_stops_no_server(scene: Rolling) -> None:
     leader = scene.leader()
     running = scene.restart("--only", f"zk{leader}")
     _wait_for_act(scene, running, "observer")
@@ -252,7 +254,7 @@ def test_who_slept_while_his_run_was_taken_over_stops_nobody(scene: Rolling) -> 
 
 
 @pytest.mark.matrix(keep=1, of="restarts")
-def test_files_that_do_not_start_are_taken_back_from_the_only_server(make_lab: MakeLab, tmp_path: Path) -> None:
+def test_files_that_do_not_start_are_rolled_back_on_the_only_server(make_lab: MakeLab, tmp_path: Path) -> None:
     """While it is down nobody can be asked for leave."""
     lab = make_lab(1)
     bad = {**lab.host(1).settings, "serverCnxnFactory": "no.such.Factory"}

@@ -1,4 +1,4 @@
-"""A leader gives its vote up, or gets it back, and zkprov is killed at any instant: it is what was asked for, or what it was."""
+"""zkprov is killed at any instant of `set-role` for a leader. The server ends with the requested or the former role."""
 
 from __future__ import annotations
 
@@ -38,7 +38,9 @@ def turn(scene: Departure, to: str, *more: str) -> None:
 @pytest.mark.parametrize("ends", ["resume", "abort"])
 @pytest.mark.parametrize("to", ["observer", "participant"])
 @pytest.mark.parametrize("instant", EVERY, ids=str)
-def test_killed(scene: Departure, instant: Instant, to: str, ends: str) -> None:
+def test_a_killed_role_change_ends_with_the_requested_or_the_former_role(
+    scene: Departure, instant: Instant, to: str, ends: str
+) -> None:
     was = "participant"
     if to == "participant":
         was = "observer"

@@ -31,7 +31,7 @@ def stop(running: Running, number: signal.Signals, *, again: bool = True) -> Don
 @pytest.mark.matrix(keep=1, of="signals")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["int", "term"])
 @pytest.mark.parametrize("instant", EVERY, ids=str)
-def test_a_signal_at_any_instant(scene: Scene, instant: Instant, number: signal.Signals) -> None:
+def test_a_signal_at_any_instant_stops_the_run_cleanly(scene: Scene, instant: Instant, number: signal.Signals) -> None:
     running = scene.add()
     # before that Python itself is still starting, and ends as the system has it
     wait_for(lambda: hears(running.process.pid, signal.SIGTERM))
@@ -52,7 +52,7 @@ def test_a_signal_at_any_instant(scene: Scene, instant: Instant, number: signal.
 @pytest.mark.parametrize(
     "instant", instants("1 step.begun\n1 act\n2 step.begun\n2 act\n3 sample\n3 act\n4 step.begun"), ids=str
 )
-def test_a_signal_while_the_ensemble_hangs(scene: Scene, instant: Instant) -> None:
+def test_a_signal_stops_the_run_while_the_ensemble_hangs(scene: Scene, instant: Instant) -> None:
     running = scene.add()
     scene.reach(running, instant)
     scene.signal(signal.SIGSTOP, 1, 2, 3)
@@ -68,7 +68,7 @@ def test_a_signal_while_the_ensemble_hangs(scene: Scene, instant: Instant) -> No
 
 @pytest.mark.matrix(keep=1, of="signals")
 @pytest.mark.real
-def test_a_signal_while_resume_waits_for_the_lock(scene: Scene) -> None:
+def test_a_signal_stops_resume_while_it_waits_for_the_lock(scene: Scene) -> None:
     running = scene.add()
     scene.reach(running, Instant(1, "act"))
     running.process.kill()

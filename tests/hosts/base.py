@@ -1,4 +1,4 @@
-"""What test machines are made of: Debian's packages, from this machine's own sources of packages, made once and kept."""
+"""The base system of the test machines: Debian's packages from this machine's sources, built once and cached."""
 
 from __future__ import annotations
 

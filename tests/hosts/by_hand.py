@@ -1,4 +1,4 @@
-"""Servers that somebody set up by hand, long before zkprov: other folders, names and ports, and a unit of his own writing."""
+"""Servers that were set up manually, with their own folders, names, ports and unit."""
 
 from __future__ import annotations
 

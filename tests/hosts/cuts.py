@@ -1,5 +1,4 @@
-"""Three members on real machines with zk4 on its way in, or bare ones of which they are made: where a run is met, what befalls it
-there, and what must hold in the end."""
+"""Faults during `add-node` and `bootstrap` on real machines: when they occur, and the checks afterwards."""
 
 from __future__ import annotations
 

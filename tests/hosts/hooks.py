@@ -1,4 +1,4 @@
-"""A hook of the operator's that a test holds up, to do something to the machines meanwhile."""
+"""An operator's hook that blocks, so that a test can change the machines meanwhile."""
 
 from __future__ import annotations
 

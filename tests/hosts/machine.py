@@ -1,4 +1,4 @@
-"""One machine: a systemd-nspawn container with a disk, a network namespace and a control group of its own, and what can befall it."""
+"""One machine and its faults: a systemd-nspawn container with its own disk, network namespace and control group."""
 
 from __future__ import annotations
 

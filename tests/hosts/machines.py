@@ -1,4 +1,4 @@
-"""Machines on this one: each a systemd of its own with its own address, sshd and disk, all on one bridge."""
+"""A set of test machines on one bridge. Each has its own systemd, address, sshd and disk."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Somebody with machines, an inventory and `zkprov`; the super user's password is a canary that must turn up nowhere."""
+"""An operator with machines, an inventory and `zkprov`. The super user's password is marked, and must never appear."""
 
 from __future__ import annotations
 

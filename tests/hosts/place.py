@@ -1,4 +1,4 @@
-"""What a set of machines takes up on this one, all of it named by one number: so it is found and cleared away whoever left it.
+"""The resources of a set of machines. One number names them all, so that leftovers can be found and removed.
 
 A folder under `/run`, network namespaces, an interface, a subnet and a control group. While a set is in use its test run holds a
 lock, which is gone with the run, also with one that was killed; then the next set clears it away.

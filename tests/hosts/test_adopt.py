@@ -1,4 +1,4 @@
-"""An ensemble that somebody set up by hand, static and tight-lipped, is adopted over SSH: by her own unit, in her own folders."""
+"""A static ensemble that was set up manually is adopted over SSH, and keeps its unit and its folders."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ WRITTEN = {"reconfigEnabled", "db.autocreate", "4lw.commands.whitelist"}
 @pytest.mark.timeout(300)
 @pytest.mark.matrix(keep=1, of="adopted by her own unit", among="stories on hosts")
 @pytest.mark.parametrize("kind", ["simple", "forking"])
-def test_a_static_ensemble_of_somebody_else_s_making(
+def test_a_manually_installed_static_ensemble_is_adopted(
     dana: Callable[[int], Dana],
     zookeeper_archive: tuple[Path, str],
     kind: str,

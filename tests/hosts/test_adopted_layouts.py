@@ -1,4 +1,4 @@
-"""Ensembles in layouts of others get to an added server and an upgrade from one address, and back by one."""
+"""Ensembles with foreign layouts are discovered from one address, adopted, grown, upgraded and reverted."""
 
 from __future__ import annotations
 
@@ -24,7 +24,9 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 @pytest.mark.parametrize("layout", [DEBIAN, TARBALL, LINKED, ROLE, CONFLUENT, KAFKA, BITNAMI], ids=str)
-def test_it_grows_and_is_upgraded_and_returns(make_machines: MakeMachines, tmp_path: Path, layout: Layout) -> None:
+def test_an_adopted_ensemble_grows_is_upgraded_and_is_reverted(
+    make_machines: MakeMachines, tmp_path: Path, layout: Layout
+) -> None:
     old = Years(make_machines, tmp_path, layout, 4)
     zkprov = old.zkprov
     members = old.hosts[:3]
@@ -90,7 +92,7 @@ def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layo
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 @pytest.mark.parametrize("then", ["resume", "abort"])
 @pytest.mark.parametrize("layout", [DEBIAN, TARBALL, CONFLUENT], ids=str)
-def test_it_is_killed_at_any_moment(
+def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
     make_machines: MakeMachines, tmp_path: Path, rng: random.Random, layout: Layout, then: str
 ) -> None:
     old = Years(make_machines, tmp_path, layout)
@@ -121,7 +123,7 @@ def test_it_is_killed_at_any_moment(
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-def test_a_member_that_does_not_start_returns(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_a_member_that_does_not_start_gets_its_former_unit_back(make_machines: MakeMachines, tmp_path: Path) -> None:
     """The archive has no server in it. The first member gets its unit and its files back, and no other one is touched."""
     old = Years(make_machines, tmp_path, DEBIAN)
     empty = tarball(tmp_path / "apache-zookeeper-3.9.5-bin.tar.gz")
@@ -137,7 +139,7 @@ def test_a_member_that_does_not_start_returns(make_machines: MakeMachines, tmp_p
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-def test_the_last_one_does_not_start(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: MakeMachines, tmp_path: Path) -> None:
     """The others have a dynamic configuration by then. It joins them with its former unit, and they can all return."""
     old = Years(make_machines, tmp_path, DEBIAN, known=("3.9.5",))
     leader = next(m.name for m, h in zip(old.machines, old.hosts, strict=True) if mode(h) == "leader")

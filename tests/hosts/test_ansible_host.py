@@ -1,4 +1,4 @@
-"""A host over SSH as a run sees it: the same promises as of a local one, kept by a real machine, and what breaks on the way."""
+"""A host over SSH keeps the same promises as a local host, and reports failures of the connection."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def misleads_nobody(machine: Machine, host: Host) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
-def test_the_way_of_a_joiner(
+def test_a_joiner_is_fenced_configured_started_and_retired(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], connections: Connections, tmp_path: Path
 ) -> None:
     machines = make_machines(1)
@@ -181,7 +181,7 @@ def test_a_stopped_unit_raises_no_alarm(
 
 
 @pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
-def test_one_of_many_gets_the_host(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_only_one_of_many_runs_gets_the_fence(make_machines: MakeMachines, tmp_path: Path) -> None:
     entry = inventory_host(make_machines(1), tmp_path)
     won: list[str] = []
     gate = threading.Barrier(4)
@@ -204,7 +204,7 @@ def test_one_of_many_gets_the_host(make_machines: MakeMachines, tmp_path: Path) 
 
 
 @pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
-def test_a_server_of_somebody_else_s_making(
+def test_a_manually_installed_server_keeps_its_unit_and_stays_down_when_disabled(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], connections: Connections, tmp_path: Path
 ) -> None:
     """Own unit, own paths, own jars: nothing of it is laid anew, and once it is disabled it stays down."""
@@ -253,7 +253,9 @@ def test_a_server_of_somebody_else_s_making(
 
 
 @pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
-def test_a_server_by_commands(make_machines: MakeMachines, connections: Connections, tmp_path: Path) -> None:
+def test_a_server_is_started_and_stopped_by_the_operators_commands(
+    make_machines: MakeMachines, connections: Connections, tmp_path: Path
+) -> None:
     machines = make_machines(1)
     commands = {
         "zkprov_start_command": "touch '/run/a server; with blanks'",
@@ -275,7 +277,7 @@ def test_a_server_by_commands(make_machines: MakeMachines, connections: Connecti
 
 
 @pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
-def test_ways_that_are_barred(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_denied_access_is_reported_with_its_cause(make_machines: MakeMachines, tmp_path: Path) -> None:
     machines = make_machines(1)
     known = machines.known_hosts.read_text()
     files = a_lone_server(machines[0])
@@ -310,7 +312,7 @@ def test_ways_that_are_barred(make_machines: MakeMachines, tmp_path: Path) -> No
 
 
 @pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
-def test_a_host_that_goes_in_the_middle_of_a_play(
+def test_a_host_that_is_lost_during_a_playbook_is_reported(
     make_machines: MakeMachines, connections: Connections, tmp_path: Path
 ) -> None:
     machines = make_machines(1)

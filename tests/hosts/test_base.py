@@ -1,4 +1,4 @@
-"""What the test machines are made of."""
+"""The base system and the ZooKeeper archive of the test machines."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_sources_are_this_machines_own_and_the_distributions(tmp_path: Path) -> 
     }
 
 
-def test_what_is_missing_is_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_missing_requirements_are_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(os, "geteuid", lambda: 1000)
         with pytest.raises(Missing, match="need root"):
@@ -50,7 +50,9 @@ def test_what_is_missing_is_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
             made_of.base()
 
 
-def test_the_archive_is_as_zookeepers_own(zookeeper_archive: tuple[Path, str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_archive_has_the_layout_of_apaches(
+    zookeeper_archive: tuple[Path, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     path, sha512 = zookeeper_archive
     assert path.name == "apache-zookeeper-3.9.5-bin.tar.gz"
     with tarfile.open(path) as tar:

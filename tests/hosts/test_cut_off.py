@@ -1,4 +1,4 @@
-"""An add on real machines that is cut off at some instant of its longest step: resumed or undone, in the planned or the former state."""
+"""`add-node` on real machines is interrupted during its longest step. It ends in the planned or the former state."""
 
 from __future__ import annotations
 
@@ -26,7 +26,9 @@ def reached(running: Running, made: Operator, rng: Random) -> None:
 @pytest.mark.timeout(400)
 @pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts")
 @pytest.mark.parametrize("how", ["killed", "terminated", "power cut of the joiner"])
-def test_cut_off_while_a_host_is_laid(operator: Callable[[int], Operator], how: str, rng: Random) -> None:
+def test_a_run_interrupted_while_it_installs_a_host_is_resumed_or_undone(
+    operator: Callable[[int], Operator], how: str, rng: Random
+) -> None:
     made = operator(2)
     zkprov = made.of(1)
     zkprov("bootstrap", *QUICK, timeout_s=200).expect(0)

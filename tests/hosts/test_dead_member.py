@@ -1,4 +1,4 @@
-"""A machine loses its power for good, and leaves; then it comes back all the same."""
+"""A machine loses power and is removed. Later it returns unexpectedly."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ def test_a_machine_without_power_leaves_and_comes_back(operator: Callable[[int],
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts")
-def test_a_machine_falls_silent_between_its_removal_and_its_end(operator: Callable[[int], Operator]) -> None:
+def test_a_removal_is_unfinished_while_the_removed_server_cannot_be_stopped(
+    operator: Callable[[int], Operator],
+) -> None:
     """Silence is not an end: who served a moment ago may serve on, so the run is not done until its server was stopped."""
     made = operator(3)
     zkprov = made.of(3)
@@ -68,7 +70,7 @@ def test_a_machine_falls_silent_between_its_removal_and_its_end(operator: Callab
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts")
-def test_the_machine_of_a_joiner_dies_for_good(operator: Callable[[int], Operator]) -> None:
+def test_a_run_can_be_aborted_after_the_joiners_machine_died(operator: Callable[[int], Operator]) -> None:
     """The run can be given up all the same, and what may be left there is named."""
     made = operator(4)
     made.of(3)("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")

@@ -1,4 +1,4 @@
-"""Servers that somebody set up by hand, on machines that are reached over SSH: one address of them gives an inventory that works."""
+"""From one address, `discover` writes a working inventory for manually installed servers that it reaches over SSH."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 PATIENT = ("--timeout", "20")
 
 
-def test_two_ensembles_on_the_same_hosts(
+def test_two_ensembles_on_the_same_hosts_are_kept_apart(
     make_machines: MakeMachines,
     zookeeper_archive: tuple[Path, str],
     tmp_path: Path,

@@ -1,4 +1,4 @@
-"""`plan configure` on a real machine: what was installed is no drift, what changes there or in the inventory is, and no secret is told."""
+"""`plan configure` on a real machine shows changes of the host and of the inventory, and prints no secret."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def told(document: Any) -> tuple[set[str], Any]:
 
 @pytest.mark.matrix(keep=1, of="hosts that differ")
 @pytest.mark.timeout(300)
-def test_drift_of_a_machine(operator: Callable[[int], Operator]) -> None:
+def test_only_changes_after_the_installation_are_drift(operator: Callable[[int], Operator]) -> None:
     made = operator(1)
     machine = made.machines["zk1"]
     zkprov = made.of(1)

@@ -1,4 +1,6 @@
-"""The main job on real machines: an ensemble of bare hosts, grown by two under load, over SSH and Ansible; what it leaves, and what not."""
+"""The main job on real machines: creates an ensemble over SSH and Ansible, adds two servers under load, and checks the
+hosts.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whatever is cut while bare machines become an ensemble: the run ends in time and says what to do, and that leads to the ensemble."""
+"""A fault occurs during `bootstrap`. The run ends in time, and its suggested command completes the ensemble."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ CELLS = [(host, phase, what) for host, phase in PHASES for what in WHAT if host 
 
 
 @pytest.mark.parametrize(("host", "phase", "what"), CELLS, ids=str)
-def test_a_bootstrap(scene: Scene, host: str, phase: Phase, what: str) -> None:
+def test_a_bootstrap_is_completed_after_a_fault(scene: Scene, host: str, phase: Phase, what: str) -> None:
     running = scene.start(phase, *AGAIN, host=host)
     scene.reach(running, phase)
     if what.startswith("killed"):

@@ -1,5 +1,6 @@
-"""Whatever is cut, and in whichever phase of an add: the run ends in time and says what to do, and what it says leads to the planned
-or the former state."""
+"""A fault occurs in any phase of `add-node`. The run ends in time, and its advice leads to the planned or the former
+state.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +41,7 @@ def add(scene: Scene, phase: Phase) -> Any:
 
 @pytest.mark.parametrize("healed", ["while it waits", "afterwards"])
 @pytest.mark.parametrize("phase", PHASES, ids=str)
-def test_cut_off_from_everyone(scene: Scene, phase: Phase, healed: str) -> None:
+def test_a_run_can_be_ended_after_a_partition(scene: Scene, phase: Phase, healed: str) -> None:
     running = add(scene, phase)
     scene.cut_off()
     scene.go(running)
@@ -54,7 +55,7 @@ def test_cut_off_from_everyone(scene: Scene, phase: Phase, healed: str) -> None:
 
 @pytest.mark.parametrize("whose", ["joiner", "follower", "leader"])
 @pytest.mark.parametrize("phase", PHASES, ids=str)
-def test_power_cut(scene: Scene, phase: Phase, whose: str) -> None:
+def test_a_run_can_be_ended_after_a_power_cut(scene: Scene, phase: Phase, whose: str) -> None:
     leader = scene.leader()
     follower = next(h.name for h in scene.founders if h.name != leader)
     running = add(scene, phase)
@@ -69,7 +70,7 @@ def test_power_cut(scene: Scene, phase: Phase, whose: str) -> None:
 
 
 @pytest.mark.parametrize("phase", PHASES, ids=str)
-def test_killed_with_all_that_it_started(scene: Scene, phase: Phase) -> None:
+def test_a_run_can_be_ended_after_zkprov_and_its_children_were_killed(scene: Scene, phase: Phase) -> None:
     running = add(scene, phase)
     scene.kill(running, everything=True)
     scene.release()
@@ -78,7 +79,7 @@ def test_killed_with_all_that_it_started(scene: Scene, phase: Phase) -> None:
 
 @pytest.mark.parametrize("released", ["at once", "afterwards"])
 @pytest.mark.parametrize("phase", PLAYS, ids=str)
-def test_killed_alone(scene: Scene, phase: Phase, released: str) -> None:
+def test_orphans_of_a_killed_zkprov_do_no_harm(scene: Scene, phase: Phase, released: str) -> None:
     """What it has started goes on without it: at once, or when somebody else has carried on and is done."""
     running = add(scene, phase)
     scene.kill(running)

@@ -1,4 +1,4 @@
-"""A second ensemble on real machines, with clients that write on every side: seen, led out of over SSH, and nothing lost."""
+"""A split on real machines, with clients that write on every side, is detected and healed over SSH without a loss."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ STORIES = {"outage": 7, "static_3_5": 5, "merged": 5}
 @pytest.mark.timeout(900)
 @pytest.mark.matrix(keep=1, of="incidents on hosts", among="stories on hosts")
 @pytest.mark.parametrize("shape", STORIES)
-def test_seen_healed_over_ssh_and_nothing_lost(
+def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
     operator: Callable[[int], Operator], tmp_path: Path, rng: random.Random, shape: str
 ) -> None:
     incident = Incident(operator(STORIES[shape]), tmp_path)
@@ -62,9 +62,7 @@ def test_seen_healed_over_ssh_and_nothing_lost(
 
 @pytest.mark.timeout(900)
 @pytest.mark.matrix(keep=1, of="copies on hosts", among="stories on hosts")
-def test_copied_several_at_a_time_and_nobody_is_stopped_before(
-    operator: Callable[[int], Operator], tmp_path: Path
-) -> None:
+def test_no_server_is_stopped_before_all_backups_are_made(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     incident = Incident(operator(5), tmp_path)
     try:
         incident.static_3_5()
@@ -130,7 +128,7 @@ def _held(plays: Path) -> list[Path]:
 
 @pytest.mark.timeout(900)
 @pytest.mark.matrix(keep=1, of="heals given up on hosts", among="stories on hosts")
-def test_what_a_heal_had_fenced_that_was_given_up_is_named(operator: Callable[[int], Operator], tmp_path: Path) -> None:
+def test_the_data_that_an_aborted_heal_moved_is_named(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     incident = Incident(operator(5), tmp_path)
     try:
         incident.static_3_5()

@@ -1,4 +1,4 @@
-"""Test machines are what they claim: each one's own, reached as hosts are, and struck by just what strikes it."""
+"""The test machines are isolated from each other and reachable over SSH, and a fault affects only its target."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_what_is_mounted_in_an_unfinished_base_survives_its_removal(tmp_path: Pa
     assert (here / "file").exists() and not unfinished.exists()
 
 
-def test_each_is_a_machine_of_its_own(shared_machines: Machines) -> None:
+def test_machines_are_isolated_from_each_other(shared_machines: Machines) -> None:
     for machine in shared_machines:
         assert machine.shell("hostname").strip() == machine.name
         assert machine.shell("systemctl is-system-running --wait").strip() == "running"
@@ -93,7 +93,7 @@ def test_each_is_a_machine_of_its_own(shared_machines: Machines) -> None:
     assert all(reaches(a, b.address) for a in shared_machines for b in shared_machines)
 
 
-def test_a_unit_is_stopped_though_its_like_runs_on_another(shared_machines: Machines) -> None:
+def test_a_unit_stops_although_the_same_unit_runs_on_another_machine(shared_machines: Machines) -> None:
     """Control groups that were shared would have systemd wait for the other machine's process."""
     for machine in shared_machines:
         machine.shell("systemd-run --unit=mine sleep 1000")
@@ -101,7 +101,7 @@ def test_a_unit_is_stopped_though_its_like_runs_on_another(shared_machines: Mach
         machine.shell("systemctl stop mine", timeout_s=10)
 
 
-def test_users_log_in_and_may_what_they_may(shared_machines: Machines) -> None:
+def test_users_log_in_with_their_own_sudo_rights(shared_machines: Machines) -> None:
     machine = shared_machines["zk2"]
     assert ssh(shared_machines, machine, "id -un; sudo -n id -un").split() == ["ops", "root"]
     assert ssh(shared_machines, machine, "id -un", "root").strip() == "root"
@@ -123,7 +123,7 @@ def test_host_keys_are_the_ones_in_known_hosts(shared_machines: Machines, tmp_pa
     assert "Host key verification failed" in refused.value.stderr
 
 
-def test_the_inventory_is_one_for_ansible(shared_machines: Machines, tmp_path: Path) -> None:
+def test_ansible_can_use_the_inventory(shared_machines: Machines, tmp_path: Path) -> None:
     path = shared_machines.inventory(
         tmp_path / "hosts.yml", hosts=[shared_machines["zk3"]], host_vars={"zk3": {"zkprov_id": 3}}, zkprov_heap="64m"
     )
@@ -149,7 +149,7 @@ def test_the_inventory_is_one_for_ansible(shared_machines: Machines, tmp_path: P
 # What befalls them --------------------------------------------------------------------------------------------------
 
 
-def test_reboot_and_power(make_machines: MakeMachines) -> None:
+def test_a_machine_can_be_rebooted_and_powered_off(make_machines: MakeMachines) -> None:
     machines = make_machines(2)
     struck, other = machines
     for machine in machines:
@@ -195,7 +195,7 @@ def test_reboot_and_power(make_machines: MakeMachines) -> None:
     assert not struck.is_on
 
 
-def test_partition_and_heal(make_machines: MakeMachines) -> None:
+def test_a_partition_can_be_made_and_healed(make_machines: MakeMachines) -> None:
     machines = make_machines(3)
     one, two, three = machines
     two.shell("systemd-run --unit=listens python3 -m http.server 8000")
@@ -234,7 +234,7 @@ while True:
 SAYS = "import socket, sys; socket.socket(socket.AF_INET, socket.SOCK_DGRAM).sendto(sys.argv[1].encode(), (sys.argv[2], 9000))"
 
 
-def test_a_partition_one_way(make_machines: MakeMachines) -> None:
+def test_a_partition_can_block_one_direction(make_machines: MakeMachines) -> None:
     one, two = make_machines(2)
     (two.root / "hears.py").write_text(HEARS)
     two.shell("systemd-run --unit=hears python3 /hears.py")
@@ -264,7 +264,7 @@ def test_a_partition_one_way(make_machines: MakeMachines) -> None:
     assert "d" not in heard_after("e") and reaches(one, two.address)
 
 
-def test_a_full_disk(shared_machines: Machines) -> None:
+def test_a_disk_can_be_filled(shared_machines: Machines) -> None:
     machine = shared_machines[0]
     machine.shell("install -d -o ops -m 750 /srv/data; echo old >/srv/data/old")
     for free in (0, 64 * 1024):
@@ -276,7 +276,7 @@ def test_a_full_disk(shared_machines: Machines) -> None:
     machine.shell("test ! -e /srv/data/new; echo new >/srv/data/new")
 
 
-def test_a_clock_that_is_off(shared_machines: Machines) -> None:
+def test_a_clock_can_be_shifted(shared_machines: Machines) -> None:
     machine = shared_machines[1]
     true = shared_machines[2]
 
@@ -296,7 +296,7 @@ def test_a_clock_that_is_off(shared_machines: Machines) -> None:
     assert abs(off(machine)) < 5
 
 
-def test_a_name_with_another_address(shared_machines: Machines) -> None:
+def test_a_name_can_resolve_to_another_address(shared_machines: Machines) -> None:
     machine = shared_machines[0]
     with machine.broken_dns("zk2"):
         assert machine.shell("getent hosts zk2").split()[0] == "192.0.2.1"
@@ -333,7 +333,7 @@ def test_a_set_leaves_nothing_also_after_an_error(shared_machines: Machines, tmp
     assert not traces(of)
 
 
-def test_what_a_killed_run_left_is_cleared_away(can_have_machines: None, tmp_path: Path) -> None:
+def test_leftovers_of_a_killed_test_run_are_removed(can_have_machines: None, tmp_path: Path) -> None:
     program = f"""
         import signal
         from pathlib import Path

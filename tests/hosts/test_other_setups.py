@@ -117,7 +117,7 @@ def is_healthy(zkprov: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
-def test_debian_s_package(set_up: Callable[[Setup], Operator]) -> None:
+def test_debians_package_is_healthy_and_adoption_can_be_planned(set_up: Callable[[Setup], Operator]) -> None:
     """zoo.cfg lies in a folder of root's, by update-alternatives, and `myid` beside it."""
     made = set_up(DEBIAN)
     is_healthy(made.zkprov)
@@ -137,7 +137,9 @@ def test_debian_s_package(set_up: Callable[[Setup], Operator]) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
-def test_an_ansible_role(set_up: Callable[[Setup], Operator]) -> None:
+def test_the_layout_of_an_ansible_role_is_healthy_and_adoption_can_be_planned(
+    set_up: Callable[[Setup], Operator],
+) -> None:
     """The link to the installed release belongs to ZooKeeper's user."""
     made = set_up(ROLE)
     is_healthy(made.zkprov)
@@ -145,7 +147,7 @@ def test_an_ansible_role(set_up: Callable[[Setup], Operator]) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
-def test_kafka_s_file(set_up: Callable[[Setup], Operator]) -> None:
+def test_kafkas_config_file_needs_its_variable_before_adoption(set_up: Callable[[Setup], Operator]) -> None:
     """It is not called zoo.cfg. The refusal names the variable for it."""
     made = set_up(KAFKA)
     is_healthy(made.zkprov)

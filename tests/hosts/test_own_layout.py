@@ -1,4 +1,4 @@
-"""An operator who never heard of zkprov: servers set up by hand, in a layout of her own. Variables alone say where they are."""
+"""Servers were set up manually, in the operator's own layout. Only inventory variables describe it."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def settings(machine: Machine) -> set[str]:
 @pytest.mark.matrix(keep=1, of="layouts of one's own", among="stories on hosts")
 @pytest.mark.parametrize("joins", ["a bare host", "one that she laid out too"])
 @pytest.mark.parametrize("kind", ["simple", "forking"])
-def test_an_ensemble_of_somebody_else_s_making_grows_where_it_lies(
+def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str], kind: str, joins: str
 ) -> None:
     she = dana(4)
@@ -169,7 +169,7 @@ def test_an_ensemble_of_somebody_else_s_making_grows_where_it_lies(
 
 @pytest.mark.timeout(400)
 @pytest.mark.matrix(keep=1, of="layouts of one's own", among="stories on hosts")
-def test_what_she_must_say_is_asked_for(
+def test_each_wrong_variable_is_reported_with_its_correction(
     dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each wrong variable is told by the one thing to correct; nothing is changed by any of it."""

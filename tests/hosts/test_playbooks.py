@@ -1,4 +1,4 @@
-"""The playbooks on real machines: from bare to serving, twice, retired, and everything that an archive, a disk or a host may refuse."""
+"""The playbooks on real machines: install, repeat and retire, and the failures of archives, disks and hosts."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def serves(machine: Machine) -> bool:
 
 
 @pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
-def test_from_bare_to_serving_and_gone(
+def test_the_playbooks_install_start_and_retire_a_server(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> None:
     archive, sha512 = zookeeper_archive
@@ -139,7 +139,7 @@ def test_from_bare_to_serving_and_gone(
     assert machine.shell("pgrep java || true") == ""
 
 
-def test_by_reboot_yml(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_the_reboot_playbook_reboots_the_host(make_machines: MakeMachines, tmp_path: Path) -> None:
     machines = make_machines(1)
     before = machines[0].shell("cat /proc/1/stat | cut -d' ' -f22")
     assert playing(machines, tmp_path).play("reboot", "zk1").changed == 1
@@ -157,7 +157,7 @@ def tarball(path: Path, *members: tuple[str, str]) -> dict[str, str]:
 
 
 @pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
-def test_archives_that_are_not_what_they_should_be(
+def test_missing_or_wrong_archives_are_refused(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> None:
     archive, sha512 = zookeeper_archive
@@ -213,7 +213,7 @@ def test_archives_that_are_not_what_they_should_be(
 
 
 @pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
-def test_a_release_is_laid_beside_another(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_a_release_is_installed_beside_the_current_one(make_machines: MakeMachines, tmp_path: Path) -> None:
     """By release.yml, as an operator plays it before the day; `current` stays, and a run of zkprov keeps its hosts to itself."""
     machines = make_machines(1)
     machine = machines[0]
@@ -241,7 +241,7 @@ def test_a_release_is_laid_beside_another(make_machines: MakeMachines, tmp_path:
 
 
 @pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
-def test_a_signed_archive_by_url(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_a_signed_archive_is_installed_from_a_url(make_machines: MakeMachines, tmp_path: Path) -> None:
     machines = make_machines(1)
     served = tmp_path / "served"
     served.mkdir()

@@ -1,4 +1,4 @@
-"""What is seen before a server is laid: a way that is shut for one member only, clocks, names; and nothing is touched.
+"""Blocked ports, wrong clocks and wrong names are found before a server is installed, and nothing is changed.
 
 The names mean something among these machines alone, so everything goes through SSH."""
 

@@ -1,4 +1,4 @@
-"""Real machines are patched and rebooted one after another, under load; one at a time, and once, whatever befalls zkprov meanwhile."""
+"""Real machines are patched and rebooted one at a time under load. Each reboots once, even if zkprov is interrupted."""
 
 from __future__ import annotations
 
@@ -122,7 +122,9 @@ def test_machines_are_patched_and_rebooted(
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="reboots on hosts", among="stories on hosts")
-def test_a_host_that_does_not_come_back(operator: Callable[[int], Operator]) -> None:
+def test_a_host_that_does_not_come_back_stops_the_run_and_is_not_rebooted_again(
+    operator: Callable[[int], Operator],
+) -> None:
     """The rest is not touched; with the host back the run goes on, and does not reboot it again."""
     made = operator(3)
     zkprov = made.of(3)

@@ -1,4 +1,4 @@
-"""Two of three machines are lost for good; the third founds the ensemble anew, and a lost one that is back elects nobody."""
+"""Two of three machines are lost. The third rebuilds the ensemble, and a lost machine that returns elects no leader."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.real
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts")
-def test_the_last_machine_founds_it_anew(operator: Callable[[int], Operator]) -> None:
+def test_the_last_machine_rebuilds_the_ensemble(operator: Callable[[int], Operator]) -> None:
     made = operator(3)
     zkprov = made.of(3)
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")

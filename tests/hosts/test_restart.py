@@ -1,4 +1,6 @@
-"""Real machines are restarted one after another, with another unit and zoo.cfg, under load; one that does not come up goes back."""
+"""Rolling restarts of real machines under load, with a new unit and zoo.cfg. A server that does not start is rolled
+back.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +95,7 @@ def _variables(document: Any, name: str) -> dict[str, Any]:
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="restarts on hosts", among="stories on hosts")
-def test_a_machine_dies_for_good_in_the_roll(operator: Callable[[int], Operator]) -> None:
+def test_a_rolling_restart_can_be_aborted_after_a_machine_died(operator: Callable[[int], Operator]) -> None:
     """The run can be given up, though that machine cannot be asked; and the machine can leave."""
     made = operator(3)
     zkprov = made.of(3)
@@ -115,7 +117,7 @@ def test_a_machine_dies_for_good_in_the_roll(operator: Callable[[int], Operator]
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="restarts on hosts", among="stories on hosts")
-def test_a_machine_dies_in_the_hook_before_a_stop(operator: Callable[[int], Operator]) -> None:
+def test_no_server_is_stopped_if_another_died_during_the_hook(operator: Callable[[int], Operator]) -> None:
     """R4 holds at the stop, not at the look before the hook: nobody is stopped whom the rest needs by then."""
     made = operator(3)
     zkprov = made.of(3)

@@ -1,4 +1,4 @@
-"""Machines with SASL among servers and for clients: nobody else gets anything, and the passwords lie where ZooKeeper's user alone reads."""
+"""Machines with SASL for servers and clients refuse all others, and only ZooKeeper's user can read the passwords."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ JAAS = "/etc/zookeeper/jaas.conf"
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="who gets in", among="stories on hosts")
-def test_with_sasl_nobody_else_gets_anything(
+def test_with_sasl_unauthenticated_clients_get_nothing(
     operator: Callable[[int], Operator], request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Three, and a fourth; in a sample one, and a second. No super user but by SASL."""

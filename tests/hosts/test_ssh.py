@@ -1,4 +1,4 @@
-"""Looks at real machines over their own sshd: what is told of them, who may look, and what a network or a power cut does to a look."""
+"""Reads real machines over their own sshd: the facts, the rights that are needed, and partitions and power cuts."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_hosts_of_an_operators_inventory_are_read(
     assert {read_remote(connections, h).outcome for h in inventory.hosts} == {Outcome.ABSENT}
 
 
-def test_who_looks(shared_machines: Machines, connections: Connections) -> None:
+def test_reading_a_host_needs_root_or_sudo(shared_machines: Machines, connections: Connections) -> None:
     machine = shared_machines[0]
     lay(machine, {"etc/zookeeper/zoo.cfg": CFG, "var/lib/zookeeper/myid": "1\n"})
     machine.shell("chmod 700 /var/lib/zookeeper; chmod 600 /etc/zookeeper/zoo.cfg")
@@ -116,7 +116,7 @@ def test_who_looks(shared_machines: Machines, connections: Connections) -> None:
     assert "NOPASSWD" in asked.remedy
 
 
-def test_a_unit_and_its_process(shared_machines: Machines, connections: Connections) -> None:
+def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections: Connections) -> None:
     """A stand-in for ZooKeeper's JVM, told as it is told: the real one is in the tests of playbooks."""
     machine = shared_machines[1]
     of = host(shared_machines, shared_machines[1])
@@ -155,7 +155,7 @@ def test_a_unit_and_its_process(shared_machines: Machines, connections: Connecti
 
 
 @pytest.mark.parametrize("hide", [1, 2])
-def test_processes_that_are_hidden_are_not_taken_for_none(
+def test_hidden_processes_are_reported_as_unknown(
     shared_machines: Machines, connections: Connections, hide: int
 ) -> None:
     machine = shared_machines[1]
@@ -169,7 +169,7 @@ def test_processes_that_are_hidden_are_not_taken_for_none(
     assert (by_sudo.hidden, by_sudo.active) == (False, False)
 
 
-def test_an_interpreter_that_is_not_there(shared_machines: Machines, connections: Connections) -> None:
+def test_a_missing_interpreter_is_reported(shared_machines: Machines, connections: Connections) -> None:
     for sudo in (True, False):
         found = refusal(connections, host(shared_machines, shared_machines[0], python="/usr/bin/python9", sudo=sudo))
         assert found.outcome == Outcome.JUNK
@@ -177,7 +177,7 @@ def test_an_interpreter_that_is_not_there(shared_machines: Machines, connections
         assert "ansible_python_interpreter" in found.remedy
 
 
-def test_a_user_without_a_shell(shared_machines: Machines, connections: Connections) -> None:
+def test_a_user_without_a_shell_is_reported(shared_machines: Machines, connections: Connections) -> None:
     machine = shared_machines[0]
     machine.shell("usermod -s /usr/sbin/nologin nosudo")
     try:
@@ -188,7 +188,7 @@ def test_a_user_without_a_shell(shared_machines: Machines, connections: Connecti
     assert "not available" in str(found)
 
 
-def test_a_host_with_another_hosts_key(shared_machines: Machines, connections: Connections, tmp_path: Path) -> None:
+def test_a_changed_host_key_is_refused(shared_machines: Machines, connections: Connections, tmp_path: Path) -> None:
     one = shared_machines[0]
     two = shared_machines[1]
     lines = shared_machines.known_hosts.read_text().replace(one.address, "x").replace(two.address, one.address)
@@ -206,7 +206,7 @@ def test_a_host_with_another_hosts_key(shared_machines: Machines, connections: C
     assert f"{known}:2" in str(found)
 
 
-def test_by_way_of_jump_hosts(shared_machines: Machines, tmp_path: Path) -> None:
+def test_a_host_is_reached_through_jump_hosts(shared_machines: Machines, tmp_path: Path) -> None:
     """The last host is reached by the two others, where it is reached from here no more."""
     one, two, last = shared_machines
     config = tmp_path / "config"
@@ -269,7 +269,7 @@ def test_a_partition_of_the_jump_host_and_of_the_host(shared_machines: Machines,
         assert [asked(of) for of in hosts] == [[], []]
 
 
-def test_a_partition_in_the_middle(shared_machines: Machines) -> None:
+def test_a_partition_of_an_open_connection_times_out(shared_machines: Machines) -> None:
     machine = shared_machines[0]
     of = host(shared_machines, machine)
     with Connections(timeout_s=paced(1.0)) as connections:
@@ -285,7 +285,7 @@ def test_a_partition_in_the_middle(shared_machines: Machines) -> None:
         assert connections.run(of, "print('[]')", {}, timeout_s=paced(10)) == []
 
 
-def test_power_is_cut_in_the_middle(make_machines: MakeMachines) -> None:
+def test_a_power_cut_truncates_the_answer(make_machines: MakeMachines) -> None:
     machines = make_machines(1)
     machine = machines[0]
     of = host(machines, machine)
@@ -301,7 +301,7 @@ def test_power_is_cut_in_the_middle(make_machines: MakeMachines) -> None:
         assert look_remote(connections, of).disk.outcome is Outcome.ABSENT
 
 
-def test_an_sshd_that_takes_no_further_connection(shared_machines: Machines) -> None:
+def test_parallel_reads_share_one_connection(shared_machines: Machines) -> None:
     """Many looks at once are one connection, so that MaxStartups is no limit for them."""
     of = host(shared_machines, shared_machines[1])
     begin = threading.Barrier(8)

@@ -1,4 +1,4 @@
-"""The lines of sudoers in docs/security.md, laid on a machine: the reader and Ansible work with them, and nothing else is allowed."""
+"""With the sudoers lines of docs/security.md, reading and Ansible work, and nothing else is allowed."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def by_ansible(machines: Machines, machine: Machine, folder: Path) -> subprocess
     return subprocess.run([*command, "-a", "id -un"], env=environment, capture_output=True, text=True, check=False)
 
 
-def test_the_lines_that_the_page_gives(shared_machines: Machines, connections: Connections, tmp_path: Path) -> None:
+def test_the_documented_sudoers_lines_work(shared_machines: Machines, connections: Connections, tmp_path: Path) -> None:
     machine = shared_machines["zk3"]
     whom = host(shared_machines, machine, user="nosudo", python="python3")
     try:

@@ -1,4 +1,4 @@
-"""Machines with TLS, the super user known by a certificate: nobody else gets in, and nobody else's machine is started."""
+"""Machines with TLS, where a certificate identifies the super user. Foreign clients and foreign machines are refused."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def lay(machine: Machine, authority: trustme.CA, trusted: trustme.CA) -> bytes:
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="who gets in", among="stories on hosts")
 @pytest.mark.parametrize("posture", [TlsMode.TLS, TlsMode.TLS_ONLY])
-def test_with_tls_nobody_else_gets_in_and_nobody_elses_is_started(
+def test_with_tls_foreign_clients_and_joiners_are_refused(
     operator: Callable[[int], Operator], posture: TlsMode, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     """Three, and a fourth; in a sample one, and a second."""

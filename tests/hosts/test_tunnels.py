@@ -1,4 +1,4 @@
-"""Ports that nobody but the host itself reaches: zkprov looks and acts through SSH, and says it where that is not allowed."""
+"""If only the host itself reaches its ports, zkprov uses SSH tunnels, and reports where they are forbidden."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def asked(machine: Machine, at: str, port: int, say: str) -> str:
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="who gets in", among="stories on hosts")
 @pytest.mark.parametrize("way", WAYS)
-def test_an_ensemble_that_serves_nobody_from_elsewhere_is_founded_grown_and_seen(
+def test_an_ensemble_with_closed_ports_is_created_grown_and_surveyed_through_ssh(
     operator: Callable[[int], Operator], way: str, request: pytest.FixtureRequest
 ) -> None:
     """Three, and a fourth; in a sample one, and a second."""

@@ -1,4 +1,6 @@
-"""Real machines are brought to another release under load; one that does not start goes back, and one that is missing stops nobody."""
+"""Upgrades real machines under load. A server that does not start is rolled back, and a missing release stops no
+server.
+"""
 
 from __future__ import annotations
 
@@ -118,7 +120,7 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="upgrades on hosts", among="stories on hosts")
-def test_one_that_was_cut_off_is_taken_up(operator: Callable[[int], Operator], tmp_path: Path) -> None:
+def test_an_interrupted_upgrade_is_resumed(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     """Killed where the first server is down and switched; and where another unit starts something else, nothing is begun."""
     old = Old(operator(3), "3.8.6", "3.9.5")
     third = old.made.machines["zk3"]
@@ -157,7 +159,9 @@ def test_one_that_was_cut_off_is_taken_up(operator: Callable[[int], Operator], t
 
 @pytest.mark.timeout(1200)
 @pytest.mark.matrix(keep=0)
-def test_the_whole_way(operator: Callable[[int], Operator], tmp_path: Path) -> None:
+def test_one_command_upgrades_from_the_oldest_release_to_the_newest(
+    operator: Callable[[int], Operator], tmp_path: Path
+) -> None:
     """From the oldest release that may change its list to the newest, by one command. Only with --whole."""
     old = Old(operator(3), "3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.5")
     hosts = old.hosts

@@ -1,4 +1,6 @@
-"""Networks that part and heal, watched: a leader that is deposed behind a partition is waited for, and never called a second one."""
+"""A watch runs while the network splits and heals. A deposed leader behind a partition is never reported as a second
+leader.
+"""
 
 from __future__ import annotations
 

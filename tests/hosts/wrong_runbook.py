@@ -1,4 +1,4 @@
-"""Incidents on real machines, made as people make them: lists edited by hand, servers restarted in the wrong order, no zkprov anywhere."""
+"""Creates incidents on real machines without zkprov: manual edits of configurations, and restarts in the wrong order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the servers of a broken lab say, asked each by itself: by four letter words, the AdminServer and sessions."""
+"""Asks each server of a broken lab directly: by four-letter words, the AdminServer and sessions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Incidents stand on the same real ensembles as the tests of the main path."""
+"""Tests of incidents use the fixtures of tests/real."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A heal that was given up with servers fenced already: what lies on their disks is named by the next one, and nothing is lost."""
+"""A heal is aborted after it fenced servers. The next heal names their data, and nothing is lost."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_
 
 
 @pytest.mark.matrix(keep=1, of="rarer ways out")
-def test_all_of_a_side_was_fenced_and_nothing_is_left_to_heal(broken: Broken, tmp_path: Path) -> None:
+def test_an_aborted_heal_that_fenced_a_whole_side_leaves_nothing_to_heal(broken: Broken, tmp_path: Path) -> None:
     """No heal comes to an end any more whose last words they could be: `nothing to heal` has them, until they are salvaged."""
     lab, _ = broken("outage")
     zkprov = Zkprov(lab, tmp_path / "runs")

@@ -1,4 +1,6 @@
-"""A leader that cannot lead and has no other side: seen by name, refused by heal with what to do; done to the letter, that leads out."""
+"""A leader cannot lead, and there is no second side. `heal` names the incident and refuses, and its advice repairs the
+ensemble.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +77,7 @@ def make_room(host: InventoryHost) -> None:
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (most, most))
 
 
-def test_a_full_disk(broken: Broken, tmp_path: Path) -> None:
+def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_path: Path) -> None:
     lab, _ = broken("full-disk-leader")
     zkprov = Zkprov(lab, tmp_path / "runs")
     told = Told(zkprov, "full-disk")
@@ -91,7 +93,7 @@ def test_a_full_disk(broken: Broken, tmp_path: Path) -> None:
     outcomes.keep(shape="full-disk-leader", named="full-disk", seen_s=told.seen_s, healed_s=well - began, **writes)
 
 
-def test_a_full_disk_and_no_room_to_be_had(broken: Broken, tmp_path: Path) -> None:
+def test_a_leader_whose_disk_cannot_be_freed_is_stopped(broken: Broken, tmp_path: Path) -> None:
     """Its server is stopped: the others elect one that can write. Started again (with room, since it is another process) all is well."""
     lab, _ = broken("full-disk-leader")
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -105,7 +107,9 @@ def test_a_full_disk_and_no_room_to_be_had(broken: Broken, tmp_path: Path) -> No
     well_again(lab, zkprov)
 
 
-def test_a_leader_that_does_not_know_its_name(broken: Broken, tmp_path: Path) -> None:
+def test_the_advice_for_a_leader_that_cannot_resolve_its_name_repairs_the_ensemble(
+    broken: Broken, tmp_path: Path
+) -> None:
     lab, _ = broken("unresolvable-name")
     zkprov = Zkprov(lab, tmp_path / "runs")
     told = Told(zkprov, "cannot-commit")
@@ -117,7 +121,7 @@ def test_a_leader_that_does_not_know_its_name(broken: Broken, tmp_path: Path) ->
     outcomes.keep(shape="unresolvable-name", named="cannot-commit", seen_s=told.seen_s, healed_s=well - began, **writes)
 
 
-def test_a_promotion_that_nobody_can_acknowledge(broken: Broken, tmp_path: Path) -> None:
+def test_the_advice_for_a_promotion_that_cannot_commit_repairs_the_ensemble(broken: Broken, tmp_path: Path) -> None:
     """By hand: it is no run of zkprov's."""
     lab, _ = broken("pending-promotion")
     zkprov = Zkprov(lab, tmp_path / "runs")

@@ -1,4 +1,4 @@
-"""`salvage --server-log`: of what a leader had cut off from others' logs no disk tells how much it was; that leader's own log does."""
+"""`salvage --server-log`: only the leader's own log shows how many transactions it truncated on other servers."""
 
 from __future__ import annotations
 
@@ -75,7 +75,9 @@ def the_old_side_far_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Scene, "write", otherwise)
 
 
-def test_how_much_was_cut_off(broken: Broken, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_leaders_log_shows_how_much_was_truncated(
+    broken: Broken, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     the_old_side_far_ahead(monkeypatch)
     lab, incident = broken("merged", AT_INFO)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -105,7 +107,7 @@ def test_how_much_was_cut_off(broken: Broken, tmp_path: Path, monkeypatch: pytes
         assert UNTOLD in said and TOLD not in said
 
 
-def test_where_nothing_was_cut_off(broken: Broken, tmp_path: Path) -> None:
+def test_logs_without_a_truncation_report_no_loss(broken: Broken, tmp_path: Path) -> None:
     """Two ensembles that never met: their leaders' logs are full of who came, and none of it is a loss."""
     lab, incident = broken("outage", AT_INFO)
     zkprov = Zkprov(lab, tmp_path / "runs")

@@ -1,4 +1,4 @@
-"""Each known way to a second ensemble, made on real servers: what is stated of it is true when the servers themselves are asked."""
+"""Creates each known kind of split on real servers, and asks the servers whether its description is true."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.real
 
 @pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("name", SHAPES)
-def test_a_shape_is_what_is_stated_of_it(broken: Broken, tmp_path: Path, name: str) -> None:
+def test_each_scenario_matches_its_description(broken: Broken, tmp_path: Path, name: str) -> None:
     shape = SHAPES[name]
     lab, incident = broken(name)
     assert incident.shape == name and incident.did and incident.sides

@@ -1,4 +1,4 @@
-"""Each known way to a second ensemble, seen by name, healed to one ensemble, and nothing that was acknowledged lost."""
+"""Each known kind of split is identified and healed to one ensemble, and no acknowledged write is lost."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ OTHER_KEPT = ("merged", "captured")
 
 @pytest.mark.matrix(keep=2, of="ways out")
 @pytest.mark.parametrize("name", NAMED)
-def test_seen_healed_and_nothing_lost(broken: Broken, tmp_path: Path, name: str) -> None:
+def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_path: Path, name: str) -> None:
     lab, incident = broken(name)
     zkprov = Zkprov(lab, tmp_path / "runs")
     began = time.monotonic()
@@ -121,6 +121,6 @@ def seen_by_name(zkprov: Zkprov, shape: str) -> None:
         assert shape in seen()
 
 
-def test_every_shape_has_its_name() -> None:
+def test_every_scenario_has_an_expected_incident() -> None:
     without = {"full-disk-leader", "unresolvable-name", "pending-promotion"}  # nobody to fence: test_no_other_side.py
     assert set(NAMED) | without == set(SHAPES)

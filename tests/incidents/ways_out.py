@@ -1,4 +1,4 @@
-"""The whole way out of an incident, and what is to be true at its end; asked from the servers and from their disks."""
+"""Repairs an incident, and checks the result on the servers and their disks."""
 
 from __future__ import annotations
 

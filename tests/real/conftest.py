@@ -1,4 +1,4 @@
-"""Real ensembles for tests: each in a folder of its own, ended whatever happens; the downloads are shared."""
+"""Real ensembles for tests. Each has its own folder and is always removed; downloads are shared."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Drives the real command against real servers, and watches what it does with eyes of its own: no code under test is asked for facts."""
+"""Runs the real command against real servers, and observes them independently of the code under test."""
 
 from __future__ import annotations
 

@@ -71,7 +71,7 @@ def grown(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         lab.down()
 
 
-def test_it_is_done_without_an_election_and_without_a_lost_write(grown: Grown) -> None:
+def test_servers_are_added_without_an_election_or_a_lost_write(grown: Grown) -> None:
     grown.done.expect(0, "has the members {1,2,3,4,5}", "Longest write pause")
     members = grown.lab.hosts[:5]
     assert [epoch(h) for h in members] == [grown.epoch] * 5
@@ -87,7 +87,7 @@ def test_there_is_one_leader_in_every_sample(grown: Grown) -> None:
     assert len(set(grown.sampler.leaders)) == 1 and grown.sampler.epochs == {grown.epoch}
 
 
-def test_all_servers_hold_one_list_in_memory_and_on_disk(grown: Grown) -> None:
+def test_all_servers_have_the_same_configuration_in_memory_and_on_disk(grown: Grown) -> None:
     members = grown.lab.hosts[:5]
     in_memory = {live_config(h) for h in members}
     assert len(in_memory) == 1
@@ -98,7 +98,7 @@ def test_all_servers_hold_one_list_in_memory_and_on_disk(grown: Grown) -> None:
     assert not list(Path(members[0].config_dir).parent.parent.glob("zk*/conf/*.next"))
 
 
-def test_the_events_tell_the_story(grown: Grown) -> None:
+def test_the_events_record_each_step_in_order(grown: Grown) -> None:
     kinds = [e["kind"] for e in grown.events]
     assert kinds[0] == "run.begun" and kinds[-1] == "run.ended" and kinds.count("run.begun") == 1
     begun = grown.of("step.begun")
@@ -153,7 +153,7 @@ def test_the_ledger_knows_the_ensemble_and_its_newcomers(grown: Grown) -> None:
         assert LocalHost(grown.lab.host(i)).fence.held_by() is None
 
 
-def test_status_and_check_agree_and_history_remembers(grown: Grown) -> None:
+def test_status_check_and_history_show_the_finished_run(grown: Grown) -> None:
     status = grown.zkprov("status", "--output", "json").expect(0).json
     assert status["ensemble"]["verdict"] == "safe"
     assert status["ensemble"]["members"] == [1, 2, 3, 4, 5] and status["ensemble"]["spare"] == 2
@@ -168,7 +168,7 @@ def test_status_and_check_agree_and_history_remembers(grown: Grown) -> None:
     assert [e for e in told if e["kind"] != "progress"] == [e for e in grown.events if e["kind"] != "progress"]
 
 
-def test_no_secret_is_anywhere_but_where_servers_need_it(grown: Grown) -> None:
+def test_secrets_are_only_in_the_files_that_servers_need(grown: Grown) -> None:
     assert grown.argv.looks > 20 and grown.argv.servers, "processes were looked at"
     assert not grown.argv.seen
     secrets = [s.encode() for s in secrets_of(grown.lab)]
@@ -207,7 +207,7 @@ def test_nothing_is_done_without_a_yes(three: Zkprov) -> None:
     touched.nothing()
 
 
-def test_an_interrupt_ends_it_within_five_seconds_and_resume_goes_on(three: Zkprov, tmp_path: Path) -> None:
+def test_an_interrupt_stops_the_run_within_five_seconds_and_resume_finishes_it(three: Zkprov, tmp_path: Path) -> None:
     events = tmp_path / "events.jsonl"
     running = three.start("add-node", "zk4", "--yes", "--settle", "10m", "--events", str(events))
     wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)))
@@ -224,7 +224,7 @@ def test_an_interrupt_ends_it_within_five_seconds_and_resume_goes_on(three: Zkpr
     three("resume").expect(0, "nothing to resume")
 
 
-def test_an_observer_stays_one(three: Zkprov) -> None:
+def test_a_server_added_as_an_observer_gets_no_vote(three: Zkprov) -> None:
     done = three.add("zk5", "--role", "observer", "--output", "json").expect(0).json
     assert [s["kind"] for s in done["plan"]["steps"]] == ["start", "admit"]
     assert done["result"]["state"] == "done"

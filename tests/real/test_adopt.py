@@ -1,4 +1,4 @@
-"""A real static ensemble becomes one that zkprov can change: under load, killed in the middle, given up, and after it lost its file."""
+"""Adopts real static ensembles: under load, after a kill, after an abort, and after zoo.cfg was overwritten."""
 
 from __future__ import annotations
 
@@ -142,7 +142,7 @@ def adopted(lab: Lab, zkprov: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
-def test_given_up(make_lab: Any, tmp_path: Path) -> None:
+def test_an_aborted_adoption_can_be_completed_by_the_next_one(make_lab: Any, tmp_path: Path) -> None:
     """Before the first restart zoo.cfg is as it was; after it what stands is said, and the next adoption does the rest.
 
     Nobody is its super user until then: whose password is given here is.
@@ -186,7 +186,7 @@ def test_given_up(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
-def test_what_is_refused(make_lab: Any, tmp_path: Path) -> None:
+def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any, tmp_path: Path) -> None:
     """One clear error each, and nothing half done: no file is written, nobody restarted."""
     lab = make_lab(3, static=True)
     before = pids(lab)
@@ -251,7 +251,9 @@ INSTANTS = {
 @pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
 @pytest.mark.parametrize("taken_up", ["resume", "abort"])
 @pytest.mark.parametrize("instant", INSTANTS)
-def test_killed(make_lab: Any, tmp_path: Path, instant: str, taken_up: str) -> None:
+def test_a_killed_adoption_is_completed_without_a_lost_write(
+    make_lab: Any, tmp_path: Path, instant: str, taken_up: str
+) -> None:
     lab = make_lab(3, static=True)
     hosts = list(lab.founders)
     before = pids(lab)
@@ -273,7 +275,9 @@ def test_killed(make_lab: Any, tmp_path: Path, instant: str, taken_up: str) -> N
 
 
 @pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
-def test_what_has_a_list_of_a_version_and_lacks_the_rest(make_lab: Any, tmp_path: Path) -> None:
+def test_a_dynamic_ensemble_gets_its_missing_settings_with_one_restart_per_server(
+    make_lab: Any, tmp_path: Path
+) -> None:
     """Reconfig works there, and little else is as zkprov needs it: one restart for all of it, and the leader hands over."""
     lacking: dict[str, str | None] = {
         "standaloneEnabled": None,
@@ -306,7 +310,9 @@ def test_what_has_a_list_of_a_version_and_lacks_the_rest(make_lab: Any, tmp_path
 
 
 @pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
-def test_a_configuration_manager_that_goes_on(make_lab: Any, tmp_path: Path) -> None:
+def test_a_zoo_cfg_that_a_configuration_manager_overwrote_is_reported_and_repaired(
+    make_lab: Any, tmp_path: Path
+) -> None:
     """It renders the static zoo.cfg of long ago: that is told before the member is restarted by it, and after; adopt is the cure."""
     lab = make_lab(3)
     hosts = list(lab.founders)

@@ -1,4 +1,4 @@
-"""Backups of a real ensemble: made before a server leaves, loaded by the release itself, and not sound once a bit of them is another."""
+"""Backups of a real ensemble: a removal begins with one, ZooKeeper can load it, and `verify` detects damage."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def saved(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         lab.down()
 
 
-def test_a_removal_begins_with_one(saved: Saved) -> None:
+def test_a_removal_begins_with_a_backup(saved: Saved) -> None:
     saved.done.expect(0, "back up all configs", f"data of {saved.source.name} up to", "has the members {")
     assert saved.hosts.keys() == {h.name for h in saved.lab.founders}
     steps = [e["evidence"]["step"].split()[0] for e in events_in(saved.events_file) if e["kind"] == "step.begun"]
@@ -86,7 +86,7 @@ def test_a_removal_begins_with_one(saved: Saved) -> None:
     saved.zkprov("history", run).expect(0, f"backup {saved.source.id}")
 
 
-def test_its_own_release_loads_it(saved: Saved) -> None:
+def test_verify_loads_a_backup_with_its_own_release(saved: Saved) -> None:
     done = saved.zkprov("backup", "verify", "--output", "json").expect(0)
     (data,) = (b for b in done.json["backups"] if b["zxid"])
     checks = {c["what"]: c for c in data["checks"]}
@@ -130,7 +130,7 @@ def changed(path: Path, how: Callable[[Path], None]) -> Path:
 
 @pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("what", DAMAGE)
-def test_one_that_is_damaged_is_not_sound(saved: Saved, what: str, tmp_path: Path) -> None:
+def test_a_damaged_backup_fails_verification(saved: Saved, what: str, tmp_path: Path) -> None:
     damage, sums_agree, words = DAMAGE[what]
     kept = tmp_path / "kept"
     shutil.copytree(saved.place, kept)
@@ -147,7 +147,7 @@ def test_one_that_is_damaged_is_not_sound(saved: Saved, what: str, tmp_path: Pat
         shutil.copytree(kept, saved.place)
 
 
-def test_fetched(saved: Saved, tmp_path: Path) -> None:
+def test_fetch_copies_a_whole_backup_with_private_modes(saved: Saved, tmp_path: Path) -> None:
     here = tmp_path / "here"
     saved.zkprov("backup", "fetch", str(here), "--host", saved.source.name).expect(0, str(here), saved.name)
     fetched = here / saved.name / saved.source.name
@@ -176,7 +176,7 @@ def test_fetched(saved: Saved, tmp_path: Path) -> None:
         (("fetch",), 2, "Missing argument 'DIR'"),
     ],
 )
-def test_bad_input(saved: Saved, arguments: tuple[str, ...], code: int, words: str) -> None:
+def test_bad_arguments_are_refused(saved: Saved, arguments: tuple[str, ...], code: int, words: str) -> None:
     saved.zkprov("backup", *arguments).expect(code, words)
 
 
@@ -207,7 +207,7 @@ def flipped(body: bytes) -> bytes:
 
 
 @pytest.mark.matrix(keep=1, of="logs and snapshots")
-def test_transactions_that_stand_in_a_log_twice_are_told_from_damage(saved: Saved, tmp_path: Path) -> None:
+def test_transactions_that_are_logged_twice_are_not_reported_as_damage(saved: Saved, tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     shutil.copytree(saved.place, kept)
     try:
@@ -267,7 +267,7 @@ def full_disk(place: Path) -> Iterator[str]:
         subprocess.run(["umount", str(place)], check=True)
 
 
-def test_without_room_nothing_is_changed(saved: Saved, tmp_path: Path) -> None:
+def test_without_disk_space_nothing_is_changed(saved: Saved, tmp_path: Path) -> None:
     lab = saved.lab
     before = live_config(saved.source)
     with full_disk(tmp_path / "full") as words:
@@ -289,7 +289,7 @@ def test_without_room_nothing_is_changed(saved: Saved, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="logs and snapshots")
-def test_cut_off_in_the_middle_it_is_made_anew(saved: Saved, tmp_path: Path) -> None:
+def test_an_interrupted_backup_is_partial_and_resume_repeats_it(saved: Saved, tmp_path: Path) -> None:
     """Killed while it waits for a host's folder: what is there by then is no backup, and is gone with the next."""
     lab = saved.lab
     events = tmp_path / "events.jsonl"

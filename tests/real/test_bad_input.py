@@ -1,4 +1,4 @@
-"""Bad input and ensembles that cannot be changed: one clear error with its place and the way out, and nothing is touched."""
+"""Bad input and ensembles that cannot be changed give one clear error with a remedy, and nothing is changed."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def file(path: str, content: str = "x") -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("untouched")
-def test_a_joiner_that_does_not_come_in_empty(calm: Zkprov) -> None:
+def test_a_joiner_that_is_not_empty_is_refused(calm: Zkprov) -> None:
     host = calm.lab.host(4)
     for path, said in (
         (f"{host.data_dir}/version-2/snapshot.0", "version-2 contains data"),
@@ -75,7 +75,7 @@ def test_a_joiner_that_does_not_come_in_empty(calm: Zkprov) -> None:
 
 
 @pytest.mark.usefixtures("untouched")
-def test_a_server_that_runs_there(calm: Zkprov) -> None:
+def test_a_joiner_whose_server_already_runs_is_refused(calm: Zkprov) -> None:
     """Of the same list, by hand and too early: what many a script does."""
     host = calm.lab.host(4)
     local = LocalHost(host)
@@ -119,7 +119,7 @@ def web(port: int) -> Iterator[None]:
 
 @pytest.mark.matrix(keep=1, of="ports that are taken")
 @pytest.mark.usefixtures("untouched")
-def test_a_client_port_that_is_taken(calm: Zkprov) -> None:
+def test_a_client_port_in_use_is_refused(calm: Zkprov) -> None:
     port = calm.lab.host(4).client_port
     for taken in (listening, web):
         with taken(port):
@@ -131,7 +131,7 @@ def test_a_client_port_that_is_taken(calm: Zkprov) -> None:
 
 
 @pytest.mark.usefixtures("untouched")
-def test_no_super_user_or_a_wrong_password(calm: Zkprov, tmp_path: Path) -> None:
+def test_a_missing_or_wrong_super_user_password_is_refused(calm: Zkprov, tmp_path: Path) -> None:
     touched = Touched(calm.lab, "zk4")
     none = edited_inventory(calm.lab, tmp_path / "none.yml", everywhere={"zkprov_auth_file": None})
     calm.with_inventory(none).add("zk4").expect(
@@ -151,7 +151,7 @@ def test_no_super_user_or_a_wrong_password(calm: Zkprov, tmp_path: Path) -> None
 
 
 @pytest.mark.usefixtures("untouched")
-def test_inventories_that_cannot_be(calm: Zkprov, tmp_path: Path) -> None:
+def test_invalid_inventories_are_refused(calm: Zkprov, tmp_path: Path) -> None:
     touched = Touched(calm.lab, "zk4")
     # The whole table of values is in tests/unit/inventory/test_read.py: here, that the command stops at one of each kind.
     hostile = {
@@ -174,7 +174,7 @@ def test_inventories_that_cannot_be(calm: Zkprov, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("untouched")
-def test_a_journal_that_is_none(calm: Zkprov, tmp_path: Path) -> None:
+def test_an_unusable_journal_is_refused_and_not_changed(calm: Zkprov, tmp_path: Path) -> None:
     touched = Touched(calm.lab, "zk4")
     junk = tmp_path / "junk.db"
     newer = tmp_path / "newer.db"
@@ -197,7 +197,7 @@ def test_a_journal_that_is_none(calm: Zkprov, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("untouched")
-def test_events_that_cannot_be_written(calm: Zkprov, tmp_path: Path) -> None:
+def test_invalid_options_are_refused_before_any_change(calm: Zkprov, tmp_path: Path) -> None:
     touched = Touched(calm.lab, "zk4")
     calm.add("zk4", "--events", str(tmp_path / "no" / "events")).expect(2, "cannot be written", "--events")
     calm.add("zk4", "--events", "-", "--output", "json").expect(2, "--events")
@@ -208,7 +208,7 @@ def test_events_that_cannot_be_written(calm: Zkprov, tmp_path: Path) -> None:
     touched.nothing()
 
 
-def test_a_disk_that_cannot_be_written(calm: Zkprov) -> None:
+def test_a_joiner_whose_folders_cannot_be_created_is_reported(calm: Zkprov) -> None:
     """A file stands where its folders should be: root writes through every read-only mode, but not through this."""
     host = calm.lab.host(5)
     folder = str(Path(host.config_dir).parent)
@@ -220,7 +220,7 @@ def test_a_disk_that_cannot_be_written(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="ports that are taken")
-def test_an_election_port_that_is_taken(calm: Zkprov) -> None:
+def test_a_quorum_or_election_port_in_use_undoes_the_run(calm: Zkprov) -> None:
     """Such a server would follow, be promoted, and end seconds later."""
     host = calm.lab.host(5)
     for port, variable in ((host.election_port, "zkprov_election_port"), (host.quorum_port, "zkprov_quorum_port")):
@@ -230,7 +230,7 @@ def test_an_election_port_that_is_taken(calm: Zkprov) -> None:
     assert "server.5=" not in live_config(*calm.lab.founders)
 
 
-def test_reconfig_switched_off(make_lab, tmp_path: Path) -> None:
+def test_an_ensemble_with_reconfig_disabled_is_refused(make_lab, tmp_path: Path) -> None:
     lab = make_lab(2, settings={"reconfigEnabled": "false"})
     zkprov = Zkprov(lab, tmp_path / "runs")
     touched = Touched(lab, "zk4")
@@ -240,7 +240,7 @@ def test_reconfig_switched_off(make_lab, tmp_path: Path) -> None:
     touched.nothing()
 
 
-def test_a_static_ensemble(make_lab, tmp_path: Path) -> None:
+def test_a_static_ensemble_is_safe_but_cannot_get_a_new_server(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, static=True)
     zkprov = Zkprov(lab, tmp_path / "runs")
     touched = Touched(lab, "zk4")

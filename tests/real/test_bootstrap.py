@@ -1,4 +1,4 @@
-"""An ensemble made of bare hosts: one founder, then one server at a time; cut off, it goes on; refused where anything lies.
+"""`bootstrap` creates an ensemble on empty hosts, one server at a time. It continues after a kill, and refuses hosts in use.
 
 The hosts are this machine's; how they are reached makes no difference to the steps, and has tests of its own.
 """
@@ -41,7 +41,7 @@ def started(running: Running, words: str) -> None:
 
 @pytest.mark.always
 @pytest.mark.changes("bootstrap")
-def test_three_bare_hosts_become_an_ensemble_and_then_its_founding_is_over(bare: Zkprov) -> None:
+def test_three_empty_hosts_become_an_ensemble(bare: Zkprov) -> None:
     first = bare("bootstrap", *QUICK).expect(
         0, "start zk1 as the first server", "then add zk2", "then add zk3", "has the members {1,2,3}"
     )
@@ -56,14 +56,14 @@ def test_three_bare_hosts_become_an_ensemble_and_then_its_founding_is_over(bare:
     assert all(LocalHost(bare.lab.host(n)).fence.held_by() is None for n in (1, 2, 3))
 
 
-def test_nothing_is_done_for_a_look(bare: Zkprov) -> None:
+def test_a_dry_run_writes_nothing(bare: Zkprov) -> None:
     bare("status").expect(4, "to create an ensemble on them: zkprov bootstrap")
     bare("bootstrap", "--dry-run").expect(0, "start zk1 as the first server")
     bare("bootstrap").expect(2, "--yes")
     assert not any(Path(bare.lab.host(n).config_dir).exists() for n in (1, 2, 3))
 
 
-def test_a_release_that_zkprov_does_not_know_needs_a_word_of_its_own(bare: Zkprov, tmp_path: Path) -> None:
+def test_an_unknown_release_must_be_accepted_explicitly(bare: Zkprov, tmp_path: Path) -> None:
     given = {"zkprov_release": "3.99.0", "zkprov_releases": None}
     unknown = bare.with_inventory(edited_inventory(bare.lab, tmp_path / "unknown.yml", everywhere=given))
     unknown("bootstrap", *QUICK).expect(2, "does not know ZooKeeper 3.99.0", "--accept unknown-release")
@@ -87,7 +87,9 @@ def test_a_release_that_zkprov_does_not_know_needs_a_word_of_its_own(bare: Zkpro
         "promote zk3",
     ],
 )
-def test_killed_anywhere_it_goes_on(make_lab, tmp_path: Path, words: str, rng: random.Random) -> None:
+def test_a_bootstrap_that_was_killed_at_any_point_can_be_completed(
+    make_lab, tmp_path: Path, words: str, rng: random.Random
+) -> None:
     zkprov = Zkprov(make_lab(3, name="boot", start=False, spares=0), tmp_path / "runs")
     running = zkprov.start("bootstrap", *QUICK)
     started(running, words)
@@ -101,7 +103,7 @@ def test_killed_anywhere_it_goes_on(make_lab, tmp_path: Path, words: str, rng: r
     zkprov("bootstrap", *QUICK).expect(0, "nothing to do")
 
 
-def test_refused_where_anything_lies_or_answers(make_lab, tmp_path: Path) -> None:
+def test_hosts_that_have_data_or_a_running_server_are_refused(make_lab, tmp_path: Path) -> None:
     zkprov = Zkprov(make_lab(3, start=False, spares=0), tmp_path / "runs")
     third = zkprov.lab.host(3)
     data = Path(third.data_dir) / "version-2"
@@ -123,7 +125,7 @@ def test_refused_where_anything_lies_or_answers(make_lab, tmp_path: Path) -> Non
     zkprov.with_inventory(taken)("bootstrap", *QUICK).expect(3, "R6", "zk3 already leads another ensemble")
 
 
-def test_a_founder_that_holds_data_is_started_again_and_never_laid_anew(bare: Zkprov) -> None:
+def test_a_first_server_with_data_is_started_again_and_keeps_its_data(bare: Zkprov) -> None:
     """Cut off before the ledger, written to by somebody, and down: its host is still the founding's."""
     first = LocalHost(bare.lab.host(1))
     running = bare.start("bootstrap", *QUICK)
@@ -146,7 +148,7 @@ def test_a_founder_that_holds_data_is_started_again_and_never_laid_anew(bare: Zk
     assert "files of an earlier attempt" not in running._done().said
 
 
-def test_without_a_super_user_nothing_is_founded(bare: Zkprov, tmp_path: Path) -> None:
+def test_without_a_super_user_no_ensemble_is_created(bare: Zkprov, tmp_path: Path) -> None:
     text = bare.lab.inventory_path.read_text()
     nobody = tmp_path / "nobody.yml"
     nobody.write_text("".join(x for x in text.splitlines(keepends=True) if "zkprov_auth_file" not in x))
@@ -155,7 +157,7 @@ def test_without_a_super_user_nothing_is_founded(bare: Zkprov, tmp_path: Path) -
 
 
 @pytest.mark.matrix(keep=1, of="bootstraps")
-def test_two_people_at_once_make_one_ensemble(bare: Zkprov, tmp_path: Path) -> None:
+def test_two_bootstraps_at_once_create_only_one_ensemble(bare: Zkprov, tmp_path: Path) -> None:
     """Also where each would have another founder."""
     hosts = read_inventory(str(bare.lab.inventory_path)).hosts
     other = tmp_path / "other.yml"
@@ -180,7 +182,7 @@ def test_two_people_at_once_make_one_ensemble(bare: Zkprov, tmp_path: Path) -> N
 
 
 @pytest.mark.matrix(keep=1, of="bootstraps")
-def test_once_there_is_data_the_founding_is_over_whatever_became_of_it(bare: Zkprov) -> None:
+def test_once_clients_have_written_data_the_bootstrap_is_over(bare: Zkprov) -> None:
     running = bare.start("bootstrap", *QUICK)
     started(running, "start zk2")
     running.process.kill()

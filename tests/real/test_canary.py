@@ -116,7 +116,7 @@ def test_a_write_that_was_deleted_by_hand_is_lost(three: Zkprov) -> None:
     assert writes["reasons"][0].startswith("zk1, zk2, zk3 lost write ")
 
 
-def test_a_frozen_member_makes_it_unknown(three: Zkprov) -> None:
+def test_a_frozen_member_makes_the_verdict_unknown(three: Zkprov) -> None:
     lab = three.lab
     frozen = next(h for h in lab.founders if mode(h) == "follower")
     running = singing(three, *lab.founders, timeout="3")
@@ -150,7 +150,7 @@ def test_after_a_crash_and_a_truncated_file_the_next_canary_replays(three: Zkpro
     (three.folder / "canary" / f"{file.name}.damaged").unlink()
 
 
-def test_a_full_disk_stops_it_with_one_message(three: Zkprov) -> None:
+def test_a_full_disk_stops_the_canary_with_one_message(three: Zkprov) -> None:
     options = ("--journal", str(three.journal), "-i", str(three.inventory), "canary", "--for", "60s")
     # a process that may write no file behaves as on a full disk
     command = ["sh", "-c", 'ulimit -f 0; exec "$@"', "sh", *COMMAND, *options]
@@ -160,7 +160,7 @@ def test_a_full_disk_stops_it_with_one_message(three: Zkprov) -> None:
     assert left(three) == []
 
 
-def test_without_the_right_to_write_it_says_so(three: Zkprov) -> None:
+def test_a_missing_right_to_write_is_reported(three: Zkprov) -> None:
     three("pause", "--reason", "the ledger is closed to others now").expect(0)
     at = str(three.lab.founders[0].client)
     done = three("canary", "--connect", at, "--for", "60s", inventory=False).expect(4, "zkprov may not write there")
@@ -229,7 +229,7 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
 
 @pytest.mark.matrix(keep=1, of="changes with a canary")
 @pytest.mark.parametrize("change", ["restart and upgrade", "add, remove the leader"])
-def test_changes_lose_nothing_and_say_so(make_lab: Any, tmp_path: Path, change: str) -> None:
+def test_changes_report_that_no_write_was_lost(make_lab: Any, tmp_path: Path, change: str) -> None:
     """A canary of its own sees the same as that of the run."""
     upgraded = change == "restart and upgrade"
     lab = make_lab(3, release="3.8.6", also=["3.9.5"]) if upgraded else make_lab(3)

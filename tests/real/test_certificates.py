@@ -1,4 +1,4 @@
-"""Real servers with quorum TLS: a host whose certificate does not fit is stopped before anything is laid, one whose does comes in."""
+"""With quorum TLS, a host whose certificate does not fit is refused before any file is written."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def tls(folder: Path, name: str, *parts: str, trusts: str = CA.pem) -> dict[str,
 
 
 @pytest.mark.matrix(keep=1, of="certificates", among="long changes")
-def test_a_joiner_comes_in_by_its_certificate_alone(make_lab, tmp_path: Path) -> None:
+def test_a_joiner_is_added_only_with_a_fitting_certificate(make_lab, tmp_path: Path) -> None:
     made = make_lab(3, spares=1, settings=tls(tmp_path, "good"))
     zkprov = Zkprov(made, tmp_path / "runs")
     touched = Touched(made, "zk4")
@@ -71,7 +71,7 @@ def test_a_joiner_comes_in_by_its_certificate_alone(make_lab, tmp_path: Path) ->
 
 
 @pytest.mark.matrix(keep=1, of="certificates", among="long changes")
-def test_a_group_whose_certificates_do_not_fit_is_not_founded(make_lab, tmp_path: Path) -> None:
+def test_bootstrap_refuses_certificates_that_do_not_fit(make_lab, tmp_path: Path) -> None:
     made = make_lab(3, start=False, spares=0, settings=tls(tmp_path, "good"))
     zkprov = Zkprov(made, tmp_path / "runs")
     common = dict(made.host(3).settings)

@@ -1,4 +1,4 @@
-"""In CI: the CI files in examples/, played step by step; what jobs leave behind; and the wait for another's lock."""
+"""Runs the CI files in examples/ step by step, and checks JUnit files, summaries and the wait for another run's lock."""
 
 from __future__ import annotations
 
@@ -161,7 +161,7 @@ def test_a_bootstrap_does_not_ask_without_a_terminal(make_lab: Any, tmp_path: Pa
     assert not Path(bare.host(1).config_dir).exists()
 
 
-def test_a_junit_file_that_cannot_be_written_is_told_before_anything_is_touched(zkprov: Zkprov, lab: Lab) -> None:
+def test_an_unwritable_junit_file_is_reported_before_any_change(zkprov: Zkprov, lab: Lab) -> None:
     touched = Touched(lab, "zk4")
     for command in (("add-node", "zk4", *QUICK), ("check",), ("abort",)):
         zkprov(*command, "--junit", "/nowhere/junit.xml").expect(2, "/nowhere/junit.xml", "--junit")
@@ -219,7 +219,7 @@ def held(session: KazooClient) -> Any:
     return lock
 
 
-def test_the_files_of_github_played_step_by_step(lab: Lab, tmp_path: Path) -> None:
+def test_the_github_example_works_step_by_step(lab: Lab, tmp_path: Path) -> None:
     runner = Github(lab, tmp_path)
     jobs = GITHUB["jobs"]
     assert list(jobs) == ["plan", "apply", "resume", "unfinished"] and jobs["apply"]["environment"]
@@ -265,7 +265,7 @@ def test_the_files_of_github_played_step_by_step(lab: Lab, tmp_path: Path) -> No
     runner.job("apply")[0].expect(0, "nothing to do")
 
 
-def test_the_files_of_gitlab_played_step_by_step(lab: Lab, tmp_path: Path) -> None:
+def test_the_gitlab_example_works_step_by_step(lab: Lab, tmp_path: Path) -> None:
     runner = Gitlab(lab, tmp_path)
     runner.job("apply").expect(0, "nothing to do")
     runner.job("plan", CHANGE="set-role zk1 observer " + FAST).expect(0, "make zk1 an observer")

@@ -1,4 +1,4 @@
-"""Ensembles that zkprov did not set up, looked at through client ports alone: what can be said is said, and nothing is changed."""
+"""Surveys ensembles that zkprov did not set up, through their client ports only, and changes nothing."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def looked(zkprov: Zkprov, *arguments: str) -> Done:
     return zkprov(*arguments, inventory=False)
 
 
-def test_with_srvr_alone(quiet: Lab, look: Zkprov) -> None:
+def test_with_only_srvr_allowed_members_and_modes_are_still_shown(quiet: Lab, look: Zkprov) -> None:
     with nothing_changes(quiet):
         done = looked(look, "status", "--connect", quiet.connect).expect(0, "SAFE", "one leader")
         told = done.said.partition("unknown ")[2]
@@ -86,7 +86,7 @@ def behind_doors(lab: Lab) -> Iterator[str]:
         yield ",".join(str(doors.enter_context(words_closed(h.client))) for h in lab.founders)
 
 
-def test_a_static_ensemble_with_srvr_alone(static: Lab, tmp_path: Path) -> None:
+def test_with_only_srvr_allowed_the_servers_of_a_static_ensemble_are_identified(static: Lab, tmp_path: Path) -> None:
     """Its list gives no client addresses, and `srvr` no ids: which server is which is told by the sessions."""
     look = Zkprov(static, tmp_path / "runs")
     with nothing_changes(static):
@@ -101,7 +101,7 @@ def test_a_static_ensemble_with_srvr_alone(static: Lab, tmp_path: Path) -> None:
             looked(look, command, "--connect", static.connect).expect(0, "SAFE")
 
 
-def test_with_the_client_port_alone(static: Lab, tmp_path: Path) -> None:
+def test_with_no_four_letter_word_allowed_the_members_are_still_found(static: Lab, tmp_path: Path) -> None:
     look = Zkprov(static, tmp_path / "runs")
     with behind_doors(static) as connect, nothing_changes(static):
         done = looked(look, "status", "--connect", connect).expect(0, "SAFE", "one leader, name unknown")
@@ -128,7 +128,7 @@ def test_one_server_under_two_names_is_one_server(quiet: Lab, look: Zkprov) -> N
             looked(look, "prove", "--connect", connect).expect(0, "SAFE")
 
 
-def test_addresses_that_cannot_be_or_do_not_answer(quiet: Lab, look: Zkprov) -> None:
+def test_invalid_or_silent_addresses_are_reported(quiet: Lab, look: Zkprov) -> None:
     looked(look, "prove", "--connect", "127.0.0.1:1").expect(
         4, "no server's configuration could be read", "next zkprov status"
     )
@@ -143,7 +143,7 @@ def test_addresses_that_cannot_be_or_do_not_answer(quiet: Lab, look: Zkprov) -> 
     looked(look, "status", "--connect", "no-such-host.invalid:2181", "--timeout", "2").expect(4, "UNKNOWN")
 
 
-def test_sessions_end_with_the_look(quiet: Lab, look: Zkprov) -> None:
+def test_sessions_are_closed_after_the_survey(quiet: Lab, look: Zkprov) -> None:
     def sessions() -> int:
         found = looked(look, "status", "--connect", quiet.connect, "--output", "json").json
         return max(s["clients"] or 0 for s in found["servers"])

@@ -34,7 +34,7 @@ def held(zkprov: Zkprov, folder: Path, hook: str, *change: str, code: int = 0) -
     ended.append(done.expect(code))
 
 
-def test_it_is_right_at_each_moment_of_a_change(make_lab, tmp_path: Path) -> None:
+def test_the_connect_string_is_right_at_each_moment_of_a_change(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
 

@@ -123,7 +123,7 @@ def test_a_removed_server_that_keeps_its_clients_stops_a_run(make_lab, tmp_path)
         broker.end()
 
 
-def test_sessions_tell_a_lost_client_from_one_that_has_ended(make_lab, tmp_path):
+def test_sessions_distinguish_a_lost_client_from_one_that_has_ended(make_lab, tmp_path):
     """Neither client holds a znode of a known system. `cons` is not allowed, so the AdminServer lists the sessions."""
     lab = make_lab(4, tick_ms=500, whitelist="srvr,mntr,conf")
     zkprov = Zkprov(lab, tmp_path / "run")

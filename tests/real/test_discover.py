@@ -1,4 +1,4 @@
-"""An inventory of servers that run: it is valid at once, and says of each server what is true."""
+"""`discover` writes a valid inventory that describes the running servers correctly."""
 
 from __future__ import annotations
 

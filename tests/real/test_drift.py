@@ -1,4 +1,6 @@
-"""`plan configure` on real servers: what they rewrite themselves is no drift, one variable is one difference, and no secret is told."""
+"""`plan configure` on real servers shows real differences, ignores what servers rewrite themselves, and prints no
+secret.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +48,7 @@ def zoo_cfg(zkprov: Zkprov, server_id: int) -> Path:
     return Path(zkprov.lab.host(server_id).config_dir) / "zoo.cfg"
 
 
-def test_a_fresh_ensemble_has_none(grown: Zkprov) -> None:
+def test_a_fresh_ensemble_has_no_drift(grown: Zkprov) -> None:
     done = grown("plan", "configure", "--detailed-exitcode").expect(0, "no drift", "empty hosts, not members: zk5")
     assert "next" not in done.out and "unhealthy" not in done.out
     document = grown("plan", "configure", "--output", "json").expect(0)
@@ -75,7 +77,7 @@ def test_one_variable_is_one_difference_and_the_leader_comes_last(grown: Zkprov,
     assert not re.search(r"\bserver\.\d", shown.out) and "dynamicConfigFile" not in shown.out
 
 
-def test_flags_and_release(grown: Zkprov, tmp_path: Path) -> None:
+def test_other_jvm_flags_and_another_release_are_drift(grown: Zkprov, tmp_path: Path) -> None:
     """A founder of a lab has no jvm_flags: what its process was started with is compared."""
     flags = [f.replace("-Xmx80m", "-Xmx96m") for f in grown.lab.host(1).jvm_flags]
     path = edited_inventory(grown.lab, tmp_path / "i.yml", "zk1", zkprov_jvm_flags=flags, zkprov_release="3.9.4")
@@ -86,7 +88,7 @@ def test_flags_and_release(grown: Zkprov, tmp_path: Path) -> None:
     assert "zkprov downgrade --to 3.9.4" in refused.said and "nothing to do" not in refused.said
 
 
-def test_what_was_made_by_hand_is_shown_and_no_secret_is(grown: Zkprov, tmp_path: Path) -> None:
+def test_manual_edits_are_shown_without_secrets(grown: Zkprov, tmp_path: Path) -> None:
     path = zoo_cfg(grown, 1)
     before = path.read_text()
     digest = next(line for line in before.splitlines() if line.startswith("DigestAuth"))
@@ -117,7 +119,7 @@ def test_what_was_made_by_hand_is_shown_and_no_secret_is(grown: Zkprov, tmp_path
     grown("apply", str(file), "--yes").expect(2, "cannot be applied", "zkprov restart --config")
 
 
-def test_what_templates_may_not_make(grown: Zkprov, tmp_path: Path) -> None:
+def test_a_template_that_breaks_a_rule_is_refused(grown: Zkprov, tmp_path: Path) -> None:
     (tmp_path / "zoo.cfg.j2").write_text(
         '{% extends "zkprov/zoo.cfg.j2" %}{% block rules %}standaloneEnabled=true\n{% endblock %}'
     )
@@ -125,7 +127,7 @@ def test_what_templates_may_not_make(grown: Zkprov, tmp_path: Path) -> None:
     grown("plan", "configure", "--limit", "zk77").expect(2, "no host 'zk77'")
 
 
-def test_a_file_that_cannot_be_read(grown: Zkprov) -> None:
+def test_an_unreadable_file_is_reported(grown: Zkprov) -> None:
     path = Path(grown.lab.host(4).config_dir) / "logback.xml"
     kept = path.rename(path.with_suffix(".kept"))
     path.mkdir()
@@ -137,7 +139,7 @@ def test_a_file_that_cannot_be_read(grown: Zkprov) -> None:
         kept.rename(path)
 
 
-def test_an_ensemble_that_is_not_healthy_is_shown(grown: Zkprov) -> None:
+def test_drift_is_shown_for_an_unhealthy_ensemble_too(grown: Zkprov) -> None:
     victim = next(h for h in grown.lab.founders if mode(h) == "follower")
     assert victim.id is not None
     kill(grown.lab, victim.id)

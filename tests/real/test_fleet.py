@@ -1,4 +1,4 @@
-"""Three real ensembles of one inventory: looked at together, changed one after another, and no further after a failure."""
+"""Three real ensembles of one inventory are surveyed together, and changed one after another until one fails."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def rows(done: Done) -> dict[str, Any]:
     return {row["ensemble"]: row for row in done.json["ensembles"]}
 
 
-def test_all_are_seen_in_one_table(fleet: Fleet) -> None:
+def test_all_ensembles_are_shown_in_one_table(fleet: Fleet) -> None:
     zkprov = fleet.zkprov
     zkprov("status", "--all").expect(0, "3 ensembles", "alpha safe", "beta safe", "gamma safe", "2 of 2")
     found = rows(zkprov("check", "--limit", "all:!beta", "--output", "json").expect(0))
@@ -92,7 +92,7 @@ def test_all_are_seen_in_one_table(fleet: Fleet) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="fleets", among="changes of some members")
-def test_the_canary_first_and_nobody_after_a_failure(fleet: Fleet, tmp_path: Path) -> None:
+def test_the_canary_is_changed_first_and_no_ensemble_after_a_failure(fleet: Fleet, tmp_path: Path) -> None:
     zkprov = fleet.zkprov
     events = tmp_path / "events.jsonl"
     fleet.write(gamma={"zkprov_canary": True})
@@ -123,7 +123,7 @@ def test_the_canary_first_and_nobody_after_a_failure(fleet: Fleet, tmp_path: Pat
 
 
 @pytest.mark.matrix(keep=1, of="fleets", among="changes of some members")
-def test_a_signal_ends_those_that_go_on_and_begins_nobody(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_signal_stops_running_changes_and_starts_no_new_one(fleet: Fleet, tmp_path: Path) -> None:
     zkprov = fleet.zkprov
     events = tmp_path / "events.jsonl"
     fleet.write()

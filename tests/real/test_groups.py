@@ -1,4 +1,4 @@
-"""A real ensemble with groups, under load: a vote comes, goes and comes back, the leader hands over and leaves; and what is refused."""
+"""Changes of a real ensemble with quorum groups, under load, and the changes that are refused."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def listed(of: dict[int, list[int]]) -> dict[str, str]:
 
 
 @pytest.mark.matrix(keep=1, of="groups under load", among="long changes")
-def test_one_vote_at_a_time_under_load(make_lab: Any, tmp_path: Path) -> None:
+def test_votes_change_one_at_a_time_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4, seats=[Seat(1), Seat(1), Seat(2), Seat(3)])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
@@ -94,7 +94,7 @@ def test_one_vote_at_a_time_under_load(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="groups that are adopted", among="long changes")
-def test_a_static_list_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path: Path) -> None:
+def test_a_static_ensemble_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, static=True, seats=[Seat(1), Seat(2), Seat(3)])
     hosts = list(lab.founders)
     before = pids(lab)
@@ -115,7 +115,7 @@ def test_a_static_list_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path:
 
 
 @pytest.mark.matrix(keep=1, of="groups that are upgraded", among="long changes")
-def test_a_list_with_groups_and_weights_gets_another_release_under_load(make_lab: Any, tmp_path: Path) -> None:
+def test_an_ensemble_with_groups_and_weights_is_upgraded_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4, spares=0, release="3.8.6", also=["3.9.5"], seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)

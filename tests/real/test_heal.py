@@ -1,4 +1,6 @@
-"""Out of a second ensemble, with clients that write on both sides: one side is kept, and what the other had lies where the plan says."""
+"""`heal` repairs a split while clients write on both sides. One side is kept, and the data of the other is moved as
+planned.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +71,7 @@ def nothing_was_stopped(done: Done, hosts: list[InventoryHost]) -> None:
 
 @pytest.mark.matrix(keep=1, of="an outage healed", among="heals")
 @pytest.mark.parametrize("static", [False, True], ids=["dynamic", "static"])
-def test_an_outage_with_writers_on_both_sides(make_lab: Any, tmp_path: Path, static: bool) -> None:
+def test_a_split_with_writers_on_both_sides_is_healed(make_lab: Any, tmp_path: Path, static: bool) -> None:
     zkprov, ours, theirs = split(make_lab, tmp_path, static=static)
     plan = str(tmp_path / "plan.json")
     with Load(ours, per_s=50) as kept, Load(theirs, per_s=50) as lost, Sampler(zkprov.lab) as sampler:
@@ -139,7 +141,7 @@ def begun(events: Path, step: int) -> bool:
 
 
 @pytest.mark.matrix(keep=1, of="heals that are killed", among="heals")
-def test_killed_at_each_step_and_taken_up(make_lab: Any, tmp_path: Path) -> None:
+def test_a_heal_that_is_killed_at_each_step_ends_as_planned(make_lab: Any, tmp_path: Path) -> None:
     """One run, killed as soon as each of its steps has begun: it ends as it was planned."""
     zkprov, ours, theirs = split(make_lab, tmp_path)
     plan = str(tmp_path / "plan.json")
@@ -186,7 +188,7 @@ def sides_in(plan: dict[str, Any]) -> dict[str, list[int]]:
 
 
 @pytest.mark.matrix(keep=1, of="heals that are given up", among="heals")
-def test_stale_and_given_up(make_lab: Any, tmp_path: Path) -> None:
+def test_a_stale_plan_stops_no_server_and_an_aborted_heal_can_be_planned_again(make_lab: Any, tmp_path: Path) -> None:
     """A plan of other sides stops nobody; of one that is given up who was fenced stays so, and the rest is planned anew."""
     zkprov, ours, theirs = split(make_lab, tmp_path, static=True)
     plan = str(tmp_path / "plan.json")

@@ -1,4 +1,4 @@
-"""The operator's hooks around the steps of a plan: run in order, and stopping it where they fail."""
+"""The operator's hooks run in order around the steps of a plan, and a hook that fails stops the run."""
 
 from __future__ import annotations
 

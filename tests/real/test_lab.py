@@ -67,7 +67,7 @@ def test_three_servers_come_up_are_found_again_and_are_gone(make_lab, lab_home: 
     lab.down()
 
 
-def test_its_inventory_is_read_as_it_was_meant_and_its_secrets_are_its_owners(make_lab) -> None:
+def test_the_inventory_describes_the_lab_and_only_the_owner_can_read_its_secrets(make_lab) -> None:
     lab = make_lab(2, start=False)
     inventory = read_inventory(str(lab.inventory_path))
     assert inventory.ensemble == lab.name
@@ -101,7 +101,7 @@ def test_no_secret_is_on_a_command_line_and_the_super_user_may_reconfig(make_lab
         client.close()
 
 
-def test_two_labs_stand_side_by_side_and_several_up_are_no_default(make_lab) -> None:
+def test_two_labs_run_at_once_and_neither_is_the_default(make_lab) -> None:
     one = make_lab(1)
     two = make_lab(1)
     taken = [
@@ -129,7 +129,7 @@ def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="labs that are damaged")
-def test_frozen_and_thawed_and_wiped(make_lab) -> None:
+def test_a_server_can_be_frozen_thawed_and_wiped(make_lab) -> None:
     lab = make_lab(3)
     freeze(lab, 1)
     assert LocalHost(lab.host(1)).service.is_active(), "a frozen server is a running one"
@@ -153,13 +153,13 @@ def test_the_outage_is_two_leaders_each_with_its_followers(make_lab) -> None:
     assert sorted(modes(lab, 4, 5, 6, 7)) == ["follower"] * 3 + ["leader"]
 
 
-def test_an_outage_needs_spares(make_lab) -> None:
+def test_an_outage_needs_spare_hosts(make_lab) -> None:
     lab = make_lab(1, spares=1)
     with pytest.raises(BadInput, match="at least two spare ones; the lab has 1 and 1"):
         make_outage(lab)
 
 
-def test_an_ensemble_that_says_little(make_lab) -> None:
+def test_a_lab_can_run_without_adminserver_and_with_few_four_letter_words(make_lab) -> None:
     lab = make_lab(1, whitelist="srvr", admin=False)
     assert modes(lab, 1) == ["leader"]
     host = lab.host(1)
@@ -171,7 +171,7 @@ def test_an_ensemble_that_says_little(make_lab) -> None:
 
 @pytest.mark.matrix(keep=1, of="older releases in a lab")
 @pytest.mark.parametrize("release", ["3.8.6", "3.6.4", "3.5.10"])
-def test_older_releases(make_lab, release: str) -> None:
+def test_a_lab_runs_older_releases(make_lab, release: str) -> None:
     lab = make_lab(2, release=release)
     assert sorted(modes(lab, 1, 2)) == ["follower", "leader"]
     assert ("db.autocreate" in lab.hosts[0].settings) == (release != "3.5.10")
@@ -216,7 +216,7 @@ def test_servers_that_need_longer_are_left_running_and_up_waits_again(make_lab) 
     assert len(running) == 2 and lab.up() is True and servers_under(lab.folder) == running
 
 
-def test_its_name_stands_before_or_after_the_subcommand_or_nowhere_if_it_is_the_only_lab(make_lab) -> None:
+def test_the_name_may_come_before_or_after_the_subcommand_and_is_optional_for_one_lab(make_lab) -> None:
     def run(*arguments: str) -> str:
         return subprocess.run([*COMMAND, *arguments], check=True, capture_output=True, text=True).stdout
 
@@ -265,13 +265,13 @@ def test_a_lab_that_differs_from_what_is_asked_is_refused(make_lab) -> None:
 
 
 @pytest.mark.parametrize("name", ["", "../x", "a b", "A", "all", "x" * 40, "a;b"])
-def test_names_that_cannot_be(lab_home: Path, name: str) -> None:
+def test_invalid_names_are_refused(lab_home: Path, name: str) -> None:
     with pytest.raises(BadInput, match="not a name for a lab"):
         Lab.open(name)
 
 
 @pytest.mark.parametrize("servers", [0, -1, 10])
-def test_numbers_that_cannot_be(lab_home: Path, servers: int) -> None:
+def test_invalid_numbers_are_refused(lab_home: Path, servers: int) -> None:
     with pytest.raises(BadInput, match="1 to 9 servers"):
         Lab.create("numbers", servers)
     assert Lab.list() == []

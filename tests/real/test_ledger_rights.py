@@ -1,4 +1,6 @@
-"""Who can write the ledger of a real ensemble, and what a client without credentials can make of it."""
+"""Clients without credentials cannot write the ledger of a real ensemble, and a run that they could have written needs
+confirmation.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tree of a living ensemble, as a session without all rights sees it."""
+"""Reads the tree of a running ensemble with a session that lacks some rights."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""A member whose disk is new comes back as itself, under load: absent until it is in sync, and a newcomer from then on."""
+"""A member with a new disk returns under its own id, under load. It has no vote until it is in sync, and is then a
+newcomer.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +43,7 @@ def newcomers(zkprov: Zkprov) -> list[int]:
 
 
 @pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")
-def test_it_comes_back_under_load(make_lab: Any, tmp_path: Path) -> None:
+def test_a_member_with_a_new_disk_returns_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
@@ -79,7 +81,7 @@ def test_it_comes_back_under_load(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="new disks that meet something", among="long changes")
-def test_killed_and_taken_up_or_given_up(make_lab: Any, tmp_path: Path) -> None:
+def test_a_killed_run_can_be_resumed_or_aborted(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
@@ -121,7 +123,7 @@ def test_killed_and_taken_up_or_given_up(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")
-def test_a_member_with_damaged_data_gets_that_of_the_others(make_lab: Any, tmp_path: Path) -> None:
+def test_a_member_with_damaged_data_syncs_from_the_others(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")
     host = lab.founders[0]

@@ -1,4 +1,4 @@
-"""`ok-to-stop` and `ok-to-remove` on a real ensemble of five of which one is down: what they say is what happens then."""
+"""`ok-to-stop` and `ok-to-remove` predict correctly what happens in an ensemble of five with one server down."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def writes(host: InventoryHost) -> bool:
 
 @pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("ids", SUBSETS, ids=lambda ids: "".join(map(str, ids)))
-def test_stopping_comes_to_what_was_said(five: Zkprov, ids: tuple[int, ...]) -> None:
+def test_stopping_servers_has_the_predicted_result(five: Zkprov, ids: tuple[int, ...]) -> None:
     hosts = up(five.lab)
     touched = Touched(five.lab, "zk1", *hosts)
     asked = five("ok-to-stop", *(f"zk{i}" for i in ids), "--output", "json")
@@ -82,7 +82,7 @@ def test_stopping_comes_to_what_was_said(five: Zkprov, ids: tuple[int, ...]) -> 
         up(five.lab)
 
 
-def test_what_people_and_programs_read(five: Zkprov) -> None:
+def test_the_answer_is_given_as_text_and_as_json(five: Zkprov) -> None:
     up(five.lab)
     five("ok-to-stop", "zk5").expect(0, "OK to stop zk5", "tolerate 1 failure", "zk5 is down already")
     five("ok-to-stop", "1", "2").expect(3, "NOT OK to stop zk1, zk2: the ensemble would lose its quorum (R4)", "next")
@@ -107,6 +107,6 @@ def test_what_people_and_programs_read(five: Zkprov) -> None:
         ([], ("Missing argument 'SERVER…'",)),
     ],
 )
-def test_who_is_not_there(five: Zkprov, servers: list[str], words: tuple[str, ...]) -> None:
+def test_unknown_servers_are_a_usage_error(five: Zkprov, servers: list[str], words: tuple[str, ...]) -> None:
     for command in ("ok-to-stop", "ok-to-remove"):
         five(command, *servers).expect(2, *words)

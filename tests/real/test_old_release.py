@@ -1,4 +1,4 @@
-"""A real ensemble of 3.4, which has no reconfig, and its list on disk alone: surveyed, not adopted, brought to 3.5 under load."""
+"""A real 3.4 ensemble has no reconfig. zkprov surveys it, refuses to adopt it, and upgrades it to 3.5 under load."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def releases(hosts: tuple[InventoryHost, ...]) -> list[str]:
 
 
 @pytest.mark.matrix(keep=1, of="ensembles before 3.5", among="long changes")
-def test_it_is_surveyed_and_goes_to_the_next_line(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
+def test_a_3_4_ensemble_is_surveyed_and_upgraded_to_3_5(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
     zkprov, hosts = old
     pids = [p.pid for h in hosts for p in LocalHost(h).processes()]
     zkprov("check").expect(0, "SAFE one leader", f"all run {OLD}")

@@ -48,7 +48,7 @@ def leader_of(servers: dict[str, dict[str, Any]]) -> str:
 
 
 @pytest.mark.matrix(keep=1, of="observers that followers serve", among="long changes")
-def test_observers_that_followers_serve(make_lab: Any, tmp_path: Path) -> None:
+def test_observers_that_sync_from_followers_are_supported(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, start=False, spares=2, tick_ms=500)
     port = lab.host(1).secure_client_port
     # all servers use the same port for observers, so each needs its own address
@@ -95,7 +95,7 @@ def test_read_only_mode_hides_no_lost_quorum(make_lab: Any, tmp_path: Path) -> N
 
 
 @pytest.mark.matrix(keep=1, of="unusual ids", among="long changes")
-def test_ids_0_and_above_255(make_lab: Any, tmp_path: Path) -> None:
+def test_ids_0_and_above_255_are_supported(make_lab: Any, tmp_path: Path) -> None:
     """Only sessions tell the ids here: there is no `conf` and no AdminServer."""
     lab = make_lab(3, start=False, spares=1, tick_ms=500, whitelist="srvr", admin=False)
     ids = {"zk1": 0, "zk2": 300, "zk3": 1001, "zk4": 2**40 + 5}
@@ -112,7 +112,7 @@ def test_ids_0_and_above_255(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="several addresses", among="long changes")
-def test_several_addresses_for_each_server(make_lab: Any, tmp_path: Path) -> None:
+def test_several_addresses_per_server_are_supported(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, start=False, spares=1, tick_ms=500)
     # ZooKeeper sorts the addresses, so the further one becomes the first
     hosts = {

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.real, pytest.mark.xdist_group("other setups")]
 
 
 @pytest.mark.matrix(keep=1, of="leaders without clients", among="long changes")
-def test_a_leader_that_accepts_no_clients(make_lab: Any, tmp_path: Path) -> None:
+def test_a_leader_that_accepts_no_clients_is_healthy_and_can_be_restarted(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     for host in lab.founders:
         with (Path(host.config_dir) / "zoo.cfg").open("a") as file:

@@ -1,4 +1,6 @@
-"""The outage that zkprov exists for, made on purpose and seen; and what looks like it and is not."""
+"""Creates a split with two leaders, and checks that zkprov detects it. Harmless states that look similar raise no
+alarm.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +71,7 @@ def test_status_shows_both_leaders_and_who_follows_them_at_once(split: Zkprov) -
     assert leader_gate["verdict"] == "fail" and leader_gate["unsafe"]
 
 
-def test_a_person_reads_it_from_the_first_lines(split: Zkprov) -> None:
+def test_the_first_lines_of_the_output_show_the_split(split: Zkprov) -> None:
     one, two = leaders_of(split.lab)
     followers = {i: ", ".join(f"zk{f}" for f in side if f != i) for side in ((1, 2, 3), (4, 5, 6, 7)) for i in side}
     for command in ("status", "check"):
@@ -100,7 +102,7 @@ def test_add_node_refuses_and_touches_nothing(split: Zkprov) -> None:
     touched.nothing()
 
 
-def test_clients_alone_show_it_too(split: Zkprov) -> None:
+def test_the_split_is_detected_without_an_inventory(split: Zkprov) -> None:
     """Without an inventory, from servers of both sides."""
     one, two = leaders_of(split.lab)
     connect = ",".join(str(split.lab.host(i).client) for i in (1, two))
@@ -165,7 +167,7 @@ def sessions_from(address: str, hosts: Iterable[InventoryHost]) -> Iterator[None
         yield
 
 
-def test_a_leader_that_is_frozen_and_woken_is_a_moment_and_no_outage(make_lab, tmp_path: Path) -> None:
+def test_a_leader_that_is_frozen_and_thawed_is_no_outage(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=500)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with client(*lab.founders) as session:
@@ -220,7 +222,7 @@ def lone_server(lab: Lab, server_id: int) -> Iterator[None]:
         local.service.stop(0)
 
 
-def test_another_ensemble_at_a_retired_address_is_a_stranger(make_lab, tmp_path: Path) -> None:
+def test_another_ensemble_at_a_retired_address_is_unrelated(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     retired = RetiredDocument.of(

@@ -1,4 +1,4 @@
-"""A plan is saved, looked at, and carried out later: only while the ensemble and all that it was made from are what they were."""
+"""A saved plan can be applied later, but only if the ensemble and the inputs of the plan have not changed."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_plan_is_made_without_a_change_and_holds_no_secret(three: Zkprov, tmp_
     touched.nothing()
 
 
-def test_a_plan_that_was_cut_off_edited_or_is_of_a_newer_format(three: Zkprov, tmp_path: Path) -> None:
+def test_a_truncated_edited_or_newer_plan_is_refused(three: Zkprov, tmp_path: Path) -> None:
     touched = Touched(three.lab, "zk4")
     plan = saved(three, tmp_path / "plan.json", "zk4")
     text = plan.read_text()
@@ -80,7 +80,7 @@ def test_a_plan_that_was_cut_off_edited_or_is_of_a_newer_format(three: Zkprov, t
 
 
 @pytest.mark.matrix(keep=1, of="stale plans", among="changes of some members")
-def test_an_inventory_or_templates_that_changed_since(three: Zkprov, tmp_path: Path) -> None:
+def test_a_plan_is_refused_after_its_inventory_or_templates_changed(three: Zkprov, tmp_path: Path) -> None:
     touched = Touched(three.lab, "zk4")
     plan = saved(three, tmp_path / "plan.json", "zk4")
     other = edited_inventory(three.lab, tmp_path / "other.yml", "zk4", zkprov_settings={"tickTime": "1234"})
@@ -110,7 +110,7 @@ def test_a_template_that_cannot_be_used_is_refused_before_the_run_begins(three: 
     three("resume").expect(0, "nothing to resume")
 
 
-def test_every_host_that_is_missing_and_roles_by_the_inventory(three: Zkprov, tmp_path: Path) -> None:
+def test_all_missing_adds_every_missing_host_with_its_role_from_the_inventory(three: Zkprov, tmp_path: Path) -> None:
     touched = Touched(three.lab, "zk4")
     three("plan", "add", "--all-missing", "--settle", "0").expect(0, "make zk4 a voter", "make zk9 a voter")
     three("plan", "add").expect(2, "--all-missing")
@@ -124,7 +124,7 @@ def test_every_host_that_is_missing_and_roles_by_the_inventory(three: Zkprov, tm
 
 
 @pytest.mark.matrix(keep=1, of="stale plans", among="changes of some members")
-def test_data_that_came_since_is_left_alone(three: Zkprov, tmp_path: Path) -> None:
+def test_data_that_appeared_after_planning_is_not_touched(three: Zkprov, tmp_path: Path) -> None:
     plan = saved(three, tmp_path / "plan.json", "zk4")
     data = Path(three.lab.host(4).data_log_dir) / "version-2" / "log.1"
     data.parent.mkdir(parents=True)
@@ -138,7 +138,9 @@ def test_data_that_came_since_is_left_alone(three: Zkprov, tmp_path: Path) -> No
 
 
 @pytest.mark.matrix(keep=1, of="stale plans", among="changes of some members")
-def test_another_history(three: Zkprov, make_lab, tmp_path: Path) -> None:
+def test_a_plan_is_stale_for_a_recreated_ensemble_with_the_same_configuration(
+    three: Zkprov, make_lab, tmp_path: Path
+) -> None:
     """The same list at the same version, and another ensemble: every server lost its disk, and was founded again."""
     lab = make_lab(1)
     zkprov = Zkprov(lab, tmp_path / "runs")

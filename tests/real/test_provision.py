@@ -1,4 +1,4 @@
-"""What a lab is made of: fetched once, compared with its checksums before each use, and a clear word when it cannot be had."""
+"""The software of a lab is downloaded once and verified before each use. A failed download gives a clear error."""
 
 from __future__ import annotations
 
@@ -54,12 +54,14 @@ def test_a_damaged_jar_is_fetched_again(copied_cache: Path, capsys: pytest.Captu
 
 
 @pytest.mark.usefixtures("no_network")
-def test_what_is_in_the_cache_needs_no_network(copied_cache: Path) -> None:
+def test_cached_software_needs_no_network(copied_cache: Path) -> None:
     assert provision.provision().release == DEFAULT_RELEASE
 
 
 @pytest.mark.usefixtures("no_network")
-def test_offline_without_a_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_network_and_cache_the_remedy_names_the_network(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with pytest.raises(NotHealthyError, match="Maven Central cannot be reached") as caught:
         provision.provision()
@@ -67,18 +69,18 @@ def test_offline_without_a_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 
 @pytest.mark.usefixtures("software")
-def test_a_release_that_is_not_there() -> None:
+def test_a_release_that_cannot_be_downloaded_is_bad_input() -> None:
     with pytest.raises(BadInput, match=r"--release: cannot download ZooKeeper 3\.9\.98"):
         provision.provision("3.9.98")
 
 
 @pytest.mark.parametrize("release", ["", "3.9", "latest", "3.9.5;rm", "4.0.0", "3.4.14", "3.9.5\n", "../3.9.5"])
-def test_what_is_no_release(release: str) -> None:
+def test_an_invalid_release_is_bad_input(release: str) -> None:
     with pytest.raises(BadInput, match="--release"):
         provision.provision(release)
 
 
-def test_a_cache_that_cannot_be_written(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unwritable_cache_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "zkprov").write_text("a file where a folder is wanted")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with pytest.raises(NotHealthyError, match="cannot keep the download"):

@@ -1,4 +1,6 @@
-"""More than half of an ensemble is gone for ever: the best disk that is left founds it anew, the others come in empty."""
+"""More than half of an ensemble is lost permanently. `recover` rebuilds it from the best disk, and the others join
+empty.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +87,7 @@ def lost(make_lab, tmp_path: Path) -> Lost:
 
 
 @pytest.mark.matrix(keep=1, of="a quorum lost for good", among="heals")
-def test_a_quorum_that_is_lost_for_good(lost: Lost) -> None:
+def test_a_permanently_lost_quorum_is_rebuilt(lost: Lost) -> None:
     zkprov = lost.zkprov
     refused = zkprov("recover", "--yes").expect(3, "Refused (R1)", "zk3: its host answers, but its disk is empty")
     refused.expect(3, "zk4: its disk was not read", "--wiped zk3=WHY --dead zk4=WHY --dead zk5=WHY")
@@ -111,7 +113,7 @@ def test_a_quorum_that_is_lost_for_good(lost: Lost) -> None:
 
 @pytest.mark.matrix(keep=1, of="recoveries that are killed", among="heals")
 @pytest.mark.parametrize("number", range(8))
-def test_it_is_killed_at_some_instant_and_goes_on(lost: Lost, number: int) -> None:
+def test_a_killed_recovery_can_be_completed(lost: Lost, number: int) -> None:
     """In half of them it is still at the disks; in the others it adds somebody already, which `resume` goes on with."""
     running = lost.zkprov.start("recover", *QUICK, *SAID)
     some_instant(running, random.Random(number), 4.0)

@@ -1,4 +1,4 @@
-"""What add-node refuses, each with its rule, the evidence and the next command; and what it takes back when a joiner fails."""
+"""Each refusal of `add-node` names its rule, its evidence and the next command. If a joiner fails, the run is undone."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def own_ensemble(lab: Lab, *server_ids: int, copied_from: int = 0) -> Iterator[S
 
 
 @pytest.mark.matrix(keep=1, of="joiners that fail")
-def test_a_joiner_that_led_or_followed_elsewhere(calm: Zkprov) -> None:
+def test_a_joiner_that_led_or_followed_in_another_ensemble_is_refused(calm: Zkprov) -> None:
     with own_ensemble(calm.lab, 4, 5) as hosts:
         touched = Touched(calm.lab, "zk4")
         leader = next(h for h in hosts if mode(h) == "leader")
@@ -104,7 +104,7 @@ def test_a_joiner_that_led_or_followed_elsewhere(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that fail")
-def test_a_second_leader_comes_up_in_the_middle(make_lab: MakeLab, tmp_path: Path) -> None:
+def test_a_second_leader_during_the_run_ends_it_with_exit_3(make_lab: MakeLab, tmp_path: Path) -> None:
     """A danger is for a person, whatever stands: 3, and not the 7 by which CI goes on by itself."""
     lab = make_lab(3)
     events = tmp_path / "events.jsonl"
@@ -116,7 +116,7 @@ def test_a_second_leader_comes_up_in_the_middle(make_lab: MakeLab, tmp_path: Pat
     zkprov("abort").expect(0, "remains a member")
 
 
-def test_a_plan_tells_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_path: Path) -> None:
+def test_a_dry_run_says_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_path: Path) -> None:
     path = edited_inventory(calm.lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None})
     touched = Touched(calm.lab, "zk4")
     missing = "this plan cannot be run from here: no right to reconfig"
@@ -127,7 +127,7 @@ def test_a_plan_tells_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_path
     touched.nothing()
 
 
-def test_a_misspelt_host(calm: Zkprov) -> None:
+def test_wrong_host_arguments_are_usage_errors(calm: Zkprov) -> None:
     touched = Touched(calm.lab, "zk4")
     calm.add("zk44").expect(2, "no host 'zk44'", "did you mean zk4?")
     calm.add("nowhere").expect(2, "no host 'nowhere'", "add nowhere to ", "nowhere: {ansible_host: ADDRESS}")
@@ -137,7 +137,7 @@ def test_a_misspelt_host(calm: Zkprov) -> None:
     touched.nothing()
 
 
-def test_a_host_that_does_not_resolve(calm: Zkprov, tmp_path: Path) -> None:
+def test_a_host_that_does_not_resolve_is_refused(calm: Zkprov, tmp_path: Path) -> None:
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_address="no-such-host.invalid")
     touched = Touched(calm.lab, "zk4")
     calm.with_inventory(inventory).add("zk4").expect(4, "no-such-host.invalid does not resolve", "zkprov_address")
@@ -155,7 +155,7 @@ def znode(lab: Lab, path: str, data: bytes) -> Iterator[None]:
                 session.delete(path)
 
 
-def test_ids_used_before(calm: Zkprov) -> None:
+def test_a_retired_id_is_checked_before_it_is_used_again(calm: Zkprov) -> None:
     def document(fate: str) -> bytes:
         return RetiredDocument.of(
             Retired(4, "zk4", calm.lab.host(4).client, 0, "/old/zk4.retired-4-ab12cd", fate)
@@ -198,7 +198,7 @@ def test_forged_entry_is_reported_and_can_be_cleared(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="held locks")
-def test_a_held_lock(calm: Zkprov) -> None:
+def test_a_held_lock_is_refused_with_its_holder(calm: Zkprov) -> None:
     touched = Touched(calm.lab, "zk4")
     with client(*calm.lab.founders, lab=calm.lab) as session:
         lock = session.Lock("/zkprov/lock", "bob@other run 77")
@@ -209,7 +209,7 @@ def test_a_held_lock(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="held locks")
-def test_the_lock_of_one_that_was_killed_before_it_began(calm: Zkprov) -> None:
+def test_the_lock_of_a_killed_process_is_waited_for(calm: Zkprov) -> None:
     program = (
         "import sys, time; from kazoo.client import KazooClient;"
         f"session = KazooClient('{calm.lab.host(1).client}', timeout={SESSION_S}, auth_data=[('digest', sys.stdin.readline())]);"
@@ -231,7 +231,7 @@ def test_the_lock_of_one_that_was_killed_before_it_began(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="kill switch")
-def test_the_kill_switch(calm: Zkprov) -> None:
+def test_paused_changes_are_refused(calm: Zkprov) -> None:
     touched = Touched(calm.lab, "zk4")
     calm("pause").expect(2, "--reason")
     calm("pause", "--reason", "the auditors are here").expect(0, "paused")
@@ -245,7 +245,7 @@ def test_the_kill_switch(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that fail")
-def test_a_paused_member(calm: Zkprov) -> None:
+def test_a_frozen_member_prevents_the_change(calm: Zkprov) -> None:
     follower = next(i for i in (1, 2, 3) if mode(calm.lab.host(i)) == "follower")
     touched = Touched(calm.lab, "zk4", *(h for h in calm.lab.founders if h.id != follower))
     freeze(calm.lab, follower)
@@ -275,14 +275,14 @@ def undone(zkprov: Zkprov, name: str, *members: InventoryHost) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="joiners that fail")
-def test_a_joiner_without_java(calm: Zkprov, tmp_path: Path) -> None:
+def test_a_joiner_without_java_is_undone(calm: Zkprov, tmp_path: Path) -> None:
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/nowhere/java")
     calm.with_inventory(inventory).add("zk4").expect(4, "no executable /nowhere/java", "zkprov_java")
     undone(calm, "zk4")
 
 
 @pytest.mark.matrix(keep=1, of="joiners that fail")
-def test_a_joiner_that_dies_at_its_start(calm: Zkprov, tmp_path: Path) -> None:
+def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Zkprov, tmp_path: Path) -> None:
     """It is told as `does not start` or `ended by itself`, by whether it was still there at the first look."""
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/bin/false")
     calm.with_inventory(inventory).add("zk4").expect(4, "zk4: the server ", "undone", "next")
@@ -300,7 +300,7 @@ def test_a_joiner_that_dies_at_its_start(calm: Zkprov, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="joiners that fail")
-def test_a_joiner_that_is_paused(calm: Zkprov) -> None:
+def test_a_frozen_joiner_is_killed_in_time(calm: Zkprov) -> None:
     host = calm.lab.host(4)
     ended = threading.Event()
     frozen: list[int] = []
@@ -325,7 +325,7 @@ def test_a_joiner_that_is_paused(calm: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="held locks")
-def test_two_joiners_at_once(make_lab, tmp_path: Path) -> None:
+def test_of_two_runs_at_once_only_one_adds_its_joiner(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     one = Zkprov(lab, tmp_path / "one")
     two = Zkprov(lab, tmp_path / "two")
@@ -342,7 +342,7 @@ def test_two_joiners_at_once(make_lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="kill switch")
-def test_the_kill_switch_stops_a_run_that_goes_on(make_lab, tmp_path: Path) -> None:
+def test_pause_stops_a_run_in_progress(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     events = tmp_path / "events.jsonl"

@@ -1,4 +1,4 @@
-"""Older releases grow as well: gated by what each of them can tell, with the protections that it lacks named in the plan."""
+"""Servers can be added with older releases too. The plan names the protections that such a release lacks."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_a_release_with_log4j_writes_a_log(make_lab) -> None:
 
 @pytest.mark.matrix(keep=1, of="releases", among="long changes")
 @pytest.mark.parametrize("release", ["3.10.0", "3.8.6", "3.6.4"])
-def test_three_become_four(make_lab, tmp_path: Path, release: str) -> None:
+def test_a_fourth_server_is_added_without_an_election_or_a_lost_write(make_lab, tmp_path: Path, release: str) -> None:
     lab = make_lab(3, release=release, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with Load(lab.founders) as load, Sampler(lab) as sampler:
@@ -37,7 +37,7 @@ def test_three_become_four(make_lab, tmp_path: Path, release: str) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="releases", among="long changes")
-def test_a_release_without_digests_and_autocreate(make_lab, tmp_path: Path) -> None:
+def test_the_plan_notes_that_a_release_has_no_digests_and_no_autocreate(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, release="3.5.10", tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with client(*lab.founders) as session:

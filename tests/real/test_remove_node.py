@@ -1,4 +1,6 @@
-"""Servers leave a real ensemble, under load: no acknowledged write lost, one leader whenever one looks, and what has left stays away."""
+"""Removes servers from a real ensemble under load: no acknowledged write is lost, and a removed server does not
+return.
+"""
 
 from __future__ import annotations
 
@@ -122,7 +124,7 @@ def test_the_leader_goes_last_and_hands_over(shrunk: Shrunk) -> None:
     assert len(shrunk.sampler.epochs) == 2 and max(shrunk.sampler.epochs) - min(shrunk.sampler.epochs) == 1
 
 
-def test_who_left_stays_away(shrunk: Shrunk) -> None:
+def test_a_removed_server_stays_retired(shrunk: Shrunk) -> None:
     for host in shrunk.gone:
         gone_for_good(host, *shrunk.left)
     shrunk.zkprov("remove-node", shrunk.gone[0].name, "--yes").expect(0, "was removed before", "nothing to do")
@@ -130,7 +132,7 @@ def test_who_left_stays_away(shrunk: Shrunk) -> None:
     shrunk.zkprov("prove").expect(0)
 
 
-def test_one_that_left_and_is_started_by_hand_is_named(shrunk: Shrunk) -> None:
+def test_a_removed_server_that_is_started_manually_is_reported(shrunk: Shrunk) -> None:
     host = shrunk.gone[1]
     aside = ledger(shrunk.left[0], f"retired/{host.id}")["where"].rpartition(".retired-")[2]
     for folder in (host.config_dir, host.data_dir):
@@ -178,7 +180,7 @@ def test_a_dead_member_leaves(four: tuple[Lab, Zkprov]) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_a_dead_member_that_cannot_be_reached_stays_named(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
+def test_an_unreachable_dead_member_stays_on_the_retired_list(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
     """Its host is in no inventory any more. It comes back, and elects nobody; then somebody attests what became of it."""
     lab, zkprov = four
     leader_of(list(lab.founders))
@@ -209,7 +211,7 @@ def test_a_dead_member_that_cannot_be_reached_stays_named(four: tuple[Lab, Zkpro
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_its_clients_are_waited_for(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
+def test_the_removal_waits_for_the_clients_of_the_server(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
     lab, zkprov = four
     leader = leader_of(list(lab.founders))
     host = next(h for h in lab.founders if h != leader)
@@ -226,7 +228,7 @@ def test_its_clients_are_waited_for(four: tuple[Lab, Zkprov], tmp_path: Path) ->
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_one_that_is_put_back_by_hand_is_not_stopped(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
+def test_a_server_that_is_added_again_manually_is_not_stopped(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
     """While its clients are waited for somebody wants it back: it is a voter again, and nobody stops a voter."""
     lab, zkprov = four
     leader = leader_of(list(lab.founders))
@@ -248,7 +250,9 @@ def test_one_that_is_put_back_by_hand_is_not_stopped(four: tuple[Lab, Zkprov], t
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_an_id_that_came_back_is_not_forgotten(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
+def test_clearing_a_retired_id_does_not_affect_the_voter_that_reuses_it(
+    four: tuple[Lab, Zkprov], tmp_path: Path
+) -> None:
     """Attested wiped, its id may be used again; to clear what was retired then takes nothing from the voter that has it now."""
     lab, zkprov = four
     zkprov("remove-node", "zk4", *QUICK).expect(0)
@@ -264,7 +268,7 @@ def test_an_id_that_came_back_is_not_forgotten(four: tuple[Lab, Zkprov], tmp_pat
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_a_silent_host_keeps_nobody_out(make_lab: Any, tmp_path: Path) -> None:
+def test_a_silent_host_of_the_inventory_blocks_no_change(make_lab: Any, tmp_path: Path) -> None:
     """A host of the inventory that is switched off, here one that takes connections and says nothing, makes each look 3 s long."""
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -309,14 +313,16 @@ def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         ((), 2, ("Missing argument 'SERVER…'",)),
     ],
 )
-def test_refused(three: Zkprov, arguments: tuple[str, ...], code: int, words: tuple[str, ...]) -> None:
+def test_a_refused_removal_changes_nothing(
+    three: Zkprov, arguments: tuple[str, ...], code: int, words: tuple[str, ...]
+) -> None:
     touched = Touched(three.lab, "zk1")
     three("remove-node", *arguments).expect(code, *words)
     touched.nothing()
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_a_plan_is_saved_applied_and_stale_then(three: Zkprov, tmp_path: Path) -> None:
+def test_a_saved_plan_is_applied_unless_it_is_stale(three: Zkprov, tmp_path: Path) -> None:
     """In an emergency three become two, by a plan; made before somebody else's change it is stale."""
     plan = tmp_path / "plan.json"
     late = tmp_path / "late.json"
@@ -330,7 +336,7 @@ def test_a_plan_is_saved_applied_and_stale_then(three: Zkprov, tmp_path: Path) -
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_cut_off_by_sigterm_it_is_resumed(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
+def test_a_removal_that_sigterm_stopped_is_resumed(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
     lab, zkprov = four
     leader = leader_of(list(lab.founders))
     events = tmp_path / "events.jsonl"

@@ -1,4 +1,4 @@
-"""New servers take the places of old ones, under load, until nobody of the first three is left; what was theirs elects nobody."""
+"""New servers replace all three original members under load. The disks of the old servers cannot elect a leader."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_all_three_are_replaced_under_load(make_lab: Any, tmp_path: Path) -> Non
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_a_dead_one_is_replaced_out_first(make_lab: Any, tmp_path: Path) -> None:
+def test_a_dead_member_is_removed_before_its_replacement_is_added(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     events = tmp_path / "events.jsonl"
@@ -79,7 +79,7 @@ def test_a_dead_one_is_replaced_out_first(make_lab: Any, tmp_path: Path) -> None
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_one_that_is_alone_is_replaced(make_lab: Any, tmp_path: Path) -> None:
+def test_the_only_server_is_replaced(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(1)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with Load([lab.host(1), lab.host(2)], per_s=20) as load:
@@ -118,14 +118,16 @@ def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         (("zk1", "zk4\n;id"), 2, ("no host",)),
     ],
 )
-def test_refused(three: Zkprov, arguments: tuple[str, ...], code: int, words: tuple[str, ...]) -> None:
+def test_a_refused_replacement_names_its_reason(
+    three: Zkprov, arguments: tuple[str, ...], code: int, words: tuple[str, ...]
+) -> None:
     touched = Touched(three.lab, "zk4")
     three("replace-node", *arguments, "--yes").expect(code, *words)
     touched.nothing()
 
 
 @pytest.mark.matrix(keep=3, of="changes that are refused")
-def test_a_plan_shows_all_of_it(three: Zkprov, tmp_path: Path) -> None:
+def test_the_plan_shows_the_old_and_the_new_server(three: Zkprov, tmp_path: Path) -> None:
     plan = tmp_path / "plan.json"
     three("plan", "replace", "zk1", "zk4", "--out", str(plan), "--detailed-exitcode").expect(
         10, "make zk4 a voter", "wait 15 min: zk4", "remove zk1", "stop zk1, move its data aside"

@@ -1,4 +1,6 @@
-"""What a page shows of a real run is what its journal says: opened in a real browser that runs no script, in light, dark and on paper."""
+"""The HTML report of a real run agrees with its journal. A real browser opens it without scripts: light, dark and
+printed.
+"""
 
 from __future__ import annotations
 
@@ -141,7 +143,7 @@ def test_the_page_shows_what_the_journal_says(story: Story, window: Browser) -> 
     assert [row[3] for row in window.rows("Actions") if row[2] == "act"] == acts
 
 
-def test_the_drawing_is_of_the_same_times(story: Story, window: Browser) -> None:
+def test_the_timeline_shows_each_step_at_its_time(story: Story, window: Browser) -> None:
     """Each bar where its step was, on one axis whose scale the longest one tells."""
     window.open(story.page)
     attempt = {e["step"]: 1 if e["time"] < story.of("run.resumed")[0]["time"] else 2 for e in story.of("step.done")}
@@ -164,7 +166,9 @@ def _seconds(time: str) -> float:
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_in_light_and_in_dark(story: Story, window: Browser, tmp_path: Path, scheme: str) -> None:
+def test_the_page_is_readable_in_light_and_dark_mode(
+    story: Story, window: Browser, tmp_path: Path, scheme: str
+) -> None:
     window.open(story.page, dark=scheme == "dark")
     picture = window.screenshot(tmp_path / f"{scheme}.png")
     assert picture.width == 1280 and picture.height > 1500 and picture.getpixel((2, 2)) == PAPER[scheme]
@@ -183,7 +187,7 @@ def test_in_light_and_in_dark(story: Story, window: Browser, tmp_path: Path, sch
     assert all(abs(a - b) <= 2 for a, b in zip(drawn, meant, strict=True)), f"{drawn} instead of {meant}"
 
 
-def test_on_paper_and_by_ear(story: Story, window: Browser, tmp_path: Path) -> None:
+def test_the_page_can_be_printed_and_read_by_a_screen_reader(story: Story, window: Browser, tmp_path: Path) -> None:
     window.open(story.page, dark=True, media="print")
     assert window.one("body").value_of_css_property("background-color").startswith("rgba(255, 255, 255")
     assert window.printed().startswith(b"%PDF-")
@@ -198,7 +202,7 @@ def test_on_paper_and_by_ear(story: Story, window: Browser, tmp_path: Path) -> N
     assert {"Upgrade: {1,2,3}", "Steps", "Attempts", "Write pauses", "Gates"} <= set(headings)
 
 
-def test_as_data_it_is_the_same(story: Story) -> None:
+def test_the_json_report_agrees_with_the_journal(story: Story) -> None:
     made = story.zkprov("report", story.run[:4], "--output", "json").expect(0).json
     assert made["run"] == story.run and made["state"] == "done" and made["events"] == len(story.events)
     assert [s["tries"][-1]["took_s"] for s in made["steps"]] == [

@@ -1,4 +1,4 @@
-"""Members of a real ensemble are restarted one after another, under load, the leader last and handed over; with other files, or refused."""
+"""Rolling restarts of a real ensemble under load, with the leader last: with and without new files, and refusals."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def voters(hosts: list[InventoryHost]) -> list[str]:
 
 @pytest.mark.matrix(keep=1, of="releases that are restarted", among="long changes")
 @pytest.mark.parametrize("release", ["3.9.5", "3.8.6", "3.7.2", "3.6.4"])
-def test_all_of_them_under_load(make_lab: Any, tmp_path: Path, release: str) -> None:
+def test_all_members_are_restarted_under_load_with_the_leader_last(make_lab: Any, tmp_path: Path, release: str) -> None:
     # as under a heavy load: each look meets a snapshot of what was written since the leader was asked
     lab = make_lab(3, release=release, settings={"snapCount": "20"})
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -93,7 +93,7 @@ def settings(lab: Lab, **more: str) -> dict[str, str]:
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-def test_other_files_are_laid_and_those_that_do_not_start_are_taken_back(three: Zkprov, tmp_path: Path) -> None:
+def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(three: Zkprov, tmp_path: Path) -> None:
     lab = three.lab
     hosts = list(three.lab.founders)
     three("restart", "--config", *QUICK).expect(0, "nothing to do")
@@ -143,7 +143,7 @@ def test_other_files_are_laid_and_those_that_do_not_start_are_taken_back(three: 
     half("resume").expect(0, "nothing to resume")
 
 
-def test_what_is_refused(three: Zkprov, tmp_path: Path) -> None:
+def test_a_refused_restart_stops_no_server(three: Zkprov, tmp_path: Path) -> None:
     lab = three.lab
     hosts = list(three.lab.founders)
     touched = Touched(lab, "zk1")
@@ -176,7 +176,7 @@ def test_what_is_refused(three: Zkprov, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-def test_one_that_is_down_is_started_first(three: Zkprov, tmp_path: Path) -> None:
+def test_a_member_that_is_down_is_started_first(three: Zkprov, tmp_path: Path) -> None:
     lab = three.lab
     hosts = list(three.lab.founders)
     follower = next(h for h in hosts if mode(h) == "follower")
@@ -193,7 +193,7 @@ def test_one_that_is_down_is_started_first(three: Zkprov, tmp_path: Path) -> Non
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-def test_one_with_a_wrong_id_is_corrected_as_suggested(three: Zkprov) -> None:
+def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Zkprov) -> None:
     follower = next(h for h in three.lab.founders if mode(h) == "follower")
     kill(three.lab, follower.id or 0)
     Path(follower.data_dir, "myid").write_text("7")
@@ -224,7 +224,7 @@ def test_a_saved_plan_is_carried_out_once(three: Zkprov, tmp_path: Path) -> None
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-def test_without_the_right_to_change_the_list(three: Zkprov, tmp_path: Path) -> None:
+def test_without_the_right_to_write_the_ledger_no_server_is_restarted(three: Zkprov, tmp_path: Path) -> None:
     """The ledger is the super user's: nothing can be recorded, so nothing is begun. In a fresh ensemble it is anybody's.
 
     Beside a newcomer too, whose age is told by a write of which a plan can do without.
@@ -244,7 +244,7 @@ def test_without_the_right_to_change_the_list(three: Zkprov, tmp_path: Path) -> 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
 @pytest.mark.parametrize("kind", ["static", "two", "fresh, without the right"])
-def test_a_list_that_stays_as_it_is(make_lab: Any, tmp_path: Path, kind: str) -> None:
+def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_path: Path, kind: str) -> None:
     lab = make_lab(2 if kind == "two" else 3, static=kind == "static")
     hosts = list(lab.founders)
     before = pids(lab)
@@ -264,7 +264,7 @@ def test_a_list_that_stays_as_it_is(make_lab: Any, tmp_path: Path, kind: str) ->
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-def test_restarts_that_wait_for_each_other(make_lab: Any, tmp_path: Path) -> None:
+def test_restarts_that_wait_for_the_same_lock_all_finish(make_lab: Any, tmp_path: Path) -> None:
     """The first restarts the servers to which the others are connected, and hands over leadership."""
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")

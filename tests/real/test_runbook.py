@@ -1,4 +1,6 @@
-"""A runbook runs unattended through short windows on real servers: it rests between two members, is killed, and does nothing twice."""
+"""A runbook runs unattended through short windows on real servers. It pauses between members, is killed, and repeats
+no step.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ CHANGES = {
 
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 @pytest.mark.parametrize("change", CHANGES)
-def test_through_windows_killed_and_resumed(make_lab: Any, tmp_path: Path, change: str) -> None:
+def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path, change: str) -> None:
     lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.5"])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
@@ -127,7 +129,7 @@ steps:
 
 
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
-def test_killed_amid_a_server_when_its_window_is_over(make_lab: Any, tmp_path: Path) -> None:
+def test_after_a_kill_outside_the_window_only_the_stopped_server_is_started(make_lab: Any, tmp_path: Path) -> None:
     """Both the runbook and its command: the timer's next call starts who was stopped, and goes no further."""
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -174,7 +176,7 @@ def kinds(journal: Path, run: str) -> set[str]:
 
 
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
-def test_steps_of_every_kind_a_failure_and_its_retry(make_lab: Any, tmp_path: Path) -> None:
+def test_steps_of_every_kind_run_and_a_failed_one_is_retried(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)

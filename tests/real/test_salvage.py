@@ -1,4 +1,6 @@
-"""Both sides of a real outage take writes, and one loses: its own are on the kept side or in the file, and come back once."""
+"""Both sides of a real split accept writes. Each write of the losing side is on the kept side or in the file, and is
+replayed once.
+"""
 
 from __future__ import annotations
 
@@ -259,9 +261,7 @@ def test_every_acknowledged_write_is_on_the_kept_side_or_in_the_file(split: Spli
     assert [(r["path"], r["why"]) for r in split.letters(offline)] == [(r["path"], r["why"]) for r in letters]
 
 
-def test_killed_in_the_middle_and_again_it_comes_back_once_and_nothing_is_overwritten(
-    split: Split, rng: random.Random
-) -> None:
+def test_an_interrupted_replay_applies_each_write_once_and_overwrites_nothing(split: Split, rng: random.Random) -> None:
     file = split.salvage("replayed")
     again = split.home / "again"
     shutil.copy(file, again)

@@ -1,4 +1,4 @@
-"""Ensembles whose servers, and whose clients, say by SASL who they are: grown as any other, and closed to everybody else."""
+"""Ensembles with SASL for servers and clients can be changed like any other, and refuse wrong credentials."""
 
 from __future__ import annotations
 
@@ -66,7 +66,9 @@ def who_may_read(folder: Path, secrets: tuple[str, ...]) -> dict[Path, int]:
         (SaslUse.CLIENTS, TlsMode.PLAIN),
     ],
 )
-def test_from_bare_hosts_on(make_lab, tmp_path: Path, secured: SaslUse, posture: TlsMode) -> None:
+def test_a_sasl_ensemble_is_bootstrapped_and_grown(
+    make_lab, tmp_path: Path, secured: SaslUse, posture: TlsMode
+) -> None:
     """Bootstrapped and grown; the right to do so comes by SASL where clients have it, and passwords lie nowhere that others read."""
     lab: Lab = make_lab(2, start=False, spares=1, secured=secured, posture=posture)
     changed = {"zkprov_auth_file": None, "zkprov_enforce_auth": True} if secured.clients else {}
@@ -98,7 +100,7 @@ def test_from_bare_hosts_on(make_lab, tmp_path: Path, secured: SaslUse, posture:
             assert nobody not in zkprov(command, *connect, *known, inventory=False).expect(0, "SAFE").said
 
 
-def test_the_quorums_password_is_compared_before_anything_is_laid(
+def test_the_quorum_password_is_compared_before_any_file_is_written(
     calm: Zkprov, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     touched = Touched(calm.lab, "zk4")
@@ -110,7 +112,7 @@ def test_the_quorums_password_is_compared_before_anything_is_laid(
 
 
 @pytest.mark.matrix(keep=1, of="super user not needed", among="long changes")
-def test_where_it_cannot_be_compared_the_joiner_stays_out_and_is_undone(
+def test_a_joiner_whose_password_cannot_be_compared_and_is_wrong_is_undone(
     calm: Zkprov, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The members' passwords lie elsewhere than zkprov would lay them."""
@@ -139,14 +141,16 @@ def test_where_it_cannot_be_compared_the_joiner_stays_out_and_is_undone(
     ids=["no SASL", "enforced", "another super user"],
 )  # fmt: skip
 @pytest.mark.matrix(keep=1)
-def test_a_joiner_of_another_kind_is_refused(calm: Zkprov, tmp_path: Path, everywhere: dict, words: str) -> None:
+def test_a_joiner_with_other_sasl_settings_is_refused(
+    calm: Zkprov, tmp_path: Path, everywhere: dict, words: str
+) -> None:
     touched = Touched(calm.lab, "zk4")
     other = calm.with_inventory(edited_inventory(calm.lab, tmp_path / "i.yml", everywhere=everywhere))
     other("add-node", "zk4", *QUICK).expect(4, words, "for the whole group")
     touched.nothing()
 
 
-def test_fips_mode_is_seen_first(calm: Zkprov) -> None:
+def test_fips_mode_is_refused_before_any_change(calm: Zkprov) -> None:
     zoo_cfg = Path(calm.lab.host(2).config_dir, "zoo.cfg")
     before = zoo_cfg.read_text()
     assert "fips-mode=false" in before
@@ -168,7 +172,9 @@ def test_a_wrong_password_of_a_client_is_one_clear_error(calm: Zkprov, monkeypat
     )
 
 
-def test_without_an_inventory(calm: Zkprov, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sasl_credentials_work_without_an_inventory(
+    calm: Zkprov, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Who we are is said by a user's name alone; the password by the environment, or a file that nobody else reads; never by an option."""
     connect = ("--connect", ",".join(str(h.client) for h in calm.lab.founders))
     file = calm.lab.folder / CLIENT_FILE
@@ -194,7 +200,7 @@ def test_without_an_inventory(calm: Zkprov, tmp_path: Path, monkeypatch: pytest.
         calm("status").expect(0, "SAFE")
 
 
-def test_its_super_user_needs_no_other_password(calm: Zkprov, tmp_path: Path) -> None:
+def test_the_sasl_super_user_needs_no_digest_password(calm: Zkprov, tmp_path: Path) -> None:
     """The digest is not even sent: a wrong one does no harm."""
     wrong = tmp_path / "wrong"
     wrong.write_text("digest:super:wrong\n")
@@ -240,7 +246,7 @@ def known_by_none_but_the_digest(patch: pytest.MonkeyPatch) -> None:
     ],
     ids=["digest", "x509", "sasl"],
 )
-def test_grant_once_and_then_without_the_super_user(
+def test_after_grant_changes_need_no_super_user(
     make_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str, made: dict
 ) -> None:
     """Told before it is done, done once, taken from nobody; afterwards an ordinary identity brings a server in, ledger and all."""

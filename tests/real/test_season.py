@@ -1,4 +1,6 @@
-"""R2 on real servers: newcomers and joiners are never a quorum; time makes them voters like others, a restart makes no newcomers."""
+"""R2 on real servers: newcomers and joiners are never a quorum. The newcomer period ends with time, and a restart does
+not renew it.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,7 @@ pytestmark = pytest.mark.real
 
 
 @pytest.mark.matrix(keep=1, of="seasons", among="long changes")
-def test_one_to_three_is_refused_waits_or_has_a_reason(make_lab, tmp_path: Path) -> None:
+def test_growing_from_one_to_three_needs_a_wait_or_a_reason(make_lab, tmp_path: Path) -> None:
     lab = make_lab(1, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     zkprov.add("zk2").expect(0, "has the members {1,2}")
@@ -68,7 +70,7 @@ def _of_ledger(zkprov: Zkprov, path: str) -> bytes:
 
 
 @pytest.mark.matrix(keep=1, of="seasons", among="long changes")
-def test_the_fourth_of_three_to_seven_waits(make_lab, tmp_path: Path) -> None:
+def test_growing_from_three_to_seven_waits_before_the_fourth_joiner(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     events = tmp_path / "events.jsonl"

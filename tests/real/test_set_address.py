@@ -1,4 +1,4 @@
-"""A member that is known at another place: other ports of the same process on the same disk; found there, or taken back."""
+"""`set-address` moves a member to other ports, with the same process and disk. A move that fails is rolled back."""
 
 from __future__ import annotations
 
@@ -128,7 +128,7 @@ def test_a_follower_moves_under_load_and_back(lab: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
-def test_a_leader_moves_its_clients_only(lab: Lab, tmp_path: Path) -> None:
+def test_the_client_port_of_a_leader_changes_without_an_election(lab: Lab, tmp_path: Path) -> None:
     zkprov = at_home(lab, tmp_path)
     leader = leader_of(lab)
     touched = Touched(lab, leader.name)
@@ -147,7 +147,7 @@ def test_a_leader_moves_its_clients_only(lab: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
-def test_a_group_gets_other_ports_for_clients_one_after_the_other(lab: Lab, tmp_path: Path) -> None:
+def test_all_members_get_new_client_ports_one_at_a_time(lab: Lab, tmp_path: Path) -> None:
     """The inventory has them for all at once, and then nobody is where it says."""
     zkprov = at_home(lab, tmp_path)
     path = tmp_path / "group.yml"
@@ -170,7 +170,7 @@ def test_a_group_gets_other_ports_for_clients_one_after_the_other(lab: Lab, tmp_
     zkprov("check").expect(0)
 
 
-def test_what_is_refused(lab: Lab, tmp_path: Path) -> None:
+def test_invalid_moves_are_refused(lab: Lab, tmp_path: Path) -> None:
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
     other = leader_of(lab)
@@ -196,7 +196,7 @@ def test_what_is_refused(lab: Lab, tmp_path: Path) -> None:
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
 @pytest.mark.parametrize("port", ["client_port", "election_port"])
-def test_one_that_cannot_listen_there_is_taken_back_and_lives(lab: Lab, tmp_path: Path, port: str) -> None:
+def test_a_member_that_cannot_listen_at_the_new_address_is_rolled_back(lab: Lab, tmp_path: Path, port: str) -> None:
     """ZooKeeper says so in its log only, and ends after three tries of an election port."""
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
@@ -221,7 +221,7 @@ def test_one_that_cannot_listen_there_is_taken_back_and_lives(lab: Lab, tmp_path
 
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 @pytest.mark.parametrize("at", ["answer", "settling"])
-def test_one_that_dies_on_its_way_is_not_called_taken_back(lab: Lab, tmp_path: Path, at: str) -> None:
+def test_a_member_that_dies_during_the_move_is_not_reported_as_rolled_back(lab: Lab, tmp_path: Path, at: str) -> None:
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
     there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
@@ -237,7 +237,7 @@ def test_one_that_dies_on_its_way_is_not_called_taken_back(lab: Lab, tmp_path: P
 
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
-def test_one_that_came_to_lead_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) -> None:
+def test_a_member_that_became_leader_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) -> None:
     """The list is the same, so the plan is not stale: the step looks for itself."""
     zkprov = at_home(lab, tmp_path)
     leader = leader_of(lab)
@@ -257,7 +257,7 @@ def test_one_that_came_to_lead_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) 
 
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
-def test_a_plan_is_applied_once_and_then_stands(lab: Lab, tmp_path: Path) -> None:
+def test_a_saved_plan_is_applied_only_once(lab: Lab, tmp_path: Path) -> None:
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
     there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
@@ -270,7 +270,7 @@ def test_a_plan_is_applied_once_and_then_stands(lab: Lab, tmp_path: Path) -> Non
 
 
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
-def test_not_without_a_quorum_of_the_others(make_lab: Any, tmp_path: Path) -> None:
+def test_a_move_is_refused_unless_the_others_are_a_quorum(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(2)
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
@@ -284,7 +284,9 @@ def test_not_without_a_quorum_of_the_others(make_lab: Any, tmp_path: Path) -> No
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 @pytest.mark.parametrize("how", ["resume", "abort"])
 @pytest.mark.parametrize("at", ["act", "answer", "settling"])
-def test_killed_anywhere(lab: Lab, tmp_path: Path, at: str, how: str, rng: random.Random) -> None:
+def test_a_move_that_was_killed_at_any_point_ends_in_a_consistent_state(
+    lab: Lab, tmp_path: Path, at: str, how: str, rng: random.Random
+) -> None:
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
     there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
@@ -306,7 +308,7 @@ def test_killed_anywhere(lab: Lab, tmp_path: Path, at: str, how: str, rng: rando
 
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 @pytest.mark.parametrize("at", ["", "answer"])
-def test_a_member_whose_host_came_back_with_a_new_address(lab: Lab, tmp_path: Path, at: str) -> None:
+def test_a_member_whose_host_has_a_new_address_is_moved_there(lab: Lab, tmp_path: Path, at: str) -> None:
     """Its files have the former one. `at`: zkprov is killed there, when only the configuration is changed."""
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)

@@ -1,4 +1,4 @@
-"""A member of a real ensemble gives its vote up, the leader too, and gets it back, under load: its process and its disk stay."""
+"""Members of a real ensemble, the leader included, become observers and voters again under load, without a restart."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def role(config: str, server_id: int) -> str:
 
 
 @pytest.mark.matrix(keep=1, of="members that change", among="changes of some members")
-def test_there_and_back_under_load(make_lab: Any, tmp_path: Path) -> None:
+def test_a_voter_becomes_an_observer_and_a_voter_again_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
@@ -50,7 +50,7 @@ def test_there_and_back_under_load(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that change", among="changes of some members")
-def test_a_newcomer_that_gives_its_vote_up_begins_anew(make_lab: Any, tmp_path: Path) -> None:
+def test_a_newcomer_that_becomes_an_observer_loses_its_ledger_entry(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     zkprov("add-node", "zk4", *QUICK).expect(0)

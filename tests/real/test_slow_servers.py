@@ -1,4 +1,4 @@
-"""A server takes longer to start than its run waits. `resume` and `abort` lead out of that."""
+"""A server takes longer to start than its run waits. `resume` or `abort` then ends the run."""
 
 import pytest
 

@@ -52,7 +52,7 @@ class Standalone:
 
 @pytest.mark.always
 @pytest.mark.changes("convert")
-def test_it_grows_into_an_ensemble_with_all_its_data(make_lab: Any, tmp_path: Path) -> None:
+def test_a_standalone_server_becomes_an_ensemble_with_all_its_data(make_lab: Any, tmp_path: Path) -> None:
     old = Standalone(make_lab, tmp_path)
     zkprov = old.zkprov
     before = old.files()
@@ -79,7 +79,7 @@ def test_it_grows_into_an_ensemble_with_all_its_data(make_lab: Any, tmp_path: Pa
 
 
 @pytest.mark.matrix(keep=1, of="conversions that end early")
-def test_after_a_failure_it_runs_standalone_as_before(make_lab: Any, tmp_path: Path) -> None:
+def test_after_a_failure_the_server_runs_standalone_as_before(make_lab: Any, tmp_path: Path) -> None:
     old = Standalone(make_lab, tmp_path)
     hook = tmp_path / "hooks/after-restart"
     hook.parent.mkdir()

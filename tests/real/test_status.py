@@ -30,7 +30,7 @@ def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         lab.down()
 
 
-def test_it_says_what_the_servers_say(three: Zkprov) -> None:
+def test_status_agrees_with_the_servers(three: Zkprov) -> None:
     with client(*three.lab.founders) as session:
         session.create("/busy", b"")
         found = three("status", "--output", "json").expect(0).json
@@ -50,7 +50,7 @@ def test_it_says_what_the_servers_say(three: Zkprov) -> None:
     assert {s["leader"] for s in found["servers"]} == {leader} and found["ensemble"]["leaders"] == [leader]
 
 
-def test_it_is_described_by_its_schema(three: Zkprov) -> None:
+def test_the_json_output_fits_its_schema(three: Zkprov) -> None:
     import msgspec
 
     from zkprov.reports.documents import StatusDocument
@@ -63,7 +63,7 @@ def test_it_is_described_by_its_schema(three: Zkprov) -> None:
     )
 
 
-def test_it_fits_a_narrow_screen_and_holds_no_colour(three: Zkprov) -> None:
+def test_the_text_fits_a_narrow_screen_and_has_no_colour(three: Zkprov) -> None:
     for command in ("status", "check"):
         done = three(command).expect(0, "kafka", "SAFE", "one leader")
         assert "\x1b" not in done.out and done.err == ""
@@ -80,7 +80,7 @@ def test_the_environment_names_the_ensemble_too(three: Zkprov, monkeypatch: pyte
     three("status", inventory=False).expect(2, "no group 'other'", "kafka")
 
 
-def test_watch_looks_again_until_it_is_stopped(three: Zkprov) -> None:
+def test_watch_repeats_until_it_is_stopped(three: Zkprov) -> None:
     running = three.start("status", "--watch", "--interval", "0.2")
     out = three.folder / f"{three._started}.out"
     wait_for(lambda: out.read_text().count("SAFE") >= 3)
@@ -109,7 +109,7 @@ def alerts(three, later_s=0.0):
     return firing(file.read_text(), time.time() + later_s)
 
 
-def test_degraded_and_without_quorum(three: Zkprov) -> None:
+def test_a_degraded_ensemble_and_a_lost_quorum_raise_their_alerts(three: Zkprov) -> None:
     followers = [i for i in (1, 2, 3) if mode(three.lab.host(i)) == "follower"]
     try:
         kill(three.lab, followers[0])

@@ -1,4 +1,4 @@
-"""The survey on real servers: every question answered and of one mind, a frozen server late and nothing else, nothing ever changed."""
+"""The survey of real servers reads every fact, is not held up by a frozen server, and changes nothing."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def tree(kazoo: KazooClient) -> dict[str, tuple[Any, ...]]:
 
 
 @pytest.mark.always
-def test_every_fact_of_three_servers_and_all_of_one_mind(make_lab, client) -> None:
+def test_every_fact_of_three_servers_is_read_and_they_agree(make_lab, client) -> None:
     lab = make_lab(3)
     app = client(lab.host(1).client)
     app.create("/app", b"x")
@@ -134,7 +134,7 @@ def test_a_frozen_server_is_late_and_the_others_are_not(make_lab) -> None:
         await_survey(lambda: look(lab, sessions), lambda s: all(x.config.value and x.srvr.value for x in s.servers))
 
 
-def test_without_a_quorum_the_last_one_says_so(make_lab) -> None:
+def test_without_a_quorum_the_last_server_is_up_but_not_serving(make_lab) -> None:
     lab = make_lab(3)
     kill(lab, 2)
     kill(lab, 3)
@@ -156,7 +156,7 @@ def test_without_a_quorum_the_last_one_says_so(make_lab) -> None:
         assert server.disk.value is not None
 
 
-def test_with_srvr_alone_and_no_admin_server_and_one_address_all_are_found(make_lab) -> None:
+def test_one_address_finds_all_servers_with_only_srvr_allowed(make_lab) -> None:
     lab = make_lab(3, admin=False, whitelist="srvr")
     (first, *_) = lab.founders
     connect = Target(str(first.client), first.client, known_as=("connect",))
@@ -216,7 +216,7 @@ def words_closed(to: HostPort) -> Iterator[HostPort]:
         thread.join(5)
 
 
-def test_with_every_word_closed_a_session_tells_that_it_serves(make_lab) -> None:
+def test_with_no_four_letter_word_allowed_a_session_shows_that_a_server_serves(make_lab) -> None:
     lab = make_lab(1)
     with words_closed(lab.host(1).client) as at:
         survey = await_survey(

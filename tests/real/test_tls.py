@@ -1,4 +1,4 @@
-"""Ensembles whose servers, and whose clients, speak TLS: grown as any other, by certificate alone, and closed to everybody else."""
+"""Ensembles with TLS for servers and clients can be changed like any other, and refuse foreign certificates."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def by_endpoint(lab: Lab, count: int, files: ClientFiles) -> tuple[str, ...]:
 
 @pytest.mark.always
 @pytest.mark.matrix(keep=1)
-def test_it_is_grown_as_any_other(zkprov: Zkprov) -> None:
+def test_a_tls_ensemble_gets_a_new_server(zkprov: Zkprov) -> None:
     lab = zkprov.lab
     posture = zkprov.lab.host(1).posture
     zkprov("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
@@ -99,7 +99,7 @@ def test_it_is_grown_as_any_other(zkprov: Zkprov) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="secured and grown", among="changes of some members")
-def test_a_certificate_is_right_enough(make_lab, tmp_path: Path) -> None:
+def test_a_certificate_alone_authorizes_changes(make_lab, tmp_path: Path) -> None:
     """From bare hosts on: no password anywhere, the super user is who has the certificate; without one nobody gets in (3.7 and later)."""
     lab: Lab = make_lab(3, start=False, spares=0, posture=TlsMode.TLS)
     inventory = edited_inventory(
@@ -116,7 +116,7 @@ def test_a_certificate_is_right_enough(make_lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="certificates", among="long changes")
-def test_what_is_given_as_flags_is_seen(make_lab, tmp_path: Path) -> None:
+def test_tls_settings_in_jvm_flags_are_checked(make_lab, tmp_path: Path) -> None:
     """Stores that no zoo.cfg names are looked into; of sslQuorum, which counts in zoo.cfg alone, it is told that it does nothing."""
     lab: Lab = make_lab(1, posture=TlsMode.TLS, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -166,7 +166,9 @@ def calm(software: None, tmp_path_factory: pytest.TempPathFactory):
     ],
     ids=["we do not trust them", "they do not trust us", "we have none"],
 )
-def test_strangers_are_told_why(calm: Zkprov, tmp_path: Path, changed: dict[str, str | None], words: str) -> None:
+def test_a_client_with_foreign_certificates_gets_the_reason_for_the_refusal(
+    calm: Zkprov, tmp_path: Path, changed: dict[str, str | None], words: str
+) -> None:
     foreign = {k: v and str(calm.folder.parent / v) for k, v in changed.items()}
     stranger = calm.with_inventory(edited_inventory(calm.lab, tmp_path / "i.yml", everywhere=foreign))
     told = stranger("status").expect(4, words, "UNKNOWN")
@@ -175,7 +177,7 @@ def test_strangers_are_told_why(calm: Zkprov, tmp_path: Path, changed: dict[str,
     assert not LocalHost(calm.lab.host(4)).data.has_folders()
 
 
-def test_without_an_inventory_too_what_is_wrong_with_files_is_told(calm: Zkprov, tmp_path: Path) -> None:
+def test_unusable_tls_files_are_reported_without_an_inventory_too(calm: Zkprov, tmp_path: Path) -> None:
     files = certificates.client_files(calm.lab.folder / "tls")
     foreign = certificates.client_files(calm.folder.parent)
     given = by_endpoint(calm.lab, 3, files)
@@ -187,7 +189,7 @@ def test_without_an_inventory_too_what_is_wrong_with_files_is_told(calm: Zkprov,
     calm("check", *given[:7], foreign.key, inventory=False).expect(2, "--cert-file, --key-file", "do not match")
 
 
-def test_one_side_without_tls_is_told(calm: Zkprov, tmp_path: Path) -> None:
+def test_swapped_plain_and_tls_ports_are_reported(calm: Zkprov, tmp_path: Path) -> None:
     """The inventory has the ports the wrong way round."""
     document = yaml.safe_load(calm.inventory.read_text())
     for host in document["all"]["children"][calm.lab.name]["hosts"].values():

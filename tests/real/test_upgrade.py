@@ -1,4 +1,4 @@
-"""A real ensemble is brought to another release, under load; one that does not start with it goes back, and a cut is taken up."""
+"""Upgrades a real ensemble under load. A server that does not start is rolled back, and an interrupted run is resumed."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def with_a_broken(lab: Lab, path: Path, release: str, host: str, *, there: bool 
 @pytest.mark.parametrize(
     "old, new", [("3.9.5", "3.10.0"), ("3.8.6", "3.9.5"), ("3.7.2", "3.8.6"), ("3.6.4", "3.7.2"), ("3.5.10", "3.6.4")]
 )
-def test_all_of_them_under_load(make_lab: Any, tmp_path: Path, old: str, new: str) -> None:
+def test_all_members_are_upgraded_and_downgraded_under_load(make_lab: Any, tmp_path: Path, old: str, new: str) -> None:
     lab = make_lab(3, release=old, also=[new])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
@@ -88,7 +88,9 @@ def test_all_of_them_under_load(make_lab: Any, tmp_path: Path, old: str, new: st
 
 
 @pytest.mark.matrix(keep=1, of="upgrades that meet something", among="long changes")
-def test_what_does_not_start_goes_back_and_what_was_cut_off_is_taken_up(make_lab: Any, tmp_path: Path) -> None:
+def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_resumed(
+    make_lab: Any, tmp_path: Path
+) -> None:
     lab = make_lab(3, release="3.8.6", also=["3.9.5"])
     hosts = list(lab.founders)
     plan = str(tmp_path / "plan.json")

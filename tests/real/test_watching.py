@@ -1,4 +1,4 @@
-"""A watch on real servers: what looks like a second ensemble for a moment is never called one, and what is one is seen at once."""
+"""A watch on real servers ignores brief states that resemble a split, and reports a real one at once."""
 
 from __future__ import annotations
 
@@ -111,7 +111,7 @@ ROUNDS = (rolling_restart, leader_killed, paused, add_and_remove, cut_off)
 
 @pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("number", range(50), ids=lambda n: f"{n}-{ROUNDS[n % len(ROUNDS)].__name__}")
-def test_a_moment_is_never_called_an_incident(
+def test_a_transient_state_is_never_reported_as_an_incident(
     watched: tuple[Zkprov, Watch], number: int, rng: random.Random, request: pytest.FixtureRequest
 ) -> None:
     zkprov, watch = watched
@@ -126,7 +126,7 @@ def test_a_moment_is_never_called_an_incident(
     assert load.acknowledged
 
 
-def test_trees_that_are_written_to_are_told_to_be_equal(watched: tuple[Zkprov, Watch]) -> None:
+def test_trees_are_reported_equal_while_clients_write(watched: tuple[Zkprov, Watch]) -> None:
     zkprov, _ = watched
     up_again(zkprov.lab.founders)
     with Load(zkprov.lab.founders):
@@ -136,7 +136,7 @@ def test_trees_that_are_written_to_are_told_to_be_equal(watched: tuple[Zkprov, W
     assert trees["differences"] == [] and trees["problems"] == [] and found["incidents"] == []
 
 
-def test_a_second_leader_is_seen_told_and_counted(watched: tuple[Zkprov, Watch]) -> None:
+def test_a_second_leader_is_detected_reported_and_counted(watched: tuple[Zkprov, Watch]) -> None:
     """A host of the inventory leads an ensemble of its own."""
     zkprov, watch = watched
     up_again(zkprov.lab.founders)

@@ -1,4 +1,4 @@
-"""A watch that goes on while something befalls an ensemble: its looks, and what must never be in them where there is one ensemble."""
+"""Runs a watch during a fault, and checks that its surveys never report a second ensemble."""
 
 from __future__ import annotations
 

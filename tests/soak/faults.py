@@ -1,4 +1,4 @@
-"""What befalls servers while zkprov changes them, and how an operator ends it."""
+"""Injects faults into servers while zkprov changes them, and ends the faults."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One lab under load, seen without zkprov's eyes: `srvr`, ZooKeeper sessions and files only."""
+"""One lab under load, observed independently of zkprov: only by `srvr`, ZooKeeper sessions and files."""
 
 from __future__ import annotations
 

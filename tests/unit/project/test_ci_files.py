@@ -34,7 +34,7 @@ def linted(text: str, schema: str, folder: Path) -> subprocess.CompletedProcess[
 
 
 @pytest.mark.parametrize("schema", SCHEMAS)
-def test_they_are_what_the_schema_takes(schema: str, tmp_path: Path) -> None:
+def test_the_examples_fit_their_schemas(schema: str, tmp_path: Path) -> None:
     done = linted(SCHEMAS[schema], schema, tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -44,7 +44,7 @@ def test_they_are_what_the_schema_takes(schema: str, tmp_path: Path) -> None:
     [("vendor.github-workflows", "timeout-minutes: 10\n", "timeout_minutes: 10\n"),
      ("vendor.gitlab-ci", "when: manual\n", "when: by hand\n")],
 )  # fmt: skip
-def test_a_slip_in_them_is_seen(schema: str, there: str, instead: str, tmp_path: Path) -> None:
+def test_a_mistake_in_an_example_is_found(schema: str, there: str, instead: str, tmp_path: Path) -> None:
     text = SCHEMAS[schema]
     assert there in text
     done = linted(text.replace(there, instead), schema, tmp_path)

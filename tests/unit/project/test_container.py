@@ -1,4 +1,4 @@
-"""What can be known of the Containerfile where no container can be built: hadolint reads it (.ci/lint), and what it names is there."""
+"""Checks the Containerfile without building it: everything that it names exists. .ci/lint also runs hadolint on it."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ def test_stages_are_pinned_by_version() -> None:
     assert re.fullmatch(r"docker\.io/library/python:3\.\d+\.\d+-slim-\w+", bases.pop())
 
 
-def test_it_has_the_extra_for_notifications() -> None:
+def test_the_image_has_the_extra_for_notifications() -> None:
     assert '.whl)[notify]"' in TEXT and "apprise" in locked_packages("requirements.lock")
 
 
-def test_what_is_copied_is_there() -> None:
+def test_copied_files_exist() -> None:
     known = {str(path.relative_to(ROOT)) for path in committed_files()} | {"."}
     for line in of("COPY"):
         *sources, _ = [word for word in shlex.split(line) if not word.startswith("--")]
@@ -41,7 +41,7 @@ def test_what_is_copied_is_there() -> None:
     assert "COPY --from=build /opt/zkprov /opt/zkprov" in TEXT and "uv venv /opt/zkprov" in TEXT
 
 
-def test_what_its_commands_name_is_there() -> None:
+def test_packages_and_files_that_its_commands_name_exist() -> None:
     named = set(re.findall(r"[\w-]+\.lock", TEXT))
     assert named == {"requirements.lock", "requirements-uv.lock"}
     assert all((ROOT / name).is_file() for name in named)
@@ -49,12 +49,12 @@ def test_what_its_commands_name_is_there() -> None:
     assert {"hatchling", "click"} <= set(locked_packages("requirements.lock")), "what builds the wheel is pinned too"
 
 
-def test_nobody_is_root_in_it() -> None:
+def test_the_image_does_not_run_as_root() -> None:
     assert of("USER")[-1] == "10001:10001" and "--uid 10001" in TEXT
     assert [word for word, _ in LINES].index("USER") < [word for word, _ in LINES].index("ENTRYPOINT")
 
 
-def test_it_runs_zkprov_as_the_page_says() -> None:
+def test_the_image_runs_zkprov_as_documented() -> None:
     assert of("ENTRYPOINT") == ['["zkprov"]'] and of("CMD") == ['["--help"]']
     build, run = re.findall(r"^podman (?:build|run) .*$", INSTALLING, re.MULTILINE)
     assert "-f Containerfile" in build and "-t zkprov" in build
@@ -66,6 +66,6 @@ def test_it_runs_zkprov_as_the_page_says() -> None:
     assert f"XDG_STATE_HOME={of('VOLUME')[0]}" in TEXT
 
 
-def test_nothing_of_this_machine_gets_in() -> None:
+def test_no_local_file_gets_into_the_image() -> None:
     ignored = (ROOT / ".dockerignore").read_text().split()
     assert {".git", ".venv", "dist", "site"} <= set(ignored)

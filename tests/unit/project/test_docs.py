@@ -1,4 +1,4 @@
-"""The documentation as it is built: strictly, whole, and of no other host."""
+"""The documentation builds in strict mode, is complete, and loads nothing from other hosts."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def site(tmp_path: Path) -> Path:
     return tmp_path / "site"
 
 
-def test_the_documentation_is_whole(site: Path) -> None:
+def test_the_built_documentation_is_complete(site: Path) -> None:
     """One test, since building takes seconds."""
     no_page_needs_another_host(site)
     every_command_and_option_has_its_place(site)
@@ -136,7 +136,7 @@ def test_no_variable_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
         list(variables.variables())
 
 
-def test_no_page_names_a_variable_that_there_is_not() -> None:
+def test_no_page_names_an_unknown_variable() -> None:
     more = {"zkprov_start", "zkprov_phase", "zkprov_backup_name", "zkprov_host"}  # of plays, and of names cut short
     playbooks = (ROOT / "playbooks/roles/zkprov/defaults/main.yml").read_text()
     figures = metrics(status_document(healthy(3).health()), 0.0).decode()
@@ -185,7 +185,7 @@ def test_commands_that_pages_show_exist() -> None:
 OPTION = re.compile(r"--[a-z][\w-]*")
 
 
-def test_exit_codes_are_told_alike() -> None:
+def test_exit_codes_are_described_alike_everywhere() -> None:
     told = dict(re.findall(r"^\| (\d+) \| ([^|]*) \|", (ROOT / "docs/reference.md").read_text(), re.MULTILINE))
     overview = CliRunner().invoke(zkprov, ["--help"]).output.partition("Exit codes:")[2]
     for number, text in man_page.EXIT_CODES.items():
@@ -194,7 +194,7 @@ def test_exit_codes_are_told_alike() -> None:
             assert f"{number} " in overview
 
 
-def test_every_variable_of_the_environment_is_told() -> None:
+def test_every_environment_variable_is_documented() -> None:
     files = [path for path in (ROOT / "zkprov").rglob("*.py") if "remote" not in path.parts]
     read = {name for path in files for name in re.findall(r"\b(?:ZKPROV|XDG)_[A-Z_]+", path.read_text())}
     ours = {"ZKPROV_VALUES", "ZKPROV_LOG_PIPE", "ZKPROV_PLAY", "ZKPROV_HOST", "ZKPROV_PHASE", "ZKPROV_RUN"}

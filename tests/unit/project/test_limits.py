@@ -144,7 +144,7 @@ def parameters(command: click.Command) -> Iterator[click.Parameter]:
             yield from parameters(command.get_command(context, name) or click.Command(name))
 
 
-def test_no_option_accepts_a_number_that_is_none() -> None:
+def test_no_option_accepts_nan_or_infinity() -> None:
     numbers = [one for one in parameters(zkprov) if isinstance(one.type, click.types.FloatParamType | Duration)]
     assert numbers
     for one in numbers:

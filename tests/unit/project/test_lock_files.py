@@ -12,7 +12,7 @@ from tests.unit.project.repository import PROJECT, ROOT, locked_packages
 
 
 @pytest.mark.parametrize("name", ["requirements.lock", "requirements-uv.lock", "requirements-mutants.lock"])
-def test_all_that_is_locked_has_hashes_and_no_address(name: str) -> None:
+def test_every_locked_package_has_a_hash_and_no_url(name: str) -> None:
     assert locked_packages(name)
     for package, entries in locked_packages(name).items():
         for version, entry in entries:
@@ -20,7 +20,7 @@ def test_all_that_is_locked_has_hashes_and_no_address(name: str) -> None:
     assert "://" not in (ROOT / name).read_text()
 
 
-def test_the_lock_has_what_the_project_asks_for() -> None:
+def test_the_lock_file_satisfies_pyproject() -> None:
     asked = [*PROJECT["project"]["dependencies"], *PROJECT["dependency-groups"]["dev"]]
     asked += [of for extra in PROJECT["project"]["optional-dependencies"].values() for of in extra]
     versions = locked_packages("requirements.lock")

@@ -149,7 +149,7 @@ def memory() -> Iterator[None]:
 
 
 @pytest.mark.parametrize("name", READERS)
-def test_input_with_changed_bytes(
+def test_input_with_changed_bytes_gives_a_value_or_a_clear_error(
     name: str, tmp_path: Path, rng: random.Random, memory: None, request: pytest.FixtureRequest
 ) -> None:
     place, sample, read = READERS[name]

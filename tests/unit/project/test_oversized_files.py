@@ -46,12 +46,12 @@ def test_a_lab_with_a_huge_record_exists_and_can_be_removed(tmp_path: Path) -> N
     assert not lab.folder.exists()
 
 
-def test_a_record_of_a_writer(tmp_path: Path) -> None:
+def test_a_huge_record_of_a_writer_is_refused(tmp_path: Path) -> None:
     with pytest.raises(TooLarge):
         writers.read(beyond(tmp_path / "record", limits.WRITER_RECORD.most))
 
 
-def test_ansible_cfg(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_huge_ansible_cfg_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(ssh_args.VARIABLE, raising=False)
     monkeypatch.setenv("ANSIBLE_CONFIG", str(beyond(tmp_path / "ansible.cfg", limits.ANSIBLE_CFG.most)))
     with pytest.raises(TooLarge):

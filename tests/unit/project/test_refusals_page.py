@@ -20,7 +20,7 @@ def said() -> set[str]:
     return {told.words for told in refusals() if re.search(r"\w", told.words.replace(ANY, ""))}
 
 
-def test_the_code_is_read() -> None:
+def test_refusals_and_gates_are_found_in_the_source() -> None:
     found = {(told.rule, told.words) for told in refusals()}
     assert len(said()) > 100
     assert ("R2", "the newest voters could elect a leader on their own") in found
@@ -61,7 +61,7 @@ def test_every_gate_is_in_the_page_and_no_other() -> None:
 
 
 @pytest.mark.parametrize("rule", ["R1", "R2", "R4", "R6"])
-def test_what_cannot_be_overridden_is_said(rule: str) -> None:
+def test_the_page_says_which_rules_cannot_be_overridden(rule: str) -> None:
     row = re.search(rf"^\| \[{rule}\].*$", TEXT, re.MULTILINE)
     assert row, rule
     assert (f"--override {rule}" if rule in OVERRIDABLE else f"{rule} cannot be overridden") in row[0]

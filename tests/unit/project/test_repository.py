@@ -27,7 +27,7 @@ def test_the_newest_release_of_the_changelog_is_the_version() -> None:
     assert re.fullmatch(rf"\[{re.escape(__version__)}\] - \d{{4}}-\d\d-\d\d", headings[0])
 
 
-def test_the_wheel_holds_what_is_shipped(tmp_path: Path) -> None:
+def test_the_wheel_has_the_package_playbooks_templates_and_manual_page(tmp_path: Path) -> None:
     done = run_python("-m", "hatchling", "build", "-t", "wheel", "-d", str(tmp_path))
     assert done.returncode == 0, done.stderr
     (wheel,) = tmp_path.glob("*.whl")
@@ -63,7 +63,7 @@ def test_pages_that_files_refer_to_exist() -> None:
     assert named and not {page for page in named if not (ROOT / page).exists()}
 
 
-def test_the_arrows_hold_for_every_room() -> None:
+def test_every_package_has_a_layer_in_the_import_contracts() -> None:
     contracts = (ROOT / ".importlinter").read_text()
     packages = {path.parent.name for path in (ROOT / "zkprov").glob("*/__init__.py")}
     layers = contracts.partition("layers =")[2].partition("exhaustive")[0]

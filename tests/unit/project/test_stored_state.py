@@ -38,24 +38,24 @@ def unpacked(name: str, folder: Path) -> str:
     return str(file)
 
 
-def test_the_journal_with_a_killed_run(journal: str) -> None:
+def test_an_old_journal_with_a_killed_run_opens(journal: str) -> None:
     (run,) = json.loads(said("--journal", journal, "history", "--output", "json"))
     assert (run["kind"], run["state"], run["who"]) == ("restart", "running", "ann@desk")
     report = said("--journal", journal, "report", run["id"])
     assert "restart zk1" in report and "running" in report
 
 
-def test_the_record_of_a_runbook(journal: str) -> None:
+def test_an_old_record_of_a_runbook_opens(journal: str) -> None:
     (run,) = json.loads(said("--journal", journal, "runbook", "status", "--output", "json"))
     assert (run["runbook"], run["state"], len(run["steps"])) == ("weekly-restart", "stopped", 3)
 
 
-def test_the_dead_letters(tmp_path: Path) -> None:
+def test_an_old_file_of_stranded_writes_opens(tmp_path: Path) -> None:
     shown = said("salvage", "show", unpacked("dead-letters", tmp_path))
     assert "/orders/7" in shown and "created only there" in shown
 
 
-def test_a_plan_file_and_the_run_in_the_ledger() -> None:
+def test_an_old_plan_file_and_ledger_run_open() -> None:
     run = json.loads((STORED / "znode-run.json").read_bytes())
     kept = msgspec.json.decode((STORED / "znode-run.json").read_bytes(), type=RunDocument)
     assert (kept.run, kept.head, kept.plan.kind) == (run["run"], run["head"], "restart")
@@ -63,12 +63,12 @@ def test_a_plan_file_and_the_run_in_the_ledger() -> None:
         assert same_own_files(plan.templates_digest, own_files_digest(None, None))
 
 
-def test_the_members_in_the_ledger() -> None:
+def test_old_members_in_the_ledger_are_read() -> None:
     member = decode((STORED / "znode-member.json").read_bytes(), MemberDocument, "/zkprov/members/1")
     assert member.seasoned and member.disk
     assert decode((STORED / "znode-ensemble.json").read_bytes(), EnsembleDocument, "/zkprov/ensemble").uuid
 
 
-def test_the_manifest_of_a_backup() -> None:
+def test_an_old_manifest_of_a_backup_opens() -> None:
     found = manifest(str(STORED), "backup-manifest.json")
     assert found and found["files"]

@@ -45,7 +45,7 @@ def run_pytest(
     return done, {r["test"].partition("::")[2] for r in records if r["outcome"] == "passed"}
 
 
-def test_of_a_matrix_a_sample_is_kept_that_the_seed_repeats(tmp_path: Path) -> None:
+def test_the_same_seed_draws_the_same_sample_of_a_matrix(tmp_path: Path) -> None:
     first, kept = run_pytest(tmp_path, CASES, "--seed=7")
     assert first.returncode == 0, first.stdout
     assert sum(test.startswith("test_matrix") for test in kept) == 4
@@ -55,7 +55,7 @@ def test_of_a_matrix_a_sample_is_kept_that_the_seed_repeats(tmp_path: Path) -> N
     assert run_pytest(tmp_path, CASES, "-n2", ZKPROV_SEED="7")[1] == kept, "all workers draw the same"
 
 
-def test_the_whole_is_the_whole(tmp_path: Path) -> None:
+def test_a_whole_run_has_every_case(tmp_path: Path) -> None:
     assert len(run_pytest(tmp_path, CASES, ZKPROV_WHOLE="1")[1]) == 30
 
 
@@ -69,7 +69,7 @@ def test_another_seed_draws_others() -> None:
     assert {len(sample) for sample in samples} == {4} and len(set(samples)) > 3
 
 
-def test_of_matrices_among_each_other_one_is_drawn_however_large_they_are() -> None:
+def test_one_of_several_competing_matrices_is_drawn_whatever_their_sizes() -> None:
     cases = {f"a[{n}]": Matrix("a", 1, "long") for n in range(9)} | {b: Matrix(b, 1, "long") for b in ("b", "c")}
     samples = [frozenset(test.partition("[")[0] for test in drawn(cases, seed)) for seed in range(6)]
     assert {len(sample) for sample in samples} == {1} and len(set(samples)) > 1
@@ -174,7 +174,7 @@ def test_what_a_suite_has_done_is_read_from_its_tally(tmp_path: Path) -> None:
     assert suites.read_tally(tally) == (1, ["c"], [], ["b", "c"])
 
 
-def test_what_a_suite_leaves_running_is_ended_and_fails_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_leftover_processes_are_killed_and_fail_the_suite(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     text = (
         "import subprocess, sys\n"
         "def test_leaves(): subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(601)'], start_new_session=True)\n"

@@ -12,13 +12,13 @@ import shutil
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.files.data_folders import holds_data
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import holder
 from ansible.module_utils.zkprov.process.java import heap_of, java_of, memory_kb
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
 from ansible.module_utils.zkprov.process.systemd import systemctl, unit_state
 from ansible.module_utils.zkprov.process.systemd_version import systemd_version
+from ansible.module_utils.zkprov.server.data_folders import holds_data
 from ansible.module_utils.zkprov.software.releases import current, has_release
 from ansible.module_utils.zkprov_failure import failing_on_problem
 from ansible.module_utils.zkprov_owned import differs

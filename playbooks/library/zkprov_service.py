@@ -9,11 +9,11 @@ import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.files.data_folders import content_of_folder, set_aside
 from ansible.module_utils.zkprov.files.zoo_cfg import zoo_cfg_in_use
 from ansible.module_utils.zkprov.process.command_user import ServerFiles
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
+from ansible.module_utils.zkprov.server.data_folders import content_of_folder, set_aside
 from ansible.module_utils.zkprov.server.host_actions import disable
 from ansible.module_utils.zkprov.server.operator_commands import OperatorCommands
 from ansible.module_utils.zkprov.server.unit_start import check_enabled, start_unit

@@ -12,10 +12,6 @@ from zkprov.lab.record import LabList, LabSummary
 from zkprov.model.errors import ZkprovError
 
 
-def status_command(lab: Lab) -> str:  # TRANSITION: use Lab.status_command
-    return lab.status_command
-
-
 def list_of(labs: Sequence[Lab]) -> LabList:
     """The document of `lab list`. A lab that cannot be read is part of it, with its problem."""
     return LabList(tuple(_summary_of(lab) for lab in labs))

@@ -137,15 +137,6 @@ class ComparedTree(NamedTuple):
     zxid: int
 
 
-# TRANSITION: use comparison_document
-def differences_document(  # noqa: PLR0913, PLR0917
-    names: tuple[str, str], sizes: tuple[int, int], zxids: tuple[int, int], found: Iterable[Difference], limit: int,
-    flaws: Sequence[str],
-) -> DifferencesDocument:  # fmt: skip
-    here, there = map(ComparedTree, names, sizes, zxids)
-    return comparison_document(here, there, found, limit=limit, flaws=flaws)
-
-
 def comparison_document(
     here: ComparedTree, there: ComparedTree, differences: Iterable[Difference], *, limit: int, flaws: Sequence[str]
 ) -> DifferencesDocument:

@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 import msgspec
 
 from zkprov.model.errors import BadInput, BadInputs
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import OutOfRange, duration_text
 from zkprov.model.text.saved_text import odd_character
 from zkprov.runbooks import schema
 from zkprov.runbooks.receivers import ADDRESSES, COMMAND_REMEDY, receiver_in, without_addresses
@@ -436,9 +436,8 @@ class _Reader:
         try:
             return parse(raw)
         except (ValueError, TypeError, ZoneInfoNotFoundError, OSError) as error:
-            # only the error for a year or a duration that is out of range says more than the remedy does
-            names_range = isinstance(error, ValueError) and "between" in str(error)
-            problem = str(error) if names_range else f"invalid value: {raw!r}"
+            # Other errors say no more than the remedy does.
+            problem = str(error) if isinstance(error, OutOfRange) else f"invalid value: {raw!r}"
             self._report(problem[:200], path, remedy)
             return None
 

@@ -23,9 +23,6 @@ from zkprov.runbooks.commands import typed
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.record import OPEN, Outcome, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.runner import RunbookRunner
-from zkprov.runbooks.timeline import Timeline as Timeline  # noqa: PLC0414 - TRANSITION: use runbooks.timeline
-from zkprov.runbooks.timeline import reboots as reboots  # noqa: PLC0414 - TRANSITION: use runbooks.timeline
-from zkprov.runbooks.timeline import timeline_of as timeline_of  # noqa: PLC0414 - TRANSITION: use runbooks.timeline
 from zkprov.runbooks.windows import OpenWindow, frozen_at
 
 

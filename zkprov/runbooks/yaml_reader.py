@@ -26,7 +26,7 @@ import yaml
 from zkprov import limited_read
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import RUNBOOK, RUNBOOK_DEPTH, TooLarge
-from zkprov.model.text.durations import duration_s
+from zkprov.model.text.durations import OutOfRange, duration_s
 from zkprov.model.text.saved_text import decoded, odd_character, with_plain_blanks
 
 _INT = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
@@ -252,7 +252,7 @@ def _check_year(year: int) -> None:
     in an acceptable time.
     """
     if not 1970 <= year <= LAST_YEAR:
-        raise ValueError(f"not between the years 1970 and {LAST_YEAR}: {year}")
+        raise OutOfRange(f"not between the years 1970 and {LAST_YEAR}: {year}")
 
 
 def parse_duration(raw: Any) -> float:

@@ -13,8 +13,8 @@ from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.paths import paths_to_move_aside, place_aside
 from zkprov.model.host import disk_mark
-from zkprov.remote.files.data_folders import conflict
 from zkprov.remote.problem import Problem
+from zkprov.remote.server.data_folders import conflict
 
 
 def has_files_in(machine: Machine, folder: str) -> bool:

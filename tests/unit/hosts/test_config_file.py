@@ -13,7 +13,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.remote import read_remote
 from zkprov.remote.backup.files import config_files
-from zkprov.remote.process.host_state import set_aside
+from zkprov.remote.server.data_folders import set_aside
 
 __all__ = ["either", "remote"]
 NAME = "zookeeper.properties"

@@ -19,9 +19,9 @@ from zkprov.hosts.paths import place_of
 from zkprov.hosts.transport import NO_HOLDER, FenceHolder, logged
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.text.shell import shell_command
-from zkprov.remote.files.data_folders import holds_data
 from zkprov.remote.files.file_changes import make_folders, remove_file, write_file
 from zkprov.remote.process.fence import control_locked
+from zkprov.remote.server.data_folders import holds_data
 
 
 class LocalService(Service):

@@ -11,12 +11,11 @@ from zkprov.debug_log import Exchange
 from zkprov.hosts.transport import FenceHolder, problem_of, result_or_raise
 from zkprov.hosts.zoo_cfg_edit import CHARSET
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.files import data_folders
 from zkprov.remote.files.file_changes import make_folders, write_file
 from zkprov.remote.files.safe_files import Refused, is_private, status_of
 from zkprov.remote.problem import Problem, disk_problem
 from zkprov.remote.process import fence as fence_file
-from zkprov.remote.server import private_files, repair_files, server_files
+from zkprov.remote.server import data_folders, private_files, repair_files, server_files
 
 
 class LocalTransport:

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from zkprov.connect.dial import MAX_ANSWER
+from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.kazoo_client import close, connect
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.hosts.local.host import LocalHost

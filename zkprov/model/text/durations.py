@@ -20,6 +20,10 @@ _UNITS_S = {name: seconds for seconds, names in _UNIT_NAMES.items() for name in 
 _PART = re.compile(r"\s*\+?((?:\d{1,20}(?:\.\d{0,20})?|\.\d{1,20})(?:e[+-]?\d{1,2})?)\s*([a-z]+)")
 
 
+class OutOfRange(ValueError):
+    """A duration or a date is well formed, but too small or too large. The message has the limits."""
+
+
 def duration_s(text: str) -> float:
     """Convert a duration to seconds. A number alone means seconds.
 
@@ -30,7 +34,7 @@ def duration_s(text: str) -> float:
     except ValueError:
         seconds = with_units_s(text)
     if not 0 <= seconds <= LONGEST_S:
-        raise ValueError(f"not between 0 s and 30 days: {text}")
+        raise OutOfRange(f"not between 0 s and 30 days: {text}")
     return seconds
 
 

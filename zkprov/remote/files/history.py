@@ -117,11 +117,6 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
     return sorted(files, key=lambda file: (file.zxid, file.path))
 
 
-# TRANSITION: use list_data_files
-def named(folder: str, kind: bytes) -> "list[tuple[bytes, int, float]]":
-    return [(file.path, file.zxid, file.written) for file in list_data_files(folder, kind)]
-
-
 def last_zxid(path: bytes) -> "int | None":
     """The zxid of a log's last complete transaction; None if it has none, or is larger than `MOST_BYTES`."""
     last = None

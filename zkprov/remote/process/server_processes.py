@@ -80,11 +80,6 @@ def servers_on(zoo_cfg: str, users: "Set[int] | None") -> "Iterator[ServerComman
             yield command
 
 
-# TRANSITION: use list_server_commands
-def server_commands() -> "List[Tuple[int, int, List[bytes], bytes]]":
-    return [(command.pid, command.started, command.words, command.argument) for command in list_server_commands()]
-
-
 def process_state(pid: int) -> "Tuple[bytes, int]":
     """State, and start in clock ticks since boot. Raises OSError if there is no such process."""
     with open("/proc/%d/stat" % pid, "rb") as file:

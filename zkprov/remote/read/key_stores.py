@@ -53,14 +53,6 @@ def read_store(path: str, has_keys: bool, budget: AnswerBudget) -> "dict[str, An
         return {"errno": errno.ENOENT}
 
 
-# TRANSITION: use read_store
-def store_at(path: str, keys: bool, max_bytes: int, left: "list[int]") -> "dict[str, Any]":
-    budget = AnswerBudget(max_bytes, left[0])
-    store = read_store(path, keys, budget)
-    left[0] = budget.left
-    return store
-
-
 def content_of_store(file: "Any", data: bytes, has_keys: bool, budget: AnswerBudget) -> "dict[str, Any]":
     if data.startswith((JKS_START, *PKCS12_STARTS)):
         return {"key": "not PEM"}

@@ -7,7 +7,6 @@ import contextlib
 import json
 import os
 
-from ..files.data_folders import content_of_folder, holds_data, set_aside
 from ..files.file_changes import sync_folder
 from ..files.records import own_zoo_cfg, write
 from ..files.zoo_cfg import zoo_cfg_in_use
@@ -17,6 +16,7 @@ from ..process.fence import check_fence, fence, holder, unfence
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
+from .data_folders import content_of_folder, holds_data, set_aside
 from .operator_commands import OperatorCommands
 from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
 from .server_files import (

@@ -12,7 +12,6 @@ import pwd
 import re
 import shlex
 
-from ..files.data_folders import holds_data
 from ..files.file_changes import create_file, make_folders, move, remove_file, sync_folder
 from ..files.records import write
 from ..files.safe_files import allows, is_there, read_whole, status_of, user_groups
@@ -24,6 +23,7 @@ from ..process.service import at_rest, expect_server
 from ..process.systemd import systemctl, unit_state
 from ..secrets.disclosure import HIDDEN, public_value
 from ..secrets.disclosure_files import masked_lines, masked_markup
+from .data_folders import holds_data
 from .server_files import forget_layout, mark_disk, read_file
 from .unit_start import start_unit
 

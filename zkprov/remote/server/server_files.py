@@ -10,13 +10,13 @@ import os
 import re
 import stat
 
-from ..files.data_folders import COPY, holds_data
 from ..files.file_changes import discard, remove_file, remove_tree, sync_folder
 from ..files.records import record_in, text_in, write
 from ..files.safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
 from ..files.start_paths import drop_in_path, links_folder, links_unit_path, start_folder
 from ..problem import Problem
 from ..process.systemd import systemctl
+from .data_folders import COPY, holds_data
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

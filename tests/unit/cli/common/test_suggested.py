@@ -22,7 +22,7 @@ from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
 from zkprov.remote.problem import Problem
-from zkprov.remote.process.host_state import check_free
+from zkprov.remote.process.fence import check_free
 from zkprov.reports.documents import status_document
 
 TARGET = {"inventory": "my hosts.yml", "ensemble": "kafka"}

@@ -3,9 +3,9 @@
 import errno
 import os
 
+from ..files.file_changes import check_not_system, make_folder, move, sync_folder
+from ..files.safe_files import entries, is_folder, is_there
 from ..problem import Problem
-from .file_changes import check_not_system, make_folder, move, sync_folder
-from .safe_files import entries, is_folder, is_there
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -1,1 +1,0 @@
-../../../../zkprov/remote/files/data_folders.py

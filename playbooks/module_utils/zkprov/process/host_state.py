@@ -1,1 +1,0 @@
-../../../../zkprov/remote/process/host_state.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/data_folders.py

@@ -9,6 +9,7 @@ import re
 import tomllib
 from collections.abc import Iterable, Iterator
 from functools import cache
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
@@ -36,6 +37,8 @@ _FIRST_IS_GATE = _Parameter(0, "gate")
 _REFUSALS = {
     "Refusal": _Parameter(1, "headline"),
     "Reason": _Parameter(1, "what"),
+    "LastVoterReason": _Parameter(1, "what"),
+    "DangerReason": _Parameter(1, "what"),
     "Violation": _Parameter(2, "reason"),
 }
 """Class → its text. Each of them takes its rule first."""
@@ -56,11 +59,15 @@ _ERRORS = {
     "unknown_gate": _Parameter(1, "summary"),
 }
 """Class or function → its text. Only texts that name a rule count."""
-_GATE_CONSTRUCTORS = ("GateResult", "gate_result", "failed_gate", "unknown_gate", "findings_result")
+_GATE_CONSTRUCTORS = ("GateResult", "gate_result", "failed_gate", "unknown_gate", "SecurityGate")
+_MAY_REFUSE = re.compile(r"(Refusal|Reason|Violation)\(|\bR\d")
+"""Files without a match are not parsed."""
+_LAST = (99,)
+"""Sorts the messages without a rule after all others."""
 _RULE = re.compile(r"\bR(1[0-3]|[1-9])\b")
 
 
-class Told(NamedTuple):
+class SourceMessage(NamedTuple):
     """`rule`: such as `R4`; empty if none is named. `words`: the text, with `…` for what is filled
     in. `place`: where the code has it.
     """
@@ -76,24 +83,24 @@ def _tree(file: Path) -> ast.Module:
 
 
 @cache
-def refusals() -> list[Told]:
+def refusals() -> list[SourceMessage]:
     """Refusals of plans and of `ok-to-…`, violations in rendered files, and errors that name a rule."""
-    found: list[Told] = []
+    messages: list[SourceMessage] = []
     for file in sorted(CODE.rglob("*.py")):
-        if "remote" not in file.parts and re.search(r"\b(Refusal|Reason|Violation)\(|\bR\d", file.read_text()):
-            found += _of(file)
-    return found
+        if "remote" not in file.parts and _MAY_REFUSE.search(file.read_text()):
+            messages += _messages_in(file)
+    return messages
 
 
 @cache
 def gates() -> set[str]:
     """The names of all gates."""
-    found = set[str]()
+    names = set[str]()
     for file in sorted((CODE / "checks").rglob("*.py")):
         for call, scope in _calls(_tree(file)):
-            if _name(call) in _GATE_CONSTRUCTORS and (given := _argument(call, _FIRST_IS_GATE)):
-                found.update(words for words in _texts(given, scope, file) if ANY not in words)
-    return found
+            if _name(call) in _GATE_CONSTRUCTORS and (argument := _argument(call, _FIRST_IS_GATE)):
+                names.update(words for words in _texts(argument, scope, file) if ANY not in words)
+    return names
 
 
 @cache
@@ -115,23 +122,28 @@ def faults_in_files() -> str:
 
 
 def _of_templates() -> set[str]:
-    return {told.words for told in refusals() if told.place.startswith(_TEMPLATES)}
+    return {message.words for message in refusals() if message.place.startswith(_TEMPLATES)}
 
 
 def _table(messages: Iterable[str]) -> str:
     """One row for all messages with the same rules and the same remedy, in the order of the rules."""
     rows: dict[tuple[tuple[int, ...], str], list[str]] = {}
     for words in messages:
-        rules = {int(told.rule[1:]) for told in refusals() if told.words == words and told.rule}
-        rows.setdefault((tuple(sorted(rules)), remedies()[words]), []).append(words)
+        rows.setdefault((_rule_numbers(words), remedies()[words]), []).append(words)
     lines = ["| rule | message | what to do |", "|---|---|---|"]
-    for (rules_, remedy), words_ in sorted(rows.items(), key=lambda row: row[0][0] or (99,)):
-        cells = (", ".join(f"R{n}" for n in rules_), "<br>".join(words_), remedy)
+    for rules, remedy in sorted(rows, key=lambda row: row[0] or _LAST):
+        cells = (", ".join(f"R{number}" for number in rules), "<br>".join(rows[rules, remedy]), remedy)
         lines.append("| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |")
     return "\n".join(lines)
 
 
-def _of(file: Path) -> Iterator[Told]:
+def _rule_numbers(words: str) -> tuple[int, ...]:
+    """The numbers of all rules with which the code has this text."""
+    rules = {message.rule for message in refusals() if message.words == words and message.rule}
+    return tuple(sorted(int(rule.removeprefix("R")) for rule in rules))
+
+
+def _messages_in(file: Path) -> Iterator[SourceMessage]:
     for call, scope in _calls(_tree(file)):
         name = _name(call)
         place = f"{file.relative_to(CODE.parent)}:{call.lineno}"
@@ -142,11 +154,11 @@ def _of(file: Path) -> Iterator[Told]:
                 continue
             for text in _texts(words, scope, file):
                 for number in _texts(rule, scope, file):
-                    yield Told(number if _RULE.fullmatch(number) else "", _trimmed(text), place)
-        elif name in _ERRORS and (given := _argument(call, _ERRORS[name])):
-            for text in _texts(given, scope, file):
+                    yield SourceMessage(number if _RULE.fullmatch(number) else "", _trimmed(text), place)
+        elif name in _ERRORS and (argument := _argument(call, _ERRORS[name])):
+            for text in _texts(argument, scope, file):
                 if named := _RULE.search(text):
-                    yield Told(named[0], _trimmed(text), place)
+                    yield SourceMessage(named[0], _trimmed(text), place)
 
 
 def _trimmed(text: str) -> str:
@@ -183,31 +195,36 @@ def _texts(node: ast.expr, scope: ast.AST, file: Path) -> list[str]:
     match node:
         case ast.Constant(value=str(text)):
             return [text]
-        case ast.JoinedStr(values=values):
-            found = [""]
-            for value in values:
-                chosen = _chosen(value) or [str(value.value) if isinstance(value, ast.Constant) else ANY]
-                found = [text + one for text in found for one in chosen]
-            return found
+        case ast.JoinedStr(values=parts):
+            return ["".join(choice) for choice in product(*map(_texts_of_part, parts))]
         case ast.IfExp(body=body, orelse=orelse):
             return _texts(body, scope, file) + _texts(orelse, scope, file)
-        case ast.Attribute(value=ast.Name(id="Rule"), attr=member):
-            return [Rule[member].value]
-        case ast.Attribute(value=ast.Name(id="Gate"), attr=member):
-            return [Gate[member].value]
         case ast.Name(id=name):
             return _set_to(name, node.lineno, scope, file) or [ANY]
         case ast.BinOp(left=left, op=ast.Add(), right=right):
             return [one + other for one in _texts(left, scope, file) for other in _texts(right, scope, file)]
+    return [_enum_value(node) or ANY]
+
+
+def _enum_value(node: ast.expr) -> str:
+    """The value of `Rule.X` or `Gate.X`; empty for any other expression."""
+    match node:
+        case ast.Attribute(value=ast.Name(id="Rule"), attr=member):
+            return Rule[member].value
+        case ast.Attribute(value=ast.Name(id="Gate"), attr=member):
+            return Gate[member].value
+    return ""
+
+
+def _texts_of_part(part: ast.expr) -> list[str]:
+    """The texts of one part of an f-string: a constant, the constants of an `if`, or `…`."""
+    match part:
+        case ast.Constant(value=text):
+            return [str(text)]
+        case ast.FormattedValue(value=ast.IfExp(body=body, orelse=orelse)):
+            constants = [side.value for side in (body, orelse) if isinstance(side, ast.Constant)]
+            return [constant for constant in constants if isinstance(constant, str)] or [ANY]
     return [ANY]
-
-
-def _chosen(value: ast.expr) -> list[str]:
-    """The two texts of an `if` within an f-string."""
-    if isinstance(value, ast.FormattedValue) and isinstance(value.value, ast.IfExp):
-        either = (value.value.body, value.value.orelse)
-        return [one.value for one in either if isinstance(one, ast.Constant) and isinstance(one.value, str)]
-    return []
 
 
 def _set_to(name: str, line: int, scope: ast.AST, file: Path) -> list[str]:

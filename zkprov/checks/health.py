@@ -1,4 +1,7 @@
-"""Asks all gates about one survey, and gives one verdict: safe, degraded, unsafe or unknown."""
+"""Asks all gates about one survey, and gives one verdict: safe, degraded, unsafe or unknown.
+
+To add a gate: write its function, name it in `gate_names.py`, and add it to the list in `check_health`.
+"""
 
 from __future__ import annotations
 
@@ -14,28 +17,39 @@ from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.dependents.complete import dependents_complete
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates import configuration as configuration_gates
-from zkprov.checks.gates import data_consistency
-from zkprov.checks.gates import membership as gates
+from zkprov.checks.gates.configuration import dynamic, same_config
+from zkprov.checks.gates.data_consistency import same_history, synced
 from zkprov.checks.gates.digests import digests_equal
 from zkprov.checks.gates.disk_space import enough_disk_space
 from zkprov.checks.gates.leaders import Leader, followers_elsewhere, leaders_of, one_leader
+from zkprov.checks.gates.ledger import ledger_read, ledger_rights
+from zkprov.checks.gates.membership import (
+    members_answer,
+    no_rogue,
+    no_standalone,
+    release_allowed,
+    serving_voters,
+    tolerates_failures,
+    voting_as_planned,
+)
 from zkprov.checks.gates.next_start import next_start
 from zkprov.checks.gates.one_quorum import one_quorum
 from zkprov.checks.incidents.lost_history import LastHealthy
-from zkprov.checks.incidents.recognize import Incident, find_incidents, incidents_gate
+from zkprov.checks.incidents.recognize import Incident, Observations, find_incidents, incidents_gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition as Condition  # noqa: PLC0414 — most callers need both names
 from zkprov.checks.overall import Overall
 from zkprov.checks.security.certificates import certificates
 from zkprov.checks.security.sasl import sasl
-from zkprov.checks.verdict import GateResult, Purpose, Verdict
+from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.znode_stats import Compared
 
 NO_WRITES = {QuorumState.LOST: "quorum lost", QuorumState.UNREACHABLE: "no member serves"}
 """How the headline begins if no client can write."""
+SELF_EXPLANATORY = frozenset({Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.MEMBERS_ANSWER})
+"""The gates whose summary is a headline without the name of the gate."""
 
 
 class Health(msgspec.Struct, frozen=True):
@@ -72,22 +86,31 @@ class Health(msgspec.Struct, frozen=True):
         return f"{no_writes}: {cause}"
 
     def _worst_finding(self) -> str:
-        weak = self.condition is Condition.DEGRADED and bool(self.incidents) and self.incidents[0].weak
-        if self.incidents and (self.condition is Condition.UNSAFE or weak):
+        if self._is_due_to_incident():
             return str(self.incidents[0])
-        if lone := lone_standalone(self.topology.survey):
-            return f"{lone.name} is a standalone server, not a member of an ensemble"
-        worst = next((g for g in self.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
-        worst = worst or next((g for g in self.gates if g.stops), None)
-        if worst is None or worst.gate in (Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.MEMBERS_ANSWER):
-            return worst.summary if worst else ""
-        return f"{worst.gate}: {worst.summary}"
+        if standalone := lone_standalone(self.topology.survey):
+            return f"{standalone.name} is a standalone server, not a member of an ensemble"
+
+        stopping = [result for result in self.gates if result.stops]
+        if not stopping:
+            return ""
+        worst = first_danger(stopping) or stopping[0]
+        return worst.summary if worst.gate in SELF_EXPLANATORY else f"{worst.name}: {worst.summary}"
+
+    def _is_due_to_incident(self) -> bool:
+        """Whether the first incident explains the condition."""
+        if not self.incidents:
+            return False
+        if self.condition is Condition.DEGRADED:
+            return self.incidents[0].weak
+        return self.condition is Condition.UNSAFE
 
     def gate(self, name: str) -> GateResult:
-        return next(g for g in self.gates if g.gate == name)
+        """The result of a gate that was asked."""
+        return next(result for result in self.gates if result.gate == name)
 
 
-def check_health(
+def check_health(  # noqa: PLR0913 - independent keyword options; most callers have none or one
     survey: Survey,
     purpose: Purpose = Purpose.LOOK,
     *,
@@ -103,79 +126,84 @@ def check_health(
 ) -> Health:
     """Ask every gate about a survey.
 
-    `earlier`: the previous survey
     `doubted_s`: for how long more than one server has claimed to lead, in seconds
     `excused`: ids that need not answer now
     `releases`: id → the releases that a member may run at this moment of an upgrade or downgrade;
         None if all must run the same one
-    `confirmed`: what a watch saw when all was well
-    `commits`: whether the leader has just opened a new session; None if it was not asked to
-    `trees`: the result of a comparison of the members' data
-    `shut_s`: for how long no survey could open a session, in seconds
     `credentials`: whether zkprov has any for this ensemble; None if unknown
+    `earlier`, `confirmed`, `commits`, `trees`, `shut_s`: see `Observations`
     """
     topology = topology_of(survey)
     leaders = leaders_of(topology, earlier)
+
+    # in the order in which they are shown
     results = [
         one_leader(topology, purpose, doubted_s=doubted_s, earlier=earlier),
-        gates.no_rogue(topology, purpose),
-        gates.no_standalone(topology, purpose),
-        gates.members_answer(topology, purpose, excused),
-        configuration_gates.same_config(topology, purpose, excused),
+        no_rogue(topology, purpose),
+        no_standalone(topology, purpose),
+        members_answer(topology, purpose, excused),
+        same_config(topology, purpose, excused),
         next_start(topology, purpose, excused),
-        gates.voting_as_planned(topology, purpose, excused),
-        data_consistency.synced(topology, purpose, earlier, excused),
-        data_consistency.same_history(topology, purpose, excused),
+        voting_as_planned(topology, purpose, excused),
+        synced(topology, purpose, earlier, excused),
+        same_history(topology, purpose, excused),
         digests_equal(topology, purpose, earlier),
-        gates.tolerates_failures(topology, purpose, excused),
-        with_warnings(gates.release_allowed(topology, purpose, excused, releases), topology),
+        tolerates_failures(topology, purpose, excused),
+        with_warnings(release_allowed(topology, purpose, excused, releases), topology),
         certificates(topology, purpose, excused),
         sasl(topology, purpose, excused),
         enough_disk_space(topology, purpose, excused),
         one_quorum(topology, purpose),
     ]
     if purpose is Purpose.CHANGE:
-        results += [
-            configuration_gates.dynamic(topology, purpose, excused),
-            gates.ledger_read(topology, purpose),
-        ]
+        results.append(dynamic(topology, purpose, excused))
+        results.append(ledger_read(topology, purpose))
     else:
-        results.append(gates.ledger_rights(topology, credentials))
-    if survey.dependents and purpose is Purpose.LOOK:
-        results.append(dependents_complete(topology))
-    shapes = find_incidents(topology, leaders, results, earlier, confirmed, commits, trees, shut_s)
+        results.append(ledger_rights(topology, credentials))
+        if survey.dependents:
+            results.append(dependents_complete(topology))
+
+    observations = Observations(earlier=earlier, confirmed=confirmed, commits=commits, trees=trees, shut_s=shut_s)
+    findings = find_incidents(topology, leaders, results, observations)
     if trees is not None:
         results.append(equal_trees(trees))
-    results.append(incidents_gate(shapes, purpose))
-    live = topology.live
-    up = gates.serving_voters(topology)
-    left = tolerated_failures(live.quorums, up) if live else -1
+    results.append(incidents_gate(findings, purpose))
+
+    # for a status, this machine's clock is good enough; a change uses the ensemble's own
+    now_ms = int(survey.began * 1000) if purpose is Purpose.LOOK else 0
     return Health(
-        condition=_condition(results, left),
+        condition=_condition(results, topology),
         topology=topology,
         leaders=leaders,
-        # for a status, this machine's clock is good enough; a change uses the ensemble's own
-        newcomers=newcomers_in(topology, now_ms=int(survey.began * 1000) if purpose is Purpose.LOOK else 0),
-        spare=tolerated_failures(live.quorums, up - followers_elsewhere(leaders, live.voters)) if live else -1,
+        newcomers=newcomers_in(topology, now_ms=now_ms),
+        spare=_tolerated_failures(topology, leaders),
         gates=with_repair_advice(results, topology),
-        incidents=shapes.incidents,
-        suspected=bool(shapes.suspected),
+        incidents=findings.incidents,
+        suspected=bool(findings.suspected),
     )
 
 
-def _condition(results: Sequence[GateResult], left: int) -> Condition:
-    """Danger comes first.
+def _tolerated_failures(topology: Topology, leaders: Sequence[Leader]) -> int:
+    """How many voters may fail; −1 without a quorum. Voters that serve another leader do not count."""
+    live = topology.live
+    if live is None:
+        return -1
+    with_our_leader = serving_voters(topology) - followers_elsewhere(leaders, live.voters)
+    return tolerated_failures(live.quorums, with_our_leader)
 
-    Then unknown, if no leader or no quorum is certain, or a required gate is unknown. Then
-    weakness.
-    """
-    if any(r.unsafe and r.verdict is Verdict.FAIL for r in results):
+
+def _condition(results: Sequence[GateResult], topology: Topology) -> Condition:
+    """Danger comes first, then doubt, then weakness."""
+    if first_danger(results):
         return Condition.UNSAFE
-    leader = next(r for r in results if r.gate == Gate.ONE_LEADER)
-    if (
-        left < 0
-        or leader.verdict is not Verdict.PASS
-        or any(r.verdict is Verdict.UNKNOWN and r.required for r in results)
-    ):
+
+    live = topology.live
+    has_quorum = live is not None and tolerated_failures(live.quorums, serving_voters(topology)) >= 0
+    has_one_leader = any(result.gate == Gate.ONE_LEADER and result.verdict is Verdict.PASS for result in results)
+    has_doubt = any(result.verdict is Verdict.UNKNOWN and result.required for result in results)
+    if has_doubt or not has_quorum or not has_one_leader:
         return Condition.UNKNOWN
-    return Condition.DEGRADED if any(r.verdict is Verdict.FAIL for r in results) else Condition.SAFE
+
+    if any(result.verdict is Verdict.FAIL for result in results):
+        return Condition.DEGRADED
+    return Condition.SAFE

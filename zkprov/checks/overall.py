@@ -11,6 +11,7 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.model.exit_codes import ExitCode
 
 
 class Condition(StrEnum):
@@ -51,14 +52,14 @@ class Overall(msgspec.Struct, frozen=True):
             return Severity.WARNING
         return Severity.OK
 
-    def exit_code(self, *, strict: bool) -> int:
+    def exit_code(self, *, strict: bool) -> ExitCode:
         """The exit code of `check` (`strict`) or of `status`, which accepts a degraded ensemble."""
         match self.condition:
             case Condition.SAFE:
-                return 0
+                return ExitCode.DONE
             case Condition.DEGRADED:
-                return 4 if strict else 0
+                return ExitCode.NOT_HEALTHY if strict else ExitCode.DONE
             case Condition.UNSAFE:
-                return 3
+                return ExitCode.UNSAFE
             case Condition.UNKNOWN:
-                return 4
+                return ExitCode.NOT_HEALTHY

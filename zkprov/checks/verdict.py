@@ -7,13 +7,40 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.gate_names import Gate
 from zkprov.model.errors import Remedy
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestions, remedy_text
+from zkprov.model.suggestion import (
+    NARROW_GAP,
+    WIDE_GAP,
+    Suggestion,
+    Suggestions,
+    manual_step,
+    parse_suggestion,
+    remedy_text,
+)
+
+MOST_NAMES = 5
+MOST_IN_SUMMARY = 3
+"""How many names, and how many lines of evidence, one line of text has at most."""
+
+REPEAT = Suggestion("zkprov check", "repeat it in a few seconds")
+"""What to do if the next survey may decide."""
+COMPARE_SIDES = Suggestion("zkprov heal --plan", "compare the sides; do not restart any server")
+OPEN_SRVR = manual_step("enable the AdminServer, or add srvr to 4lw.commands.whitelist")
+
+
+class NarrowSuggestion(Suggestion):
+    """A suggestion that documents have with two blanks between command and purpose, where others have four."""
+
+    __slots__ = ()
+
+    def line(self, gap: str = WIDE_GAP) -> str:
+        return super().line(NARROW_GAP)
 
 
 class Verdict(StrEnum):
@@ -42,8 +69,11 @@ class Evidence(msgspec.Struct, frozen=True):
         return f"{self.server}: {self.what}" if self.server else self.what
 
 
-Signs = tuple[tuple[Evidence, ...], tuple[Evidence, ...]]
-"""Evidence that proves something, and evidence that makes it suspected until the next survey."""
+class Signs(NamedTuple):
+    """Evidence that proves something, and evidence that makes it suspected until the next survey."""
+
+    proved: tuple[Evidence, ...] = ()
+    suspected: tuple[Evidence, ...] = ()
 
 
 class GateResult(msgspec.Struct, frozen=True):
@@ -72,7 +102,7 @@ class GateResult(msgspec.Struct, frozen=True):
         # TRANSITION: keeps the field `remedy` and `next` the same
         text = remedy_text(self.next)
         if self.remedy and self.remedy != text:
-            msgspec.structs.force_setattr(self, "next", parse_suggestions(self.remedy))
+            msgspec.structs.force_setattr(self, "next", as_suggestions(self.remedy))
         else:
             msgspec.structs.force_setattr(self, "remedy", text)
 
@@ -80,6 +110,9 @@ class GateResult(msgspec.Struct, frozen=True):
     def name(self) -> str:
         """The name in messages and events, such as `one leader` or `R2 newcomers`."""
         return f"{self.rule} {self.gate}" if self.rule else str(self.gate)
+
+    def with_warnings(self, warnings: Iterable[Evidence]) -> GateResult:
+        return msgspec.structs.replace(self, warnings=tuple(warnings))
 
     def with_next(self, remedy: Remedy) -> GateResult:
         """The same result with other suggestions."""
@@ -91,53 +124,49 @@ class GateResult(msgspec.Struct, frozen=True):
         return self.verdict is Verdict.FAIL or (self.verdict is Verdict.UNKNOWN and self.required)
 
     @property
+    def is_danger(self) -> bool:
+        """Whether the gate failed, and the ensemble is therefore unsafe."""
+        return self.unsafe and self.verdict is Verdict.FAIL
+
+    @property
     def lines(self) -> tuple[str, ...]:
         """The result as lines: the summary, unless it only repeats the evidence, and the evidence."""
-        figures = tuple(str(e) for e in self.evidence)
-        return figures if figures and self.summary == in_short(self.evidence) else (self.summary, *figures)
+        evidence_lines = tuple(map(str, self.evidence))
+        if evidence_lines and self.summary == in_short(self.evidence):
+            return evidence_lines
+        return (self.summary, *evidence_lines)
 
 
-REPEAT = "zkprov check    repeat it in a few seconds"
-"""What to do if the next survey may decide."""
-COMPARE_SIDES = "zkprov heal --plan    compare the sides; do not restart any server"
-OPEN_SRVR = "enable the AdminServer, or add srvr to 4lw.commands.whitelist"
-
-
-def names_in(evidence: Iterable[Evidence]) -> str:
-    """The servers that `evidence` names, for a remedy: `zk1, zk2`."""
-    return listed(e.server for e in evidence if e.server)
-
-
-def listed(names: Iterable[str]) -> str:
-    """Names in one line, each once, at most five of them."""
-    each = list(dict.fromkeys(names))
-    return ", ".join(each[:5]) + (f" and {len(each) - 5} more" if len(each) > 5 else "")
-
-
-def gate_result(
-    gate: str,
+def gate_result(  # noqa: PLR0913 - one keyword for each field of the result
+    gate: Gate,
     failed: Sequence[Evidence],
     unknown: Sequence[Evidence],
+    *,
     passed: str,
     sources: tuple[str, ...],
-    *,
     required: bool = True,
     unsafe: bool = False,
-    remedy: str = "",
-    to_know: str = "",
+    if_failed: Remedy = (),
+    if_unknown: Remedy = (),
 ) -> GateResult:
     """The result of a gate by its evidence: fail before unknown, and unknown before pass.
 
     `passed`: the summary of a pass
-    `remedy`: what to do after a failure
-    `to_know`: what to do if the result is unknown, unless the evidence is enough
+    `if_failed`, `if_unknown`: what to do about that verdict, unless the evidence is enough
     """
     evidence = tuple(failed or unknown)
     if not evidence:
-        return GateResult(gate, Verdict.PASS, passed, (), sources, required)
-    verdict, step = (Verdict.FAIL, remedy) if failed else (Verdict.UNKNOWN, to_know)
-    summary = in_short(evidence) or passed
-    return GateResult(gate, verdict, summary, evidence, sources, required, unsafe and bool(failed), remedy=step)
+        return GateResult(gate, Verdict.PASS, passed, sources=sources, required=required)
+    return GateResult(
+        gate=gate,
+        verdict=Verdict.FAIL if failed else Verdict.UNKNOWN,
+        summary=in_short(evidence) or passed,
+        evidence=evidence,
+        sources=sources,
+        required=required,
+        unsafe=unsafe and bool(failed),
+        next=as_suggestions(if_failed if failed else if_unknown),
+    )
 
 
 def failed_gate(
@@ -156,18 +185,43 @@ def unknown_gate(
 
 def as_suggestions(remedy: Remedy) -> Suggestions:
     if isinstance(remedy, str):
-        return parse_suggestions(remedy)
+        return tuple(map(_parse_with_gap, remedy.splitlines()))
     if isinstance(remedy, Suggestion):
         return (remedy,)
     return tuple(remedy)
 
 
-def in_short(evidence: Sequence[Evidence]) -> str:
-    """The first three in one line, and how many others there are."""
-    return "; ".join(str(e) for e in evidence[:3]) + (f"; and {len(evidence) - 3} more" if len(evidence) > 3 else "")
+def _parse_with_gap(line: str) -> Suggestion:
+    """The suggestion in a line of text, which it gives back with the same gap."""
+    suggestion = parse_suggestion(line)
+    return suggestion if suggestion.line() == line else NarrowSuggestion(*suggestion)
+
+
+def first_danger(results: Iterable[GateResult]) -> GateResult | None:
+    return next((result for result in results if result.is_danger), None)
 
 
 def first_stop(results: Sequence[GateResult]) -> GateResult | None:
     """The gate to show to an operator: danger before weakness, failure before unknown."""
-    stopping = [r for r in results if r.stops]
-    return min(stopping, key=lambda r: (not r.unsafe, r.verdict is not Verdict.FAIL), default=None)
+    stopping = [result for result in results if result.stops]
+    return min(stopping, key=lambda result: (not result.unsafe, result.verdict is not Verdict.FAIL), default=None)
+
+
+def in_short(evidence: Sequence[Evidence]) -> str:
+    """The first three in one line, and how many others there are."""
+    line = "; ".join(map(str, evidence[:MOST_IN_SUMMARY]))
+    others = len(evidence) - MOST_IN_SUMMARY
+    return f"{line}; and {others} more" if others > 0 else line
+
+
+def names_in(evidence: Iterable[Evidence]) -> str:
+    """The servers that `evidence` names, for a remedy: `zk1, zk2`."""
+    return listed(fact.server for fact in evidence if fact.server)
+
+
+def listed(names: Iterable[str]) -> str:
+    """Names in one line, each once, at most five of them."""
+    distinct = list(dict.fromkeys(names))
+    line = ", ".join(distinct[:MOST_NAMES])
+    others = len(distinct) - MOST_NAMES
+    return f"{line} and {others} more" if others > 0 else line

@@ -21,6 +21,7 @@ from tests.support.surveys import (
     serving,
     woken,
 )
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates import membership as gates
 from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.health import Condition
@@ -179,9 +180,12 @@ class TestJoiner:
 
 def test_weighed() -> None:
     many = [Evidence(str(i), "x") for i in range(5)]
-    assert gate_result("g", many, many, "p", (), unsafe=True).summary == "0: x; 1: x; 2: x; and 2 more"
-    assert gate_result("g", [], many, "p", (), unsafe=True).unsafe is False
-    assert gate_result("g", [], [], "p", (), remedy="r") == GateResult("g", PASS, "p")
+    assert (
+        gate_result(Gate.SPARE, many, many, passed="p", sources=(), unsafe=True).summary
+        == "0: x; 1: x; 2: x; and 2 more"
+    )
+    assert gate_result(Gate.SPARE, [], many, passed="p", sources=(), unsafe=True).unsafe is False
+    assert gate_result(Gate.SPARE, [], [], passed="p", sources=(), if_failed="r") == GateResult(Gate.SPARE, PASS, "p")
 
 
 def test_a_leader_that_accepts_no_clients_is_a_healthy_leader() -> None:

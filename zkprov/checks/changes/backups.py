@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Set
 from graphlib import CycleError, TopologicalSorter
 from itertools import pairwise
+from typing import NamedTuple
 
 import msgspec
 
@@ -24,6 +25,18 @@ class Check(msgspec.Struct, frozen=True):
     said: str
 
 
+class _SourceRank(NamedTuple):
+    """What decides between members as the source of a backup, in this order. The highest rank wins."""
+
+    has_snapshot: bool
+    stays: bool
+    follows: bool
+    votes: bool
+    is_planned: bool
+    zxid: int
+    negative_id: int
+
+
 def data_source(
     health: Health, hosts: Set[str], leaving: Set[int] = frozenset(), planned: str = ""
 ) -> ServerFacts | None:
@@ -35,83 +48,93 @@ def data_source(
     `planned`: the server that a plan names; it is kept even if another one is a few writes ahead
     """
     topology = health.topology
-    able = [f for f in topology.members if f.serving and f.name in hosts]
-    voters = topology.live.voters if topology.live else frozenset()
 
-    def rank(facts: ServerFacts) -> tuple[bool, bool, bool, bool, bool, int, int]:
+    def rank(facts: ServerFacts) -> _SourceRank:
         server_id = topology.member_id(facts)
-        named = facts.name == planned
-        zxid = facts.srvr.value.zxid if facts.srvr.value else 0
-        whole = not lacks_snapshot(topology, facts.name)
-        return whole, server_id not in leaving, not leads(facts), server_id in voters, named, zxid, -server_id
+        return _SourceRank(
+            has_snapshot=not lacks_snapshot(topology, facts.name),
+            stays=server_id not in leaving,
+            follows=not leads(facts),
+            votes=server_id in topology.live_voters,
+            is_planned=facts.name == planned,
+            zxid=facts.srvr.value.zxid if facts.srvr.value else 0,
+            negative_id=-server_id,
+        )
 
-    return max(able, key=rank, default=None)
+    candidates = [facts for facts in topology.members if facts.serving and facts.name in hosts]
+    return max(candidates, key=rank, default=None)
 
 
-def newest_first(found: Iterable[Backup]) -> tuple[Backup, ...]:
+def newest_first(backups: Iterable[Backup]) -> tuple[Backup, ...]:
     """The backups in the order in which the hosts completed them, newest first.
 
     Names contain the time of a clock, which may be set back. So they decide only between backups
     that no host has both of.
     """
-    parts = sorted(found, key=lambda b: (b.name, b.data), reverse=True)
-    order: TopologicalSorter[str] = TopologicalSorter({b.name: () for b in parts})
-    for host in {b.host for b in parts}:
-        sealed = [b for b in parts if b.host == host and b.state == "whole"]
-        for newer, older in pairwise(sorted(sealed, key=lambda b: b.number, reverse=True)):
+    parts = sorted(backups, key=lambda part: (part.name, part.data), reverse=True)
+    order: TopologicalSorter[str] = TopologicalSorter({part.name: () for part in parts})
+    for host in {part.host for part in parts}:
+        sealed = [part for part in parts if part.host == host and part.state == "whole"]
+        for newer, older in pairwise(sorted(sealed, key=lambda part: part.number, reverse=True)):
             order.add(older.name, newer.name)
     try:
         order.prepare()
     except CycleError:  # two backups were made at once, and the hosts completed them in different order
         return tuple(parts)
     ready: set[str] = set()
-    place: dict[str, int] = {}
+    position: dict[str, int] = {}
     while order.is_active():
         ready.update(order.get_ready())
         name = max(ready)
         ready.remove(name)
-        place[name] = len(place)
+        position[name] = len(position)
         order.done(name)
-    return tuple(sorted(parts, key=lambda b: place[b.name]))
+    return tuple(sorted(parts, key=lambda part: position[part.name]))
 
 
 def check_loaded_backup(backup: Backup, loaded: LoadResult) -> tuple[Check, ...]:
     """Compare a backup's manifest with what ZooKeeper loaded from it."""
     if loaded.damaged:
-        return tuple(Check("checksums", False, what) for what in loaded.damaged)
-    sums = Check("checksums", True, f"all {backup.count} files are unchanged")
+        return tuple(Check("checksums", ok=False, said=what) for what in loaded.damaged)
+    checksums = Check("checksums", ok=True, said=f"all {backup.count} files are unchanged")
     if loaded.said:
-        return sums, Check("loads", False, f"a server does not start with it: {loaded.said}")
-    loads = Check("loads", True, f"release {loaded.release} loaded it in {loaded.took_s:.1f} s")
-    reached = f"{loaded.zxid:#x}"
-    same = loaded.zxid == backup.zxid
-    comparison = (
-        f"reaches {reached}, the last saved transaction"
-        if same
-        else f"reaches {reached}, but {backup.zxid:#x} was saved"
+        return checksums, Check("loads", ok=False, said=f"a server does not start with it: {loaded.said}")
+    loads = Check("loads", ok=True, said=f"release {loaded.release} loaded it in {loaded.took_s:.1f} s")
+    return (
+        checksums,
+        loads,
+        _compare_zxid(backup, loaded),
+        _compare_znodes(backup, loaded),
+        _compare_digests(backup, loaded),
     )
-    return sums, loads, Check("zxid", same, comparison), _znodes(backup, loaded), _digests(backup, loaded)
 
 
-def _znodes(backup: Backup, loaded: LoadResult) -> Check:
+def _compare_zxid(backup: Backup, loaded: LoadResult) -> Check:
+    if loaded.zxid == backup.zxid:
+        return Check("zxid", ok=True, said=f"reaches {loaded.zxid:#x}, the last saved transaction")
+    return Check("zxid", ok=False, said=f"reaches {loaded.zxid:#x}, but {backup.zxid:#x} was saved")
+
+
+def _compare_znodes(backup: Backup, loaded: LoadResult) -> Check:
     """Compare the number of znodes, if the server had the same number before and after its data was copied."""
     if not backup.looks:
-        return Check("znodes", None, f"{loaded.nodes}; the server did not report its number")
-    at = " and ".join(dict.fromkeys(f"{look.zxid:#x}" for look in backup.looks))
-    counts = {look.nodes for look in backup.looks}
+        return Check("znodes", ok=None, said=f"{loaded.nodes}; the server did not report its number")
+    at = " and ".join(dict.fromkeys(f"{reading.zxid:#x}" for reading in backup.looks))
+    counts = {reading.nodes for reading in backup.looks}
     if len(counts) > 1:
-        before_and_after = " and ".join(str(look.nodes) for look in backup.looks)
+        before_and_after = " and ".join(str(reading.nodes) for reading in backup.looks)
         return Check(
             "znodes",
-            None,
-            f"{loaded.nodes}; not comparable, because the server had {before_and_after} at {at}, before and after the copy",
+            ok=None,
+            said=f"{loaded.nodes}; not comparable, because the server had {before_and_after} at {at}, before and after the copy",
         )
     (count,) = counts
-    same = loaded.nodes == count
-    return Check("znodes", same, f"{loaded.nodes}" if same else f"{loaded.nodes}, but the server had {count} at {at}")
+    if loaded.nodes == count:
+        return Check("znodes", ok=True, said=f"{loaded.nodes}")
+    return Check("znodes", ok=False, said=f"{loaded.nodes}, but the server had {count} at {at}")
 
 
-def _digests(backup: Backup, loaded: LoadResult) -> Check:
+def _compare_digests(backup: Backup, loaded: LoadResult) -> Check:
     """Compare with the server's own digests at the same zxids, and with those in the log (from 3.6)."""
     note = ""
     digests = loaded.digests
@@ -119,24 +142,26 @@ def _digests(backup: Backup, loaded: LoadResult) -> Check:
         if (why := _not_due_to_repeats(loaded)) is not None:
             return Check(
                 "digest",
-                False,
-                f"{loaded.mismatches} transactions did not result in the digest that the log has for them{why}",
+                ok=False,
+                said=f"{loaded.mismatches} transactions did not result in the digest that the log has for them{why}",
             )
         note = f"; {loaded.twice} transactions are in the log twice, which 3.6 may do; without the repeats, no digest differs"
         digests = loaded.once.digests if loaded.once else {}
     common = sorted(set(backup.digests) & set(digests), key=int)
-    other = _differing(backup.digests, digests)
-    if other:
-        return Check("digest", False, f"differs from the server's at {other[0]:#x}")
+    differing = _differing(backup.digests, digests)
+    if differing:
+        return Check("digest", ok=False, said=f"differs from the server's at {differing[0]:#x}")
     if common:
-        zxids = " and ".join(f"{int(z):#x}" for z in dict.fromkeys((common[0], common[-1])))
-        return Check("digest", True, f"equal to the server's at {zxids}{note}")
+        zxids = " and ".join(f"{int(zxid):#x}" for zxid in dict.fromkeys((common[0], common[-1])))
+        return Check("digest", ok=True, said=f"equal to the server's at {zxids}{note}")
     if loaded.mismatches is None:
-        return Check("digest", None, "unknown: this release has none, or its AdminServer is off")
+        return Check("digest", ok=None, said="unknown: this release has none, or its AdminServer is off")
     if note:
-        return Check("digest", None, f"no common zxid to compare{note}")
+        return Check("digest", ok=None, said=f"no common zxid to compare{note}")
     # servers record a digest every 128 transactions
-    return Check("digest", None, "no common zxid to compare; ZooKeeper counted no mismatch while it applied the log")
+    return Check(
+        "digest", ok=None, said="no common zxid to compare; ZooKeeper counted no mismatch while it applied the log"
+    )
 
 
 def _not_due_to_repeats(loaded: LoadResult) -> str | None:
@@ -162,7 +187,7 @@ def _not_due_to_repeats(loaded: LoadResult) -> str | None:
 
 def _differing(one: dict[str, int], other: dict[str, int]) -> list[int]:
     """The zxids at which both have a digest and the digests differ."""
-    return sorted(int(z) for z in one.keys() & other.keys() if one[z] != other[z])
+    return sorted(int(zxid) for zxid in one.keys() & other.keys() if one[zxid] != other[zxid])
 
 
 def passed(checks: tuple[Check, ...]) -> bool:

@@ -145,12 +145,15 @@ def _bytes(members: Sequence[ServerFacts], znodes: int) -> int | None:
 
 def _snapshot_bytes(facts: ServerFacts) -> int:
     """The size of the server's newest snapshot; 0 if unknown."""
-    return (facts.disk.value.history.snapshot_bytes or 0) if facts.disk.value else 0
+    if facts.disk.value is None:
+        return 0
+    return facts.disk.value.history.snapshot_bytes or 0
 
 
 def _longest_s(servers: Iterable[ServerFacts], key: str) -> float | None:
     """The longest time that `mntr` has under `key`. A server reports 0 ms until it has measured one."""
-    return max(_reported(servers, key), default=0) / 1000 or None
+    longest_ms = max(_reported(servers, key), default=0)
+    return longest_ms / 1000 if longest_ms else None
 
 
 def _reported(servers: Iterable[ServerFacts], key: str) -> list[int]:

@@ -15,12 +15,12 @@ from zkprov.checks.changes.data_size import DataSize, sync_s
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.one_quorum import prove_step
+from zkprov.checks.gates.leaders import our_leaders
+from zkprov.checks.gates.one_quorum import StageProof, prove_step
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Role
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.text.durations import short_duration
-from zkprov.proof.prove import Proof
 
 NEEDED = (Gate.DYNAMIC, Gate.RELEASE)
 """The gates that must pass before a configuration may be changed."""
@@ -30,39 +30,52 @@ LONGEST_SYNC_S = 3.0
 
 def leader_in(health: Health) -> int | None:
     """The id of the one server that leads; None if it is unknown, or if several claim to lead."""
-    ours = [x.id for x in health.leaders if not x.stranger]
-    return ours[0] if len(ours) == 1 else None
+    leaders = our_leaders(health.leaders)
+    return leaders[0].id if len(leaders) == 1 else None
 
 
-def why_no_transfer(health: Health, leader: int, here: Set[int]) -> str:
+def why_no_transfer(health: Health, leader: int, in_sync: Set[int]) -> str:
     """Why `leader` must not hand over, in words; empty if it may.
 
-    If it must not, it is simply stopped, and the others elect a new leader. `here`: the voters in
-    sync at that time.
+    If it must not, it is simply stopped, and the others elect a new leader. `in_sync`: the voters
+    in sync at that time.
     """
     live = health.topology.live
-    server = live.get(leader) if live is not None else None
+    server = health.topology.live_server(leader)
     if live is None or server is None:
         return "no configuration could be read from any server"
+    return (
+        _why_unchangeable(health)
+        or _why_vote_is_needed(health, live, server, in_sync)
+        or _why_unproved(health, live, leader)
+    )
+
+
+def _why_unchangeable(health: Health) -> str:
     for name in NEEDED:
         gate = health.gate(name)
         if gate.stops:
             return gate.summary
-    if old := too_old(health.topology):
-        return old
+    return too_old(health.topology)
+
+
+def _why_vote_is_needed(health: Health, live: Members, leader: Server, in_sync: Set[int]) -> str:
     # the other voters must give the vote back, and ZooKeeper counts no observer towards the new
     # quorum (error -13): one voter of two could not do it
-    if not live.quorums.contains_quorum(live.voters - {leader}):
+    if not live.quorums.contains_quorum(live.voters - {leader.id}):
         return f"too few voters for it: {health.topology.names_of(live.voters)}"
-    shorter = live.with_server(server.with_role(Role.OBSERVER))
-    missing = shorter.voters - here
-    if missing:
+    without_vote = live.with_server(leader.with_role(Role.OBSERVER))
+    if missing := without_vote.voters - in_sync:
         return f"not in sync: {health.topology.names_of(missing)}; all other voters must be, until it is done (R4)"
-    if violated := newcomers_rule(shorter, {n.id for n in health.newcomers}):
-        return f"without its vote, newcomers could elect a leader: {violated} (R2)"
-    for label, proof in transfer_proofs(health, live, leader):
+    if new_majority := newcomers_rule(without_vote, {newcomer.id for newcomer in health.newcomers}):
+        return f"without its vote, newcomers could elect a leader: {new_majority} (R2)"
+    return ""
+
+
+def _why_unproved(health: Health, live: Members, leader: int) -> str:
+    for stage, proof in transfer_proofs(health, live, leader):
         if not proof.safe:
-            return f"cannot prove that only one quorum is possible ({label}: {proof.verdict}) (R1)"
+            return f"cannot prove that only one quorum is possible ({stage}: {proof.verdict}) (R1)"
     return ""
 
 
@@ -78,15 +91,15 @@ def why_election_is_better(size: DataSize | None) -> str:
     return f"with this much data, it would need a sync of about {short_duration(round(sync_s(size)))} afterwards"
 
 
-def transfer_proofs(health: Health, live: Members, leader: int) -> tuple[tuple[str, Proof], ...]:
+def transfer_proofs(health: Health, live: Members, leader: int) -> tuple[StageProof, ...]:
     """Proofs of one quorum (R1), for the change to the shorter configuration and for the change back."""
     server = live.get(leader)
     assert server is not None  # noqa: S101 — the caller has found it
     observer = server.with_role(Role.OBSERVER)
-    shorter = live.with_server(observer)
-    there = prove_step(health.topology, live, shorter, observer)
-    back = prove_step(health.topology, shorter, live, server)
+    without_vote = live.with_server(observer)
+    demotion = prove_step(health.topology, live, without_vote, observer)
+    promotion = prove_step(health.topology, without_vote, live, server)
     return (
-        *((f"{x} the step that takes its vote", p) for x, p in there),
-        *((f"{x} the step that gives it back", p) for x, p in back),
+        *(StageProof(f"{stage} the step that takes its vote", proof) for stage, proof in demotion),
+        *(StageProof(f"{stage} the step that gives it back", proof) for stage, proof in promotion),
     )

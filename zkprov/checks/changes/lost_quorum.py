@@ -8,11 +8,12 @@ from enum import StrEnum
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.own_disk import is_blank, why_not_start
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Outcome, ServerFacts
 
-Way = tuple[str, str]
-"""A command and its purpose. Without a command, the purpose says what to do."""
+Ways = tuple[tuple[str, str], ...]  # TRANSITION: use Suggestions, once no caller mixes the result with bare pairs
 OLDER_DATA = "older-data"
 """The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
 
@@ -34,14 +35,11 @@ def lacks_quorum(topology: Topology) -> bool:
 
 def parts_of(topology: Topology) -> dict[int, Part]:
     """Id → the state of each member of the live configuration."""
-    servers = topology.live.servers if topology.live else ()
-    return {server.id: _part_of(topology, server.id) for server in servers}
+    return {server.id: _part_of(server, topology.member(server.id)) for server in topology.live_servers}
 
 
-def _part_of(topology: Topology, server_id: int) -> Part:
-    facts = topology.member(server_id)
-    server = topology.live.get(server_id) if topology.live else None
-    if facts is None or server is None:
+def _part_of(server: Server, facts: ServerFacts | None) -> Part:
+    if facts is None:
         return Part.UNREAD
     disk = facts.disk.value
     if facts.disk.outcome is Outcome.ABSENT or (disk is not None and is_blank(disk)):
@@ -71,9 +69,8 @@ def ids_with(parts: dict[int, Part], *wanted: Part) -> frozenset[int]:
 
 def doubts_about_data(topology: Topology) -> dict[int, str]:
     """Id → why a voter that runs, or can be started, may lack writes that it has acknowledged."""
-    voters = topology.live.voters if topology.live else frozenset()
     doubts = {}
-    for server_id in sorted(ids_with(parts_of(topology), Part.WAITS, Part.STARTABLE) & voters):
+    for server_id in sorted(ids_with(parts_of(topology), Part.WAITS, Part.STARTABLE) & topology.live_voters):
         facts = topology.member(server_id)
         disk = facts.disk.value if facts else None
         if disk is None:
@@ -90,51 +87,74 @@ def not_serving(topology: Topology) -> frozenset[int]:
 
 
 def start_command(topology: Topology, ids: Iterable[int]) -> str:
-    return f"zkprov restart --only {','.join(topology.name_of(i) for i in sorted(ids))}"
+    names = ",".join(map(topology.name_of, sorted(ids)))
+    return f"zkprov restart --only {names}"
 
 
-def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> tuple[Way, ...]:
+def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Ways:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
-    doubts = doubts_about_data(topology)
-    parts = parts_of(topology)
-    voters = topology.live.voters if topology.live else frozenset()
-    ways = [("", f"make all data of {topology.names_of(doubts)} readable; mount a disk that is missing")]
-    if away := ids_with(parts, Part.UNREAD, Part.UNFIT) & voters:
-        ways.append(("", f"or bring {topology.names_of(away)} back, with the disks that they had"))
+    doubtful = topology.names_of(doubts_about_data(topology))
+    suggestions = [manual_step(f"make all data of {doubtful} readable; mount a disk that is missing")]
+    if away := ids_with(parts_of(topology), Part.UNREAD, Part.UNFIT) & topology.live_voters:
+        suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
     accepting = f"{start_command(topology, wanted)} --accept {OLDER_DATA}"
-    return (*ways, (accepting, "only if that is impossible; acknowledged writes can be lost"))
+    return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 
-def ways_to_quorum(topology: Topology) -> tuple[Way, ...]:
+def ways_to_quorum(topology: Topology) -> Ways:
     """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state."""
     live = topology.live
-    if live is None or not lacks_quorum(topology) or not any(f.disk.value for f in topology.members):
+    if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
         return ()
     parts = parts_of(topology)
     is_quorum = live.quorums.contains_quorum
-    startable = ids_with(parts, Part.STARTABLE)
-    ready = startable | ids_with(parts, Part.WAITS)
-    empty, unread, unfit = (ids_with(parts, part) & live.voters for part in (Part.EMPTY, Part.UNREAD, Part.UNFIT))
-
-    doubtful = frozenset(doubts_about_data(topology))
-    if is_quorum(ready - doubtful):
-        intact = startable - doubtful
-        purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
-        return ((start_command(topology, intact), purpose),) if intact else ()
-    if is_quorum(ready):
-        return ways_despite_doubts(topology, startable) if startable else ()
-    if not is_quorum(ready | unfit | unread):
-        names = topology.names_of(empty)
-        mount = f"no data on {names}: if a disk is only not mounted, mount it; start no server without its data"
-        if empty == live.voters:
-            return ("", mount), Suggestion(
-                "zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored"
-            )
-        return ("", mount), Suggestion("zkprov recover", "otherwise: rebuilds the ensemble; recent writes can be lost")
-    if is_quorum(ready | unfit):
+    if is_quorum(ids_with(parts, Part.WAITS, Part.STARTABLE)):
+        return _start_a_quorum(topology, live, parts)
+    if is_quorum(ids_with(parts, Part.WAITS, Part.STARTABLE, Part.UNFIT)):
         return ()
+    if is_quorum(ids_with(parts, Part.WAITS, Part.STARTABLE, Part.UNFIT, Part.UNREAD)):
+        return _bring_back_unread(topology, parts)
+    return _replace_lost_data(topology, parts)
 
-    ways = [("", f"bring {topology.names_of(unread)} back, with the disks that they had")]
+
+def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, Part]) -> Ways:
+    """For an ensemble whose members that run or can be started are a quorum."""
+    startable = ids_with(parts, Part.STARTABLE)
+    doubtful = frozenset(doubts_about_data(topology))
+    ready = ids_with(parts, Part.WAITS, Part.STARTABLE)
+    if not live.quorums.contains_quorum(ready - doubtful):
+        return ways_despite_doubts(topology, startable) if startable else ()
+
+    intact = startable - doubtful
+    if not intact:
+        return ()
+    purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
+    return (Suggestion(start_command(topology, intact), purpose),)
+
+
+def _bring_back_unread(topology: Topology, parts: dict[int, Part]) -> Suggestions:
+    """For an ensemble that needs voters whose hosts do not answer."""
+    startable = ids_with(parts, Part.STARTABLE)
+    empty = ids_with(parts, Part.EMPTY) & topology.live_voters
+    unread = ids_with(parts, Part.UNREAD) & topology.live_voters
+    suggestions = []
     if startable and not empty:
-        ways.insert(0, (start_command(topology, startable), "starts what zkprov can reach; that is no quorum yet"))
-    return (*ways, Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost"))
+        start = start_command(topology, startable)
+        suggestions.append(Suggestion(start, "starts what zkprov can reach; that is no quorum yet"))
+    return (
+        *suggestions,
+        manual_step(f"bring {topology.names_of(unread)} back, with the disks that they had"),
+        Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost"),
+    )
+
+
+def _replace_lost_data(topology: Topology, parts: dict[int, Part]) -> Suggestions:
+    """For an ensemble in which so many voters have lost their data that the others are no quorum."""
+    empty = ids_with(parts, Part.EMPTY) & topology.live_voters
+    names = topology.names_of(empty)
+    mount = manual_step(
+        f"no data on {names}: if a disk is only not mounted, mount it; start no server without its data"
+    )
+    if empty == topology.live_voters:
+        return mount, Suggestion("zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored")
+    return mount, Suggestion("zkprov recover", "otherwise: rebuilds the ensemble; recent writes can be lost")

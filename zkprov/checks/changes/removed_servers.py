@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.stop_or_remove import NO_MEMBER, member_named
+from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
@@ -15,7 +15,7 @@ def can_finish_removal(topology: Topology, retired: Retired) -> bool:
     """
     if retired.fate != LEFT_BEHIND or topology.survey.disk(retired.host) is None:
         return False
-    return member_named(topology, retired.host).part == NO_MEMBER
+    return not member_named(topology, retired.host).is_member
 
 
 def was_checked_before(topology: Topology, entry: Retired | None, host: InventoryHost) -> bool:

@@ -6,6 +6,7 @@ What the rules allowed after the first is then allowed after the second.
 from __future__ import annotations
 
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
+from zkprov.checks.gates.leaders import our_leaders
 from zkprov.checks.health import Health
 
 
@@ -15,16 +16,19 @@ def what_changed(before: Health, now: Health) -> str:
     The rules of a step depend on the configuration, the leader and the voters in sync. An election
     changes the epoch, so it shows even if it was over before the second survey.
     """
-    was = before.topology.live
+    live_before = before.topology.live
     live = now.topology.live
-    if was is None or live is None or not live.same_config(was):
-        return f"the members are {live}, and were {was}"
-    if (led := _leader_and_epoch(now)) != (leads := _leader_and_epoch(before)):
-        return f"the leader is {led}, and was {leads}"
+    if live_before is None or live is None or not live.same_config(live_before):
+        return f"the members are {live}, and were {live_before}"
+    if _leaders_and_epochs(now) != _leaders_and_epochs(before):
+        return f"the leader is {_leaders_text(now)}, and was {_leaders_text(before)}"
     lost = sorted(voters_in_sync(before) - voters_in_sync(now))
     return f"no longer in sync: {now.topology.names_of(lost)}" if lost else ""
 
 
-def _leader_and_epoch(health: Health) -> str:
-    ours = [x for x in health.leaders if not x.stranger]
-    return ", ".join(f"{x.name} in epoch {x.epoch}" for x in ours) or "unknown"
+def _leaders_and_epochs(health: Health) -> list[tuple[str, int | None]]:
+    return [(leader.name, leader.epoch) for leader in our_leaders(health.leaders)]
+
+
+def _leaders_text(health: Health) -> str:
+    return ", ".join(f"{name} in epoch {epoch}" for name, epoch in _leaders_and_epochs(health)) or "unknown"

@@ -7,7 +7,9 @@ observers first, then voters that are down, then the others, the leader last.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence, Set
+from collections.abc import Iterable, Iterator, Sequence, Set
+from enum import Enum, StrEnum, auto
+from typing import ClassVar, NamedTuple
 
 import msgspec
 
@@ -17,13 +19,13 @@ from zkprov.checks.cluster.server_reports import leads, member_at, own_list
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
-from zkprov.checks.gates.leaders import number_in
+from zkprov.checks.gates.leaders import number_in, synced_voters_in
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.next_start import surveyed_start, why_next_start_fails
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import Purpose, Verdict, listed
+from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.cluster.server import Server
@@ -32,11 +34,20 @@ from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Outcome, ServerFacts
 
-NO_MEMBER = "no member"
 UNSAFE = "the ensemble is unsafe: "
-"""Begins the text of a danger (R1)."""
-LAST_VOTER = " is the last voter"
-"""Ends the text of `last_voter`, which manual/remedies.toml quotes."""
+MOST_EVIDENCE = 8
+
+
+class MemberPart(StrEnum):
+    """The values of `Leaver.part`."""
+
+    LEADER = "leader"
+    VOTER = "voter"
+    OBSERVER = "observer"
+    NO_MEMBER = "no member"
+
+
+NO_MEMBER = MemberPart.NO_MEMBER  # TRANSITION: use MemberPart.NO_MEMBER, or Leaver.is_member
 
 
 class Leaver(msgspec.Struct, frozen=True):
@@ -51,6 +62,20 @@ class Leaver(msgspec.Struct, frozen=True):
     part: str
     up: bool
 
+    @property
+    def is_member(self) -> bool:
+        return self.part != MemberPart.NO_MEMBER
+
+
+class ReasonKind(Enum):
+    """The reasons that callers treat in their own way."""
+
+    OTHER = auto()
+    LAST_VOTER = auto()
+    """No voter would be left. No override changes that."""
+    DANGER = auto()
+    """The ensemble is unsafe already, whatever is stopped or removed."""
+
 
 class Reason(msgspec.Struct, frozen=True):
     """Why the servers may not be stopped or removed.
@@ -63,18 +88,27 @@ class Reason(msgspec.Struct, frozen=True):
     what: str
     evidence: tuple[str, ...] = ()
 
+    # not a field, because documents have every field; each other kind is a subclass
+    kind: ClassVar[ReasonKind] = ReasonKind.OTHER
+
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})"
 
     @property
     def is_last_voter(self) -> bool:
-        """Whether this is the reason of `last_voter`, which no override changes."""
-        return self.what.endswith(LAST_VOTER)
+        return self.kind is ReasonKind.LAST_VOTER
 
     @property
     def is_danger(self) -> bool:
-        """Whether the ensemble is unsafe already, whatever is stopped or removed."""
-        return self.what.startswith(UNSAFE)
+        return self.kind is ReasonKind.DANGER
+
+
+class LastVoterReason(Reason, frozen=True):
+    kind = ReasonKind.LAST_VOTER
+
+
+class DangerReason(Reason, frozen=True):
+    kind = ReasonKind.DANGER
 
 
 class Leave(msgspec.Struct, frozen=True):
@@ -102,15 +136,17 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
 
     Raises BadInput for an unknown server, and for one that is named twice.
     """
-    known = {f.name: f.name for f in health.topology.survey.servers}
-    for facts in health.topology.members:
-        known.setdefault(str(health.topology.member_id(facts)), facts.name)
-    for server in health.topology.live.servers if health.topology.live else ():
-        known.setdefault(str(server.id), str(server.id))
-    unknown = next((s for s in servers if s not in known), None)
-    if unknown is not None:
-        raise unknown_server(health.topology, unknown)
-    names = [known[s] for s in servers]
+    topology = health.topology
+    known = {facts.name: facts.name for facts in topology.survey.servers}
+    for facts in topology.members:
+        known.setdefault(str(topology.member_id(facts)), facts.name)
+    for line in topology.live_servers:
+        known.setdefault(str(line.id), str(line.id))
+
+    for server in servers:
+        if server not in known:
+            raise unknown_server(topology, server)
+    names = [known[server] for server in servers]
     if len(set(names)) != len(names):
         raise BadInput("the same server twice", place=" ".join(servers), remedy="name each server once")
     return names
@@ -119,104 +155,127 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
 def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
     """Whether all servers in `names` may be stopped at once."""
     topology = health.topology
-    live = health.topology.live
+    live = topology.live
     leavers = tuple(member_named(topology, name) for name in names)
     if live is None:
-        return Leave(leavers, (), "", -1, -1, (configuration_unknown(health),))
-    gone = {x.id for x in leavers if x.id is not None and x.part != NO_MEMBER}
-    here = voters_in_sync(health)
-    staying = here - gone
-    reasons = [*current_blockers(health), *_lists_without_quorum(topology, live, here, gone)]
-    led = [x for x in leavers if x.part == "leader" and x.up]
-    notes = [
-        f"{x.name} is the leader: writes pause until the others have elected a new one" for x in led if len(staying) > 0
-    ]
-    notes += [f"{x.name} is down already" for x in leavers if not x.up and x.part != NO_MEMBER]
-    notes += [f"{x.name} is not a member: the ensemble does not need it" for x in leavers if x.part == NO_MEMBER]
-    notes += [
-        f"{x.name} would not start again: {why}" for x in leavers for why in why_next_start_fails(topology, x.name)
-    ]
-    down = [f.name for f in topology.members if not f.serving and topology.member_id(f) in live.voters - gone]
-    notes += [f"already down: {listed(down)}"] if reasons and down else []
-    if not reasons and tolerated_failures(live.quorums, staying) == 0 and gone & live.voters:
+        return _answer_without_config(health, leavers)
+
+    stopped = {leaver.id for leaver in leavers if leaver.is_member and leaver.id is not None}
+    in_sync = voters_in_sync(health)
+    staying = in_sync - stopped
+    spare_after = tolerated_failures(live.quorums, staying)
+    reasons = [*current_blockers(health), *_configs_without_quorum(topology, live, staying, stopped)]
+
+    notes = _notes_on_stop(topology, leavers, staying)
+    if reasons:
+        not_serving = [facts for facts in topology.members if not facts.serving]
+        if down := [facts.name for facts in not_serving if topology.member_id(facts) in live.voters - stopped]:
+            notes.append(f"already down: {listed(down)}")
+    elif spare_after == 0 and stopped & live.voters:
         notes.append("then one more failure stops the ensemble")
-    return _answer(leavers, (live, here), (live, staying), reasons, notes)
+
+    return Leave(
+        leavers=leavers,
+        staying=tuple(sorted(staying)),
+        list_after=str(live),
+        spare_before=tolerated_failures(live.quorums, in_sync),
+        spare_after=spare_after,
+        reasons=tuple(reasons),
+        notes=tuple(notes),
+    )
 
 
-def with_next_starts(found: Leave, topology: Topology) -> Leave:
+def _notes_on_stop(topology: Topology, leavers: Sequence[Leaver], staying: Set[int]) -> list[str]:
+    """What the operator should know about each of the servers, whatever the answer is."""
+    notes = []
+    if staying:
+        leaders = [leaver.name for leaver in leavers if leaver.part == MemberPart.LEADER and leaver.up]
+        notes += [f"{name} is the leader: writes pause until the others have elected a new one" for name in leaders]
+    notes += [f"{leaver.name} is down already" for leaver in leavers if leaver.is_member and not leaver.up]
+    outsiders = [leaver.name for leaver in leavers if not leaver.is_member]
+    notes += [f"{name} is not a member: the ensemble does not need it" for name in outsiders]
+    for leaver in leavers:
+        notes += [f"{leaver.name} would not start again: {why}" for why in why_next_start_fails(topology, leaver.name)]
+    return notes
+
+
+def with_next_starts(answer: Leave, topology: Topology) -> Leave:
     """The answer of `ok_to_stop`, which becomes no if a member that serves would not start again.
 
     The operator may start it in another way than zkprov, or with another release. So these are only notes.
     """
-    reasons = list(found.reasons)
-    notes = list(found.notes)
-    for leaver in (x for x in found.leavers if x.part != NO_MEMBER):
+    reasons = list(answer.reasons)
+    notes = list(answer.notes)
+    for leaver in answer.leavers:
+        if not leaver.is_member:
+            continue
         verdict = surveyed_start(topology, leaver.name)
         fatal = verdict.without(StartPart.RELEASE, StartPart.STARTER) if leaver.up else StartVerdict()
         if fatal.obstacles:
-            reasons.append(
-                Reason(
-                    Rule.ASK_EVERY_SERVER,
-                    f"{leaver.name} would not start again",
-                    tuple(x.text for x in fatal.obstacles),
-                )
-            )
+            evidence = tuple(obstacle.text for obstacle in fatal.obstacles)
+            reasons.append(Reason(Rule.ASK_EVERY_SERVER, f"{leaver.name} would not start again", evidence))
         notes += [f"{leaver.name} {line}" for line in verdict.lines if line not in fatal.lines]
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in verdict.unknown]
-    return msgspec.structs.replace(found, reasons=tuple(reasons), notes=tuple(notes))
+    return msgspec.structs.replace(answer, reasons=tuple(reasons), notes=tuple(notes))
 
 
-def _answer(
-    leavers: tuple[Leaver, ...],
-    now: tuple[Members, Set[int]],
-    after: tuple[Members, Set[int]],
-    reasons: Sequence[Reason],
-    notes: Sequence[str],
-) -> Leave:
-    """`now`, `after`: the configuration, and its voters in sync."""
-    before, spare = (tolerated_failures(members.quorums, here) for members, here in (now, after))
-    return Leave(leavers, tuple(sorted(after[1])), str(after[0]), before, spare, tuple(reasons), tuple(notes))
+def _answer_without_config(health: Health, leavers: tuple[Leaver, ...]) -> Leave:
+    reasons = (configuration_unknown(health),)
+    return Leave(leavers=leavers, staying=(), list_after="", spare_before=-1, spare_after=-1, reasons=reasons)
 
 
 def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
     """Whether all members in `names` may be removed, one after the other."""
     topology = health.topology
-    live = health.topology.live
+    live = topology.live
     leavers = tuple(member_named(topology, name) for name in names)
     if live is None:
-        return Leave(leavers, (), "", -1, -1, (configuration_unknown(health),))
-    here = voters_in_sync(health)
-    newcomers = {n.id for n in health.newcomers}
-    reasons = list(current_blockers(health))
-    static = dynamic(topology, Purpose.LOOK)
-    if static.verdict is Verdict.FAIL:
-        reasons.append(Reason(Rule.DYNAMIC_CONFIG, static.summary, tuple(map(str, static.evidence[:8]))))
-    before = live
-    present = here
-    for leaver in in_removal_order(x for x in leavers if x.part != NO_MEMBER):
-        server = before.get(leaver.id) if leaver.id is not None else None
+        return _answer_without_config(health, leavers)
+
+    reasons = current_blockers(health)
+    gate = dynamic(topology, Purpose.LOOK)
+    if gate.verdict is Verdict.FAIL:
+        reasons.append(Reason(Rule.DYNAMIC_CONFIG, gate.summary, _first_evidence(gate)))
+
+    in_sync = voters_in_sync(health)
+    remaining = live
+    staying = in_sync
+    for leaver in in_removal_order(leaver for leaver in leavers if leaver.is_member):
+        server = remaining.get(leaver.id) if leaver.id is not None else None
         if server is None or reasons:
             break
-        after = before.without(server.id)
-        reasons += _removal(health, before, after, server, present, newcomers, up=leaver.up)
-        before = after
-        present = present - {server.id}
-    notes = [f"{x.name} is not a member: there is nothing to remove" for x in leavers if x.part == NO_MEMBER]
-    notes += [
-        f"{x.name} is down: its disk can vote until you confirm that it is wiped or destroyed (zkprov retired attest)"
-        for x in leavers
-        if not x.up and x.part in ("voter", "leader")
-    ]
-    return _answer(leavers, (live, here), (before, present), reasons, notes)
+        reasons += _reasons_against_removal(health, remaining, server, staying, up=leaver.up)
+        remaining = remaining.without(server.id)
+        staying = staying - {server.id}
+
+    return Leave(
+        leavers=leavers,
+        staying=tuple(sorted(staying)),
+        list_after=str(remaining),
+        spare_before=tolerated_failures(live.quorums, in_sync),
+        spare_after=tolerated_failures(remaining.quorums, staying),
+        reasons=tuple(reasons),
+        notes=tuple(_notes_on_removal(leavers)),
+    )
+
+
+def _notes_on_removal(leavers: Sequence[Leaver]) -> Iterator[str]:
+    for leaver in leavers:
+        if not leaver.is_member:
+            yield f"{leaver.name} is not a member: there is nothing to remove"
+    for leaver in leavers:
+        if not leaver.up and leaver.part in (MemberPart.VOTER, MemberPart.LEADER):
+            until = "until you confirm that it is wiped or destroyed (zkprov retired attest)"
+            yield f"{leaver.name} is down: its disk can vote {until}"
 
 
 def voters_in_sync(health: Health) -> frozenset[int]:
     """The voters that serve, without those that the gate `synced` has found behind."""
-    gate = health.gate(Gate.SYNCED)
+    synced = health.gate(Gate.SYNCED)
     topology = health.topology
-    behind = {e.server for e in gate.evidence} if gate.verdict is Verdict.FAIL else set()
-    late = {topology.member_id(f) for f in topology.members if f.name in behind}
-    return serving_voters(topology) - late
+    names_behind = {evidence.server for evidence in synced.evidence} if synced.verdict is Verdict.FAIL else set()
+    ids_behind = {topology.member_id(facts) for facts in topology.members if facts.name in names_behind}
+    return serving_voters(topology) - ids_behind
 
 
 def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
@@ -226,71 +285,91 @@ def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
     seen.
     """
     facts = topology.member(leaver.id) if leaver.id is not None else None
-    if facts is not None and (facts.serving or facts.srvr.outcome is Outcome.REFUSED):
-        return "it serves" if facts.serving else ""
-    said = str(facts.srvr) if facts is not None else "it was not asked"
-    live = topology.live
-    leader = next((f for f in topology.members if leads(f)), None)
-    counters = (leader.mntr.value if leader is not None else None) or {}
-    served = 0
-    if leaver.part == "observer":
-        count = number_in(counters, "zk_synced_observers")
-        like = live.observers if live else frozenset()
+    if facts is not None and facts.serving:
+        return "it serves"
+    if facts is not None and facts.srvr.outcome is Outcome.REFUSED:
+        return ""
+    silence = "it was not asked" if facts is None else str(facts.srvr)
+
+    leader = next(filter(leads, topology.members), None)
+    others = [member for member in topology.members if member is not leader]
+    if leaver.part == MemberPart.OBSERVER:
+        by_leader = number_in(_mntr_of(leader), "zk_synced_observers")
         # with observerMasterPort, each follower counts the observers that it serves
-        followers = (f.mntr.value or {} for f in topology.members if f is not leader)
-        served = sum(number_in(mntr, "zk_synced_observers") or 0 for mntr in followers)
-        count = None if count is None else count + served
+        by_followers = sum(number_in(_mntr_of(other), "zk_synced_observers") or 0 for other in others)
+        ids_of_role = topology.live.observers if topology.live else frozenset()
     else:
-        count = number_in(counters, "zk_synced_followers")
-        like = live.voters if live else frozenset()
-        count = None if count is None else count - (number_in(counters, "zk_synced_non_voting_followers") or 0)
-    if count is None:
-        return f"{said}, and the leader does not report how many servers follow it"
-    seen = sum(f.serving and f is not leader and topology.member_id(f) in like for f in topology.members)
-    counts = "the leader and its followers count" if served else "the leader counts"
-    return f"{said}, and {counts} {count} servers in sync, of which only {seen} answered" if count > seen else ""
+        by_leader = synced_voters_in(_mntr_of(leader))
+        by_followers = 0
+        ids_of_role = topology.live_voters
+    if by_leader is None:
+        return f"{silence}, and the leader does not report how many servers follow it"
+
+    counted = by_leader + by_followers
+    answered = sum(other.serving and topology.member_id(other) in ids_of_role for other in others)
+    if counted <= answered:
+        return ""
+    they_count = "the leader and its followers count" if by_followers else "the leader counts"
+    return f"{silence}, and {they_count} {counted} servers in sync, of which only {answered} answered"
+
+
+def _mntr_of(facts: ServerFacts | None) -> dict[str, str]:
+    if facts is None:
+        return {}
+    return facts.mntr.value or {}
 
 
 def in_removal_order(leavers: Iterable[Leaver]) -> list[Leaver]:
-    return sorted(leavers, key=lambda x: (x.part != "observer", x.up, x.part == "leader", x.id or 0))
+    """Observers first, then voters that are down, then the others, the leader last."""
+
+    def position(leaver: Leaver) -> tuple[int, ...]:
+        return (leaver.part != MemberPart.OBSERVER, leaver.up, leaver.part == MemberPart.LEADER, leaver.id or 0)
+
+    return sorted(leavers, key=position)
 
 
-def removal_margin(
-    before: Members, after: Members, here: Set[int], server_id: int, *, up: bool, name: str = ""
+def removal_margin(  # noqa: PLR0913 - the terms of the rule; planners and runs have them as separate values
+    before: Members, after: Members, in_sync: Set[int], server_id: int, *, up: bool, name: str = ""
 ) -> Reason | None:
-    """R4 for the removal of a vote: None if it holds. `here`: the voters in sync before.
+    """R4 for the removal of a vote: None if it holds. `in_sync`: the voters in sync before.
 
     The rest in sync must be a quorum of the shorter configuration, and must still tolerate one
     failure if that was so before. The removal of a server that is down must only not reduce the
     number of tolerated failures.
     """
-    rest = here - {server_id}
-    now = tolerated_failures(before.quorums, here)
-    then = tolerated_failures(after.quorums, rest)
-    least = min(now, 1) if up else now
-    if after.quorums.contains_quorum(rest) and then >= least:
+    staying = in_sync - {server_id}
+    tolerated_before = tolerated_failures(before.quorums, in_sync)
+    tolerated_after = tolerated_failures(after.quorums, staying)
+    must_tolerate = min(tolerated_before, 1) if up else tolerated_before
+    keeps_quorum = after.quorums.contains_quorum(staying)
+    if keeps_quorum and tolerated_after >= must_tolerate:
         return None
-    state = f"members after that: {after}; {after.quorums.describe()}; in sync: {format_ids(rest)}"
-    evidence = [state, f"tolerated failures: {max(now, 0)} now, {max(then, 0)} after that"]
-    who = name or f"server {server_id}"
+
+    name = name or f"server {server_id}"
+    evidence = [
+        f"members after that: {after}; {after.quorums.describe()}; in sync: {format_ids(staying)}",
+        f"tolerated failures: {max(tolerated_before, 0)} now, {max(tolerated_after, 0)} after that",
+    ]
     seat = before.seat(server_id)
-    if seat is not None and not any((s := after.seat(i)) and s.group == seat.group for i in after.voters):
-        evidence.append(f"{who} is the last voter of group {seat.group}: first add another voter to that group")
-    if after.quorums.contains_quorum(rest):
-        spare = "fewer failures" if then > 0 else "no failure"
-        return Reason(Rule.SPARE_VOTER, f"without {who}, the ensemble would tolerate {spare}", tuple(evidence))
-    return Reason(Rule.SPARE_VOTER, f"without {who}, too few voters would be in sync", tuple(evidence))
+    groups_after = {other.group for other in map(after.seat, after.voters) if other}
+    if seat is not None and seat.group not in groups_after:
+        evidence.append(f"{name} is the last voter of group {seat.group}: first add another voter to that group")
+
+    if not keeps_quorum:
+        return Reason(Rule.SPARE_VOTER, f"without {name}, too few voters would be in sync", tuple(evidence))
+    failures = "fewer failures" if tolerated_after > 0 else "no failure"
+    return Reason(Rule.SPARE_VOTER, f"without {name}, the ensemble would tolerate {failures}", tuple(evidence))
 
 
 def last_voter(name: str) -> Reason:
     """Why a server cannot be removed if no voter would be left."""
-    return Reason(Rule.SPARE_VOTER, f"{name} is the last voter")
+    return LastVoterReason(Rule.SPARE_VOTER, f"{name} is the last voter")
 
 
-def why_vote_must_stay(
+def why_vote_must_stay(  # noqa: PLR0913 - the terms of the rule; planners and runs have them as separate values
     before: Members,
     after: Members,
-    here: Set[int],
+    in_sync: Set[int],
     newcomers: Set[int],
     server_id: int,
     *,
@@ -302,105 +381,125 @@ def why_vote_must_stay(
 
     With an override of R4, the rest in sync must still be a quorum. `name`: how to name the server.
     """
-    who = name or f"server {server_id}"
+    name = name or f"server {server_id}"
     if not after.voters:
-        return [last_voter(who)]
-    reasons: list[Reason] = []
-    short = removal_margin(before, after, here, server_id, up=up, name=name)
-    if short and not (Rule.SPARE_VOTER in overrides and after.quorums.contains_quorum(here - {server_id})):
-        reasons.append(short)
-    if violated := newcomers_rule(after, newcomers):
-        reasons.append(
-            Reason(
-                Rule.NEWCOMERS, f"without {who}, the newest voters could elect a leader on their own", (str(violated),)
-            )
-        )
+        return [last_voter(name)]
+
+    reasons = []
+    too_few = removal_margin(before, after, in_sync, server_id, up=up, name=name)
+    is_overridden = Rule.SPARE_VOTER in overrides and after.quorums.contains_quorum(in_sync - {server_id})
+    if too_few and not is_overridden:
+        reasons.append(too_few)
+    if new_majority := newcomers_rule(after, newcomers):
+        what = f"without {name}, the newest voters could elect a leader on their own"
+        reasons.append(Reason(Rule.NEWCOMERS, what, (str(new_majority),)))
     return reasons
 
 
-def _removal(
-    health: Health, before: Members, after: Members, server: Server, here: Set[int], newcomers: Set[int], *, up: bool
+def _reasons_against_removal(
+    health: Health, before: Members, server: Server, in_sync: Set[int], *, up: bool
 ) -> list[Reason]:
+    """R2, R4 and R1 for the removal of one server from `before`."""
     name = health.topology.name_of(server.id)
-    reasons = why_vote_must_stay(before, after, here, newcomers, server.id, up=up, name=name) if server.votes else []
+    after = before.without(server.id)
+    reasons = []
+    if server.votes:
+        newcomers = {newcomer.id for newcomer in health.newcomers}
+        reasons += why_vote_must_stay(before, after, in_sync, newcomers, server.id, up=up, name=name)
     if not after.voters:
         return reasons
-    for label, proved in prove_step(health.topology, before, after, server):
-        if not proved.safe:
-            lines = tuple(proved.witness.lines()) if proved.witness else tuple(proved.fetch)
-            what = f"cannot prove that only one quorum is possible when {name} is removed ({label} the step: {proved.verdict})"
-            reasons.append(Reason(Rule.ONE_QUORUM, what, lines))
-            break
+
+    for stage, proof in prove_step(health.topology, before, after, server):
+        if not proof.safe:
+            evidence = proof.witness.lines() if proof.witness else proof.fetch
+            what = f"cannot prove that only one quorum is possible when {name} is removed ({stage} the step: {proof.verdict})"
+            return [*reasons, Reason(Rule.ONE_QUORUM, what, tuple(evidence))]
     return reasons
 
 
 def current_blockers(health: Health) -> list[Reason]:
     """Reasons to refuse any change: the ensemble is unsafe, or has no single known leader."""
-    danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
-    if danger is not None:
-        return [Reason(Rule.ONE_QUORUM, f"{UNSAFE}{danger.summary}", tuple(map(str, danger.evidence[:8])))]
-    leader = health.gate(Gate.ONE_LEADER)
-    if leader.verdict is not Verdict.PASS:
-        evidence = tuple(map(str, leader.evidence[:8]))
-        if not health.leaders:
-            return [Reason(Rule.ASK_EVERY_SERVER, "no leader was found", evidence)]
-        return [
-            Reason(Rule.ASK_EVERY_SERVER, f"cannot determine whether there is one leader: {leader.summary}", evidence)
-        ]
-    return []
+    if danger := first_danger(health.gates):
+        return [DangerReason(Rule.ONE_QUORUM, f"{UNSAFE}{danger.summary}", _first_evidence(danger))]
+    one_leader = health.gate(Gate.ONE_LEADER)
+    if one_leader.verdict is Verdict.PASS:
+        return []
+    if health.leaders:
+        what = f"cannot determine whether there is one leader: {one_leader.summary}"
+        return [Reason(Rule.ASK_EVERY_SERVER, what, _first_evidence(one_leader))]
+    return [Reason(Rule.ASK_EVERY_SERVER, "no leader was found", _first_evidence(one_leader))]
+
+
+def _first_evidence(gate: GateResult) -> tuple[str, ...]:
+    return tuple(map(str, gate.evidence[:MOST_EVIDENCE]))
 
 
 def configuration_unknown(health: Health) -> Reason:
-    evidence = tuple(f"{f.name}: {f.srvr}" for f in health.topology.survey.servers[:8])
+    evidence = tuple(f"{facts.name}: {facts.srvr}" for facts in health.topology.survey.servers[:MOST_EVIDENCE])
     return Reason(Rule.ASK_EVERY_SERVER, "no configuration could be read from any server", evidence)
 
 
-def _lists_without_quorum(topology: Topology, live: Members, here: Set[int], gone: Set[int]) -> list[Reason]:
+def _configs_without_quorum(topology: Topology, live: Members, staying: Set[int], stopped: Set[int]) -> list[Reason]:
     """The configurations under which the rest could elect no leader.
 
     Checks the live one, and any newer one that one of the remaining servers has or is about to use.
     """
-    lists: dict[str, tuple[Members, str]] = {}
-    for facts in (f for f in topology.members if topology.member_id(f) not in gone):
-        for members, source in _newer(facts, live):
-            lists.setdefault(str(members.canonical), (members, source))
+    newer: dict[str, _NamedConfig] = {}
+    for facts in topology.members:
+        if topology.member_id(facts) not in stopped:
+            for config in _newer_configs(facts, live):
+                newer.setdefault(str(config.members.canonical), config)
+
     reasons = []
-    for members, source in [(live, "the ensemble"), *lists.values()]:
-        rest = members.voters & (here - gone)
+    for members, source in [_NamedConfig(live, "the ensemble"), *newer.values()]:
+        rest = members.voters & staying
         if not members.quorums.contains_quorum(rest):
-            what = f"{source} would lose its quorum" if gone & members.voters else f"{source} has no quorum"
+            what = f"{source} would lose its quorum" if stopped & members.voters else f"{source} has no quorum"
             evidence = f"{members.config_text}: in sync after that: {format_ids(rest)}; {members.quorums.describe()}"
             reasons.append(Reason(Rule.SPARE_VOTER, what, (evidence, "no leader could be elected")))
     return reasons
 
 
-def _newer(facts: ServerFacts, live: Members) -> list[tuple[Members, str]]:
-    disk = facts.disk.value
-    own = own_list(facts)
-    found = [(own, f"the newer configuration of {facts.name}")] if own is not None else []
-    if disk is not None:
-        found += [
-            (x.members, f"the newer configuration in {x.source}")
-            for x in (disk.acting, disk.next if disk.reconfig_enabled else None)
-            if x is not None
-        ]
-    return [(m, source) for m, source in found if m.version > live.version and m.voters]
+class _NamedConfig(NamedTuple):
+    """A configuration, and how a message names it."""
+
+    members: Members
+    name: str
+
+
+def _newer_configs(facts: ServerFacts, live: Members) -> list[_NamedConfig]:
+    """The configurations of a server, in memory or on its disk, that are newer than the live one."""
+    configs = []
+    if (own := own_list(facts)) is not None:
+        configs.append(_NamedConfig(own, f"the newer configuration of {facts.name}"))
+    if (disk := facts.disk.value) is not None:
+        waiting = disk.next if disk.reconfig_enabled else None
+        files = filter(None, (disk.acting, waiting))
+        configs += [_NamedConfig(file.members, f"the newer configuration in {file.source}") for file in files]
+    return [config for config in configs if config.members.version > live.version and config.members.voters]
 
 
 def member_named(topology: Topology, name: str) -> Leaver:
     """The server with a name from `names_in_survey`, and its part in the live configuration."""
     facts = topology.survey.by_name(name)
-    server = member_at(topology.live, facts) if facts is not None and topology.live is not None else None
-    if facts is None and topology.live is not None and name.isascii() and name.isdigit():
-        # a member that is not at the address in its line, or could not be asked
-        server = topology.live.get(int(name))
-        if server is not None:
-            return Leaver(name, server.id, "voter" if server.votes else "observer", False)
-    if facts is None or server is None:
-        return Leaver(name, facts.id if facts else None, NO_MEMBER, bool(facts and facts.serving))
+    if facts is None:
+        # a member that is not at the address in its line, or could not be asked, is named by its id
+        server = topology.live_server(int(name)) if name.isascii() and name.isdigit() else None
+        if server is None:
+            return Leaver(name, id=None, part=MemberPart.NO_MEMBER, up=False)
+        return Leaver(name, id=server.id, part=_part_of(server, is_leading=False), up=False)
+
+    server = member_at(topology.live, facts) if topology.live else None
+    if server is None:
+        return Leaver(name, id=facts.id, part=MemberPart.NO_MEMBER, up=facts.serving)
     if not facts.serving:
         # it may serve at another address than the inventory has
-        elsewhere = (f for f in topology.members if f.serving and topology.member_id(f) == server.id)
-        facts = next(elsewhere, facts)
-    part = "leader" if leads(facts) and server.votes else "voter" if server.votes else "observer"
-    return Leaver(name, server.id, part, facts.serving)
+        serving = (member for member in topology.members if member.serving)
+        facts = next((member for member in serving if topology.member_id(member) == server.id), facts)
+    return Leaver(name, id=server.id, part=_part_of(server, is_leading=leads(facts)), up=facts.serving)
+
+
+def _part_of(server: Server, *, is_leading: bool) -> MemberPart:
+    if not server.votes:
+        return MemberPart.OBSERVER
+    return MemberPart.LEADER if is_leading else MemberPart.VOTER

@@ -6,10 +6,13 @@ It never proposes a similar name. The names of servers differ by one digit, so t
 from __future__ import annotations
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import manual_step
 
 MOST_NAMED = 5
+SHOW_SERVERS = NarrowSuggestion("zkprov status", "shows the name and the id of each server")
 
 
 def unknown_server(topology: Topology, name: str) -> BadInput:
@@ -18,24 +21,24 @@ def unknown_server(topology: Topology, name: str) -> BadInput:
     place = topology.survey.ensemble
     missing = _not_in_inventory(topology)
     if not missing:
-        return BadInput(what, place=place, remedy="zkprov status  shows the name and the id of each server")
+        return BadInput(what, place=place, remedy=SHOW_SERVERS)
 
     members = ", ".join(f"id {server.id} at {server.address}" for server in missing[:MOST_NAMED])
     if len(missing) > MOST_NAMED:
         members += ", …"
-    ways = (
-        "if that is this server, add it to the inventory, so that zkprov can stop it",
-        "if its host is gone for good, name the server by its id",
-        "zkprov status  shows the name and the id of each server",
+    suggestions = (
+        manual_step("if that is this server, add it to the inventory, so that zkprov can stop it"),
+        manual_step("if its host is gone for good, name the server by its id"),
+        SHOW_SERVERS,
     )
     lacks = "a member" if len(missing) == 1 else f"{len(missing)} members"
-    return BadInput(f"{what}; the inventory lacks {lacks}: {members}", place=place, remedy="\n".join(ways))
+    return BadInput(f"{what}; the inventory lacks {lacks}: {members}", place=place, remedy=suggestions)
 
 
 def _not_in_inventory(topology: Topology) -> list[Server]:
     """The members without a host in the inventory; none if the survey was made without an inventory."""
-    listed = [facts for facts in topology.survey.servers if "inventory" in facts.known_as]
-    if topology.live is None or not listed:
+    in_inventory = [facts for facts in topology.survey.servers if "inventory" in facts.known_as]
+    if topology.live is None or not in_inventory:
         return []
-    ids = {topology.member_id(facts) for facts in listed if facts in topology.members}
+    ids = {topology.member_id(facts) for facts in in_inventory if facts in topology.members}
     return [server for server in topology.live.servers if server.id not in ids]

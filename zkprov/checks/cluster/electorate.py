@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import client_of, names_us, reported_release
+from zkprov.checks.cluster.server_reports import client_of, config_by_conf, names_us, reported_release
 from zkprov.checks.cluster.server_seen_twice import distinct_servers
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members
@@ -36,32 +36,52 @@ def servers_of(topology: Topology) -> tuple[ServerUnderProof, ...]:
     seen there after all.
     """
     ledger = ledger_in(topology)
-    lowest = min((r for f in topology.members if (r := reported_release(f))), default=None)
-    found = []
-    for number, facts in enumerate(distinct_servers(topology.survey)):
-        nothing = facts.disk.value is None and facts.config.value is None and facts.conf.value is None
-        standing = topology.standing[facts.name]
-        down = standing is ServerStanding.DOWN
-        if standing is ServerStanding.STRANGER or (down and (nothing or _of_others(facts.disk.value, topology.live))):
-            continue
-        server_id = topology.member_id(facts) if standing is ServerStanding.MEMBER else facts.id
-        found.append(_server(facts, NO_ID - number if server_id is None else server_id, ledger, lowest))
+    servers = _surveyed_servers(topology, ledger)
+    retired_servers = ledger.retired if ledger else ()
+
     # data that was moved aside can be put back, and a removed server that still runs has its
     # configuration in memory
-    retired = ledger.retired if ledger else ()
-    found += [_retired(r, ledger) for r in retired if r.fate not in GONE]
+    servers += [_retired(retired, ledger) for retired in retired_servers if retired.fate not in GONE]
+
     # confirmed as gone: it uses no configuration, even if one still names it, unless its id is in
     # use again
-    here = {s.id for s in found} | (topology.live.ids if topology.live else frozenset())
-    found += [
-        ServerUnderProof(f"{r.host} (retired {r.id})", r.id, gone=True)
-        for r in retired
-        if r.fate in GONE and r.id not in here
+    ids_in_use = {server.id for server in servers} | {server.id for server in topology.live_servers}
+    servers += [
+        ServerUnderProof(_retired_name(retired), retired.id, gone=True)
+        for retired in retired_servers
+        if retired.fate in GONE and retired.id not in ids_in_use
     ]
-    return with_unseen_voters(found, ledger)
+    return with_unseen_voters(servers, ledger)
 
 
-def _of_others(disk: Disk | None, live: Members | None) -> bool:
+def _surveyed_servers(topology: Topology, ledger: LedgerEntries | None) -> list[ServerUnderProof]:
+    releases = filter(None, map(reported_release, topology.members))
+    lowest = min(releases, default=None)
+    servers = []
+    for number, facts in enumerate(distinct_servers(topology.survey)):
+        if not _may_be_ours(facts, topology):
+            continue
+        is_member = topology.standing[facts.name] is ServerStanding.MEMBER
+        server_id = topology.member_id(facts) if is_member else facts.id
+        if server_id is None:
+            server_id = NO_ID - number
+        servers.append(_server(facts, server_id, ledger, lowest))
+    return servers
+
+
+def _may_be_ours(facts: ServerFacts, topology: Topology) -> bool:
+    standing = topology.standing[facts.name]
+    if standing is ServerStanding.DOWN:
+        return not shows_no_config(facts) and not _belongs_to_others(facts.disk.value, topology.live)
+    return standing is not ServerStanding.STRANGER
+
+
+def shows_no_config(facts: ServerFacts) -> bool:
+    """Whether neither the disk nor the memory of a server was read."""
+    return facts.disk.value is None and facts.config.value is None and facts.conf.value is None
+
+
+def _belongs_to_others(disk: Disk | None, live: Members | None) -> bool:
     """Whether a stopped server's configuration names none of our members.
 
     It then belongs to another ensemble.
@@ -77,46 +97,62 @@ def servers_on_disks(disks: Sequence[tuple[str, Fact[Disk]]]) -> tuple[ServerUnd
 
     A server with broken files counts as not seen, and so does a voter without a folder.
     """
-    found = []
+    servers = []
     for number, (name, fact) in enumerate(disks):
         my_id = fact.value.my_id if fact.value else None
         server_id = NO_ID - number if my_id is None else my_id
         server = _server(ServerFacts(name, None, disk=fact), server_id, None, TABLE.best)
         if my_id is None:
-            server = msgspec.structs.replace(server, seen=False, fetch=_what_is_wrong(name, fact))
-        found.append(server)
-    return with_unseen_voters(found, None)
+            server = msgspec.structs.replace(server, seen=False, fetch=_what_is_missing(name, fact))
+        servers.append(server)
+    return with_unseen_voters(servers, None)
 
 
 def with_unseen_voters(
     servers: Iterable[ServerUnderProof], ledger: LedgerEntries | None
 ) -> tuple[ServerUnderProof, ...]:
     """The servers, and one more for each voter in any configuration that is not among them."""
-    found = list(servers)
+    known = tuple(servers)
+    known_ids = {server.id for server in known}
+    voters = [line for config in configs_of(known) for line in config.servers if line.votes]
+    missing = {voter.id: voter for voter in voters if voter.id not in known_ids}
     # files without an id may belong to any missing voter; the operator can find out which
-    nameless = "; ".join(s.fetch for s in found if s.id <= NO_ID and s.fetch)
-    lists = [m for s in found for seen in s.lists for m in (seen.members, seen.next) if m is not None]
-    known = {s.id for s in found}
-    missing: dict[int, Server] = {s.id: s for m in lists for s in m.servers if s.votes and s.id not in known}
-    for server_id, server in sorted(missing.items()):
-        client = client_of(server)
-        host = str(client or server.address.host)
-        confirmed = ledger.members[server_id].confirmed if ledger and server_id in ledger.members else 0
-        fetch = nameless or f"zoo.cfg, myid and the dynamic files of server {server_id} ({host})"
-        found.append(ServerUnderProof(f"server {server_id}", server_id, seen=False, confirmed=confirmed, fetch=fetch))
-    return tuple(found)
+    files_without_id = "; ".join(server.fetch for server in known if server.id <= NO_ID and server.fetch)
+
+    unseen = []
+    for server_id, voter in sorted(missing.items()):
+        host = client_of(voter) or voter.address.host
+        entry = ledger.members.get(server_id) if ledger else None
+        unseen.append(
+            ServerUnderProof(
+                f"server {server_id}",
+                server_id,
+                seen=False,
+                confirmed=entry.confirmed if entry else 0,
+                fetch=files_without_id or f"zoo.cfg, myid and the dynamic files of server {server_id} ({host})",
+            )
+        )
+    return (*known, *unseen)
+
+
+def configs_of(servers: Iterable[ServerUnderProof]) -> Iterator[Members]:
+    """Every configuration that was observed on these servers, in force or as `.next`."""
+    for server in servers:
+        for observed in server.lists:
+            yield observed.members
+            if observed.next is not None:
+                yield observed.next
 
 
 def lists_on_disk(server_id: int, disk: Disk) -> Iterator[ObservedConfig]:
     """The configurations that a server may use by its files; nothing if none could be read."""
     if disk.acting is None:
         return
-    if not disk.acting.members.servers:
-        yield ObservedConfig(
-            standalone_config(server_id), f"{disk.acting.source} (no server line, so it runs standalone)"
-        )
-        return
-    yield _with_next(disk.acting.members, disk.acting.source, disk)
+    if disk.acting.members.servers:
+        yield _with_next(disk.acting.members, disk.acting.source, disk)
+    else:
+        source = f"{disk.acting.source} (no server line, so it runs standalone)"
+        yield ObservedConfig(standalone_config(server_id), source)
 
 
 def _with_next(members: Members, source: str, disk: Disk | None) -> ObservedConfig:
@@ -136,39 +172,55 @@ def _server(
 ) -> ServerUnderProof:
     """`lowest`: the release to assume for a server that reports none."""
     disk = facts.disk.value
-    lists = list(lists_on_disk(server_id, disk)) if disk else []
-    if facts.srvr.value and facts.srvr.value.mode is Mode.STANDALONE and facts.config.value is None:
-        lists.append(ObservedConfig(standalone_config(server_id), f"{facts.name}: runs standalone"))
-    shown = facts.conf.value.members if facts.conf.value else None
-    for members, source in ((facts.config.value, "memory"), (shown, "conf")):
-        if members is None or not members.servers or any(x.members.same_config(members) for x in lists):
-            continue
-        # a .next on disk is in memory too: it was written from there, or read at the start
-        lists.append(_with_next(members, f"{facts.name}: {source}", disk))
-    entry = ledger.members.get(server_id) if ledger else None
-    same_disk = entry is not None and (not entry.disk or not disk or not disk.disk_id or disk.disk_id == entry.disk)
     release = reported_release(facts) or lowest
     # db.autocreate=false keeps a server from voting only if its release is known to support it
-    obeys = release is not None and release.has_autocreate
-    barred = disk is not None and _may_not_vote(disk) and not facts.serving and obeys
-    seen = disk is not None and disk.acting is not None
+    obeys_autocreate = release is not None and release.has_autocreate
+    is_barred = disk is not None and _may_not_vote(disk) and not facts.serving and obeys_autocreate
+    is_seen = disk is not None and disk.acting is not None
     return ServerUnderProof(
         facts.name,
         server_id,
-        tuple(lists),
-        may_vote=not barred,
+        _observed_configs(facts, server_id),
+        may_vote=not is_barred,
         # a server whose files were not seen may use any configuration seen, which includes all that
         # it could adopt
         reconfig_enabled=disk is not None and disk.reconfig_enabled,
-        seen=seen,
-        confirmed=entry.confirmed if entry and same_disk else 0,
-        fetch="" if seen else _what_is_wrong(facts.name, facts.disk),
+        seen=is_seen,
+        confirmed=_confirmed_version(server_id, disk, ledger),
+        fetch="" if is_seen else _what_is_missing(facts.name, facts.disk),
         oracle=disk is not None and disk.oracle and (release is None or release.has_oracle),
     )
 
 
+def _observed_configs(facts: ServerFacts, server_id: int) -> tuple[ObservedConfig, ...]:
+    """The configurations on the server's disk and in its memory, each once."""
+    disk = facts.disk.value
+    configs = list(lists_on_disk(server_id, disk)) if disk else []
+    if facts.srvr.value and facts.srvr.value.mode is Mode.STANDALONE and facts.config.value is None:
+        configs.append(ObservedConfig(standalone_config(server_id), f"{facts.name}: runs standalone"))
+
+    for members, source in ((facts.config.value, "memory"), (config_by_conf(facts), "conf")):
+        if members is None or not members.servers:
+            continue
+        if not any(observed.members.same_config(members) for observed in configs):
+            # a .next on disk is in memory too: it was written from there, or read at the start
+            configs.append(_with_next(members, f"{facts.name}: {source}", disk))
+    return tuple(configs)
+
+
+def _confirmed_version(server_id: int, disk: Disk | None, ledger: LedgerEntries | None) -> int:
+    """The version of the configuration that the ledger has seen on this disk; 0 if it knows none, or another disk."""
+    entry = ledger.members.get(server_id) if ledger else None
+    if entry is None:
+        return 0
+    mark = disk.disk_id if disk else ""
+    if entry.disk and mark and mark != entry.disk:
+        return 0
+    return entry.confirmed
+
+
 def _retired(retired: Retired, ledger: LedgerEntries | None) -> ServerUnderProof:
-    name = f"{retired.host} (retired {retired.id})"
+    name = _retired_name(retired)
     entry = ledger.members.get(retired.id) if ledger else None
     if retired.last_list is None:
         where = retired.where or f"{retired.host}: the configuration that was moved aside"
@@ -177,15 +229,19 @@ def _retired(retired: Retired, ledger: LedgerEntries | None) -> ServerUnderProof
     return ServerUnderProof(name, retired.id, (ObservedConfig(retired.last_list, source),), reconfig_enabled=True)
 
 
+def _retired_name(retired: Retired) -> str:
+    return f"{retired.host} (retired {retired.id})"
+
+
 def _may_not_vote(disk: Disk) -> bool:
     """Whether the server is empty and may not vote: condition (d) in docs/rules.md."""
     return not disk.has_data and not disk.autocreate and not disk.initialize
 
 
-def _what_is_wrong(name: str, fact: Fact[Disk]) -> str:
+def _what_is_missing(name: str, fact: Fact[Disk]) -> str:
     if fact.value is None:
         return f"{name}: {fact.detail or fact.outcome}"
-    broken = "; ".join(fact.value.problems)
-    if fact.value.my_id is None and "myid" not in broken:
-        broken = "; ".join(filter(None, (f"{name}/myid: missing", broken)))
-    return broken or f"{name}/zoo.cfg: no server lines"
+    problems = list(fact.value.problems)
+    if fact.value.my_id is None and not any("myid" in problem for problem in problems):
+        problems.insert(0, f"{name}/myid: missing")
+    return "; ".join(problems) or f"{name}/zoo.cfg: no server lines"

@@ -19,8 +19,12 @@ def keeps_last_result(function: Callable[[First, Second], Result]) -> Callable[[
     def with_last_result(first: First, second: Second) -> Result:
         nonlocal last
         known = last  # another thread may replace it
-        if known is None or known[0] is not first or known[1] is not second:
-            known = last = first, second, function(first, second)
-        return known[2]
+        if known is not None:
+            known_first, known_second, result = known
+            if known_first is first and known_second is second:
+                return result
+        result = function(first, second)
+        last = (first, second, result)
+        return result
 
     return with_last_result

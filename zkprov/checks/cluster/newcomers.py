@@ -24,6 +24,9 @@ from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 
 SEASON_S = 900.0
 """The newcomer period by default: 15 minutes."""
+INIT_LIMIT = 10
+TICK_MS = 2000
+"""ZooKeeper's defaults, for a setting that is missing or not a number."""
 
 
 class Newcomer(msgspec.Struct, frozen=True):
@@ -55,55 +58,60 @@ def newcomers(
     """
     if ledger is None or not ledger.uuid or ledger.founding:
         return ()
-    found = []
+    disks = disks or {}
+    result = []
     for server_id in sorted(members.voters):
         entry = ledger.members.get(server_id)
         if entry is None and server_id in old:
             continue
-        if entry is None or is_another_disk(entry, (disks or {}).get(server_id)):
-            season = SEASON_S if season_s is None else season_s
-            found.append(Newcomer(server_id, 0.0, season))
-            continue
-        if entry.seasoned:
-            continue
-        season = entry.season_s if season_s is None else season_s
-        if season >= SEASON_S:
-            # the default of one run must not shorten the time that another run must wait; a shorter
-            # period needs its own reason
-            season = max(season, entry.season_s)
-        age = max(0.0, (ledger.now_ms - entry.since_ms) / 1000)
-        if age < season:
-            found.append(Newcomer(server_id, age, season - age))
-    return tuple(found)
+        if entry is None or is_another_disk(entry, disks.get(server_id)):
+            period_s = SEASON_S if season_s is None else season_s
+            result.append(Newcomer(server_id, age_s=0.0, left_s=period_s))
+        elif not entry.seasoned:
+            period_s = _period_s(entry, season_s)
+            age_s = max(0.0, (ledger.now_ms - entry.since_ms) / 1000)
+            if age_s < period_s:
+                result.append(Newcomer(server_id, age_s=age_s, left_s=period_s - age_s))
+    return tuple(result)
+
+
+def _period_s(entry: LedgerMember, season_s: float | None) -> float:
+    """The newcomer period of a voter that the ledger knows. `season_s`: that of this run."""
+    if season_s is None:
+        return entry.season_s
+    if season_s < SEASON_S:
+        return season_s  # a shorter period needs its own reason
+    # the default of one run must not shorten the time that another run must wait
+    return max(season_s, entry.season_s)
 
 
 def longest_join_s(settings: Iterable[Mapping[str, str]]) -> float:
-    """The shortest newcomer period allowed (R2): 2 × initLimit × tickTime, the longest of all `settings`.
+    """The shortest newcomer period allowed (R2): 2 × initLimit × tickTime, the longest of all `settings`."""
+    longest_s = max(map(_join_s, settings), default=0.0)
+    return longest_s or _join_s({})
 
-    ZooKeeper's defaults (10 and 2000 ms) replace what is not set or not a number.
-    """
 
-    def number(one: Mapping[str, str], key: str, default: int) -> int:
-        text = one.get(key, "").strip()
-        return int(text) if text.isdecimal() else default
+def _join_s(settings: Mapping[str, str]) -> float:
+    return 2 * _number(settings, "initLimit", INIT_LIMIT) * _number(settings, "tickTime", TICK_MS) / 1000
 
-    each = (2 * number(one, "initLimit", 10) * number(one, "tickTime", 2000) / 1000 for one in settings)
-    return max(each, default=0.0) or 40.0
+
+def _number(settings: Mapping[str, str], key: str, default: int) -> int:
+    text = settings.get(key, "").strip()
+    return int(text) if text.isdecimal() else default
 
 
 def least_season_of(topology: Topology) -> float:
     """The shortest newcomer period that the members' settings allow, in seconds."""
-    return longest_join_s(x.settings for f in topology.members for x in (f.conf.value, f.disk.value) if x is not None)
+    sources = [source for facts in topology.members for source in (facts.conf.value, facts.disk.value)]
+    return longest_join_s(source.settings for source in sources if source is not None)
 
 
 def why_season_too_short(topology: Topology, season_s: float) -> str:
     """Why a newcomer period is too short for the members' settings; empty if it is not."""
-    least = least_season_of(topology)
-    return (
-        ""
-        if season_s >= least
-        else f"{season_s:g} s is shorter than 2 × initLimit × tickTime of the members ({least:g} s)"
-    )
+    least_s = least_season_of(topology)
+    if season_s >= least_s:
+        return ""
+    return f"{season_s:g} s is shorter than 2 × initLimit × tickTime of the members ({least_s:g} s)"
 
 
 def ledger_of(survey: Survey) -> LedgerEntries | None:
@@ -116,13 +124,18 @@ def ledger_of(survey: Survey) -> LedgerEntries | None:
 
 def ledger_in(topology: Topology) -> LedgerEntries | None:
     """Like `ledger_of`, for a survey whose servers are already classified."""
-    seen = [f.ledger.value for f in topology.members if f.ledger.value and f.ledger.value.uuid]
-    return max(seen, key=lambda x: (x.now_ms, len(x.members)), default=None)
+    created = [ledger for ledger in members_ledgers(topology) if ledger.uuid]
+    return max(created, key=lambda ledger: (ledger.now_ms, len(ledger.members)), default=None)
+
+
+def members_ledgers(topology: Topology) -> list[LedgerEntries]:
+    """The ledger as each member has it, where it was read."""
+    return [facts.ledger.value for facts in topology.members if facts.ledger.value is not None]
 
 
 def invalid_entries(topology: Topology) -> list[str]:
     """The znodes of the members' ledger that no zkprov can have written."""
-    return sorted({path for f in topology.members if f.ledger.value for path in f.ledger.value.invalid})
+    return sorted({path for ledger in members_ledgers(topology) for path in ledger.invalid})
 
 
 def is_ledger_known(topology: Topology) -> bool:
@@ -130,15 +143,17 @@ def is_ledger_known(topology: Topology) -> bool:
 
     What none of them reported does not exist.
     """
-    known = (f for f in topology.members if f.ledger.value is not None or f.ledger.outcome is Outcome.ABSENT)
-    return topology.live is not None and topology.live.quorums.contains_quorum(
-        frozenset(map(topology.member_id, known))
+    reporting = frozenset(
+        topology.member_id(facts)
+        for facts in topology.members
+        if facts.ledger.value is not None or facts.ledger.outcome is Outcome.ABSENT
     )
+    return topology.live is not None and topology.live.quorums.contains_quorum(reporting)
 
 
 def disks_of(topology: Topology) -> dict[int, str]:
     """Id → the mark on the disk of each member that was read; empty if there is no mark."""
-    return {topology.member_id(f): f.disk.value.disk_id for f in topology.members if f.disk.value}
+    return {topology.member_id(facts): facts.disk.value.disk_id for facts in topology.members if facts.disk.value}
 
 
 def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int = 0) -> tuple[Newcomer, ...]:
@@ -150,7 +165,7 @@ def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int 
     if topology.live is None or ledger is None:
         return ()
     ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
-    return newcomers(topology.live, ledger, season_s, disks_of(topology), old_voters(topology, ledger))
+    return newcomers(topology.live, ledger, season_s, disks=disks_of(topology), old=old_voters(topology, ledger))
 
 
 def old_voters(topology: Topology, ledger: LedgerEntries) -> frozenset[int]:
@@ -158,15 +173,16 @@ def old_voters(topology: Topology, ledger: LedgerEntries) -> frozenset[int]:
 
     Their disks have files from before that time.
     """
-    gone = {r.id for r in ledger.retired}
-    found = set()
+    retired_ids = {retired.id for retired in ledger.retired}
+    old = set()
     for facts in topology.members:
         server_id = topology.member_id(facts)
+        if server_id not in ledger.absent.ids or server_id in retired_ids:
+            continue
         history = facts.disk.value.history if facts.disk.value else History()
-        files = (*history.snapshots, *history.logs)
-        if server_id in ledger.absent.ids and server_id not in gone and files and min(files) < ledger.absent.zxid:
-            found.add(server_id)
-    return frozenset(found)
+        if any(zxid < ledger.absent.zxid for zxid in (*history.snapshots, *history.logs)):
+            old.add(server_id)
+    return frozenset(old)
 
 
 def is_another_disk(entry: LedgerMember, disk: str | None) -> bool:
@@ -189,17 +205,21 @@ class NewMajority(msgspec.Struct, frozen=True):
 
 def newcomers_rule(after: Members, unseasoned: Set[int]) -> NewMajority | None:
     """R2 for one configuration: None if it holds. `unseasoned`: joiners and newcomers."""
-    among = frozenset(unseasoned) & after.voters
-    return NewMajority(after, among) if after.quorums.contains_quorum(among) else None
+    new_voters = frozenset(unseasoned) & after.voters
+    return NewMajority(after, new_voters) if after.quorums.contains_quorum(new_voters) else None
 
 
-def newcomers_to_await(after: Members, found: Iterable[Newcomer], joiner: int) -> tuple[Newcomer, ...]:
+def newcomers_to_await(after: Members, present: Iterable[Newcomer], joiner: int) -> tuple[Newcomer, ...]:
     """The newcomers whose time must end before R2 allows `after`, the next to end first.
 
     `joiner`: the server that votes only in `after`, or is new again
     """
-    left = sorted((n for n in found if n.id != joiner), key=lambda n: n.left_s)
-    count = 0
-    while count < len(left) and newcomers_rule(after, {joiner, *(n.id for n in left[count:])}):
-        count += 1
-    return tuple(left[:count])
+    others = [newcomer for newcomer in present if newcomer.id != joiner]
+    still_new = {joiner, *(newcomer.id for newcomer in others)}
+    awaited = []
+    for newcomer in sorted(others, key=lambda newcomer: newcomer.left_s):
+        if newcomers_rule(after, still_new) is None:
+            break
+        awaited.append(newcomer)
+        still_new.discard(newcomer.id)
+    return tuple(awaited)

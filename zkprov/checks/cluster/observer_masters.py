@@ -6,7 +6,7 @@ instead of the leader. Such an observer reports that follower as its leader (`Ob
 
 from __future__ import annotations
 
-from zkprov.checks.cluster.server_reports import epoch_of, leads, own_list, same_server, two_histories
+from zkprov.checks.cluster.server_reports import epoch_of, leads, own_list, reported_mode, same_server, two_histories
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.survey.facts import Mode, ServerFacts, Survey
 
@@ -26,8 +26,8 @@ def leader_followed(facts: ServerFacts, survey: Survey) -> int | None:
     reported = facts.leader.value.leader_id
     if reported < 0 or not _observes(facts):
         return reported
-    behind = _leader_behind(facts, reported, survey)
-    return reported if behind is None else behind
+    masters_leader = _leader_behind(facts, reported, survey)
+    return reported if masters_leader is None else masters_leader
 
 
 def observer_master(facts: ServerFacts, survey: Survey) -> int | None:
@@ -39,9 +39,7 @@ def observer_master(facts: ServerFacts, survey: Survey) -> int | None:
 
 
 def _observes(facts: ServerFacts) -> bool:
-    if facts.srvr.value is not None:
-        return facts.srvr.value.mode is Mode.OBSERVER
-    return (facts.mntr.value or {}).get("zk_server_state") == Mode.OBSERVER
+    return reported_mode(facts) == Mode.OBSERVER
 
 
 def _leader_behind(observer: ServerFacts, master_id: int, survey: Survey) -> int | None:
@@ -81,6 +79,6 @@ def _may_be_related(observer: ServerFacts, other: ServerFacts) -> bool:
 
 def _in_earlier_epoch(observer: ServerFacts, master: ServerFacts) -> bool:
     """Whether the observer may still wait for a former leader, which follows another one by now."""
-    own = epoch_of(observer)
-    its = epoch_of(master)
-    return own is not None and its is not None and own < its
+    observer_epoch = epoch_of(observer)
+    master_epoch = epoch_of(master)
+    return observer_epoch is not None and master_epoch is not None and observer_epoch < master_epoch

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-import msgspec
-
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import leads, list_on_disk, names_us, own_list
+from zkprov.checks.cluster.server_reports import config_by_conf, is_static, leads, list_on_disk, names_us, own_list
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import GateResult, first_danger
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import ServerFacts
 
-REPAIR = "zkprov adopt    repairs zoo.cfg; first stop the program that wrote it; do not restart a server"
+REPAIR_ZOO_CFG = Suggestion(
+    "zkprov adopt", "repairs zoo.cfg; first stop the program that wrote it; do not restart a server"
+)
+REPAIR = REPAIR_ZOO_CFG.line()  # TRANSITION: use REPAIR_ZOO_CFG
 CONSEQUENCES = frozenset(
     {Gate.ONE_LEADER, Gate.MEMBERS_ANSWER, Gate.SAME_CONFIG, Gate.VOTING, Gate.SPARE, Gate.ONE_QUORUM}
 )
@@ -33,8 +35,7 @@ def started_static(facts: ServerFacts) -> bool:
 
     A leader may not: its `/zookeeper/config` has what was there before its restart.
     """
-    by_conf = facts.conf.value.members if facts.conf.value else None
-    return any(m is not None and m.servers and not m.version for m in (facts.config.value, by_conf))
+    return is_static(facts.config.value) or is_static(config_by_conf(facts))
 
 
 def started_with_file(facts: ServerFacts) -> bool:
@@ -43,7 +44,7 @@ def started_with_file(facts: ServerFacts) -> bool:
     If a static file has replaced zkprov's link, the server still reads the moved one, and its `conf` has a version.
     """
     disk = facts.disk.value
-    by_conf = facts.conf.value.members if facts.conf.value else None
+    by_conf = config_by_conf(facts)
     if disk is None or disk.written_since is not False:
         return False
     return not (has_static_file(disk) and by_conf is not None and by_conf.version)
@@ -55,19 +56,19 @@ def related_servers(topology: Topology) -> list[ServerFacts]:
     if live is None:
         return []
     members = topology.with_standing(ServerStanding.MEMBER)
-    return [f for f in topology.survey.servers if f in members or names_us(list_on_disk(f), live)]
+    return [facts for facts in topology.survey.servers if facts in members or names_us(list_on_disk(facts), live)]
 
 
 def configs_seen(topology: Topology) -> Iterator[Members]:
     """The configurations in the memory and on the disks of the related servers."""
     for facts in related_servers(topology):
-        yield from (m for m in (facts.config.value, list_on_disk(facts)) if m is not None)
+        yield from (config for config in (facts.config.value, list_on_disk(facts)) if config is not None)
 
 
 def confirmed_version(topology: Topology) -> int:
     """The newest version of the configuration that the ledger has; 0 if it has none."""
     ledger = ledger_in(topology)
-    return max((m.confirmed for m in ledger.members.values()), default=0) if ledger else 0
+    return max((entry.confirmed for entry in ledger.members.values()), default=0) if ledger else 0
 
 
 def has_static_leader(topology: Topology) -> bool:
@@ -93,41 +94,60 @@ def was_dynamic(topology: Topology) -> bool:
     """
     if confirmed_version(topology):
         return True
-    if any((m := list_on_disk(f)) is not None and m.version for f in related_servers(topology)):
+    on_disks = map(list_on_disk, related_servers(topology))
+    if any(config is not None and config.version for config in on_disks):
         return True
-    return not has_static_leader(topology) and any(m.version for m in configs_seen(topology))
+    return not has_static_leader(topology) and any(config.version for config in configs_seen(topology))
 
 
 def overwritten(topology: Topology) -> tuple[str, ...]:
     """The names of the members that have lost the dynamic configuration, in zoo.cfg or in memory."""
-    names = tuple(
-        f.name for f in topology.members if started_static(f) or (f.disk.value and has_static_file(f.disk.value))
-    )
+    names = tuple(facts.name for facts in topology.members if _is_static_anywhere(facts))
     return names if names and was_dynamic(topology) else ()
+
+
+def _is_static_anywhere(facts: ServerFacts) -> bool:
+    disk = facts.disk.value
+    return started_static(facts) or (disk is not None and has_static_file(disk))
 
 
 def other_danger(gates: Sequence[GateResult]) -> GateResult | None:
     """The first gate with a danger that is more than a possible second quorum, such as a second ensemble that serves."""
-    return next((g for g in gates if g.unsafe and g.verdict is Verdict.FAIL and g.gate != Gate.ONE_QUORUM), None)
+    return first_danger(result for result in gates if result.gate != Gate.ONE_QUORUM)
 
 
 def second_side(topology: Topology) -> tuple[str, ...]:
     """The evidence that the servers may serve as two ensembles, even if no gate has proved it; empty if there is none."""
-    serving = [f for f in related_servers(topology) if f.serving]
-    leaders = [f for f in serving if leads(f)]
+    serving = [facts for facts in related_servers(topology) if facts.serving]
+    leaders = [facts for facts in serving if leads(facts)]
     if len(leaders) > 1:
-        return tuple(f"{f.name} claims to lead" for f in leaders)
-    if not leaders or has_static_leader(topology) or (led := own_list(leaders[0])) is None:
+        return tuple(f"{leader.name} claims to lead" for leader in leaders)
+    if not leaders or has_static_leader(topology):
         return ()
+    (leader,) = leaders
+    leaders_config = own_list(leader)
+    if leaders_config is None:
+        return ()
+
     # a server with other members in its static configuration cannot have joined this leader
-    apart = [f for f in serving if started_static(f) and (own := own_list(f)) and not own.same_servers(led)]
-    return tuple(f"{f.name} serves with other members than leader {leaders[0].name}" for f in apart)
+    evidence = []
+    for facts in filter(started_static, serving):
+        own = own_list(facts)
+        if own is not None and not own.same_servers(leaders_config):
+            evidence.append(f"{facts.name} serves with other members than leader {leader.name}")
+    return tuple(evidence)
 
 
 def with_repair_advice(gates: Sequence[GateResult], topology: Topology) -> tuple[GateResult, ...]:
     """The gates, of which those that fail for an overwritten zoo.cfg name the repair. Starting a server would do harm then."""
-    if not any(g.stops for g in gates) or not overwritten(topology):
+    if not any(result.stops for result in gates) or not overwritten(topology):
         return tuple(gates)
     if other_danger(gates) or second_side(topology):
         return tuple(gates)
-    return tuple(msgspec.structs.replace(g, remedy=REPAIR) if g.gate in CONSEQUENCES and g.stops else g for g in gates)
+    return tuple(map(_with_repair, gates))
+
+
+def _with_repair(result: GateResult) -> GateResult:
+    if result.stops and result.gate in CONSEQUENCES:
+        return result.with_next(REPAIR_ZOO_CFG)
+    return result

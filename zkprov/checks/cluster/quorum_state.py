@@ -40,15 +40,15 @@ def quorum_state(topology: Topology) -> QuorumState:
     if live is None:
         return _without_configuration(topology)
 
-    serving = {topology.member_id(f) for f in topology.members if f.serving}
+    serving = {topology.member_id(facts) for facts in topology.members if facts.serving}
     late = _members_with(topology, *MAY_SERVE_OTHERS)
     # a server that does not trust zkprov's certificate runs, and may serve others
     unasked = _members_with(topology, Outcome.DENIED, Outcome.NOT_ASKED)
-    possible = live.quorums.contains_quorum((serving | late | unasked) & live.voters)
+    may_have_quorum = live.quorums.contains_quorum((serving | late | unasked) & live.voters)
     if serving:
         # a leader serves for a moment after its followers have ended, and a firewall may refuse only zkprov
-        return QuorumState.HELD if possible else QuorumState.UNKNOWN
-    if not possible:
+        return QuorumState.HELD if may_have_quorum else QuorumState.UNKNOWN
+    if not may_have_quorum:
         return QuorumState.LOST
     if live.quorums.contains_quorum(unasked & live.voters):
         return QuorumState.UNKNOWN
@@ -57,7 +57,7 @@ def quorum_state(topology: Topology) -> QuorumState:
 
 def _members_with(topology: Topology, *outcomes: Outcome) -> set[int]:
     """The ids of the members for which `srvr` had one of these outcomes."""
-    return {topology.member_id(f) for f in topology.members if f.srvr.outcome in outcomes}
+    return {topology.member_id(facts) for facts in topology.members if facts.srvr.outcome in outcomes}
 
 
 def _without_configuration(topology: Topology) -> QuorumState:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from functools import lru_cache
-
-import msgspec
+from typing import NamedTuple
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
@@ -13,29 +12,31 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import CONCERNS, Concern, Release, nearest_secure, vulnerabilities, why_refused
 from zkprov.model.security.sasl import client_sasl, quorum_sasl
+from zkprov.model.survey.facts import ServerFacts
 
 DIGEST_MD5 = "digest-md5"
 """The word with which an operator accepts that clients are rejected if they log in with DIGEST-MD5."""
-
-
 TRUST_EMPTY = "snapshot.trust.empty=true"
 """Lets a server start without a snapshot. It then writes one as soon as it is in sync (ZOOKEEPER-3781, from 3.5.10)."""
 
 
 def running_releases(topology: Topology) -> dict[int, Release]:
     """Id → release, for each member that reports it."""
-    reported = ((topology.member_id(f), reported_release(f)) for f in topology.members)
-    return {server_id: release for server_id, release in reported if server_id is not None and release is not None}
+    releases = {}
+    for facts in topology.members:
+        if release := reported_release(facts):
+            releases[topology.member_id(facts)] = release
+    return releases
 
 
 def with_warnings(result: GateResult, topology: Topology) -> GateResult:
     """The result of the gate `release`, with a warning for each dangerous, vulnerable or unknown release that runs."""
     warnings = []
     for release in sorted(set(running_releases(topology).values())):
-        servers = ", ".join(f.name for f in topology.members if reported_release(f) == release)
+        servers = ", ".join(facts.name for facts in topology.members if reported_release(facts) == release)
         if warning := _warning(release):
             warnings.append(Evidence(servers, warning))
-    return msgspec.structs.replace(result, warnings=tuple(warnings))
+    return result.with_warnings(warnings)
 
 
 @lru_cache(maxsize=64)
@@ -54,30 +55,43 @@ def vulnerabilities_text(release: Release) -> str:
 
     A server does not report the version of its Debian package. The text therefore names the package with each fix.
     """
-    names = [
-        f"{found.id} (fixed in Debian's {found.debian})" if found.is_fixed_by_debian(release) else found.id
-        for found in vulnerabilities(release)
-    ]
+    names = []
+    for vulnerability in vulnerabilities(release):
+        if vulnerability.is_fixed_by_debian(release):
+            names.append(f"{vulnerability.id} (fixed in Debian's {vulnerability.debian})")
+        else:
+            names.append(vulnerability.id)
     if not names:
         return ""
-    return f"known {'vulnerability' if len(names) == 1 else 'vulnerabilities'} {', '.join(names)}"
+    noun = "vulnerability" if len(names) == 1 else "vulnerabilities"
+    return f"known {noun} {', '.join(names)}"
 
 
-def needs_setting(topology: Topology, release: Release) -> tuple[Concern, tuple[str, ...]] | None:
+class MissingSetting(NamedTuple):
+    """`evidence`: a line for each member whose zoo.cfg lacks the setting."""
+
+    concern: Concern
+    evidence: tuple[str, ...]
+
+
+def needs_setting(topology: Topology, release: Release) -> MissingSetting | None:
     """A problem that `release` would cause because zoo.cfg lacks a line, and the members without that line."""
     for concern in CONCERNS:
         if not concern.unless or not concern.concerns(release):
             continue
-        evidence = tuple(
-            f"{facts.name}: zoo.cfg has no {concern.unless}"
-            for facts in topology.members
-            if (disk := facts.disk.value) is not None
-            and (_has_logins(disk) if concern.accept == DIGEST_MD5 else facts.zabstate.value is not None)
-            and not concern.spares(disk.effective)
-        )
-        if evidence:
-            return concern, evidence
+        lacking = [facts.name for facts in topology.members if _lacks_setting(facts, concern)]
+        if lacking:
+            return MissingSetting(concern, tuple(f"{name}: zoo.cfg has no {concern.unless}" for name in lacking))
     return None
+
+
+def _lacks_setting(facts: ServerFacts, concern: Concern) -> bool:
+    """Whether the member uses what the concern is about, and lacks the line that would spare it."""
+    disk = facts.disk.value
+    if disk is None:
+        return False
+    is_concerned = _has_logins(disk) if concern.accept == DIGEST_MD5 else facts.zabstate.value is not None
+    return is_concerned and not concern.spares(disk.effective)
 
 
 def _has_logins(disk: Disk) -> bool:

@@ -6,6 +6,7 @@ import re
 
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step, remedy_text
 from zkprov.model.text.shell import shell_command
 
 DAMAGED = frozenset({FailureKind.LOG, FailureKind.SNAPSHOT, FailureKind.NO_SNAPSHOT, FailureKind.EPOCH})
@@ -45,54 +46,77 @@ def evidence_of(failure: ServerFailure, host: InventoryHost) -> tuple[str, ...]:
         FailureKind.LATER_EPOCH: f"{data}/acceptedEpoch has a later epoch than the leader",
         FailureKind.EPOCH: f"currentEpoch or acceptedEpoch in {data} is damaged, or does not fit the data",
     }
-    said = f"its log says: {failure.said}"
-    return (said, meanings[failure.kind]) if failure.kind in meanings else (said,)
+    from_log = f"its log says: {failure.said}"
+    return (from_log, meanings[failure.kind]) if failure.kind in meanings else (from_log,)
 
 
-def remedy_for(failure: ServerFailure, host: InventoryHost, *, has_quorum: bool, then: str = "") -> str:
-    """What to do, a line for each step; empty for an unknown failure.
+def suggest_for_failure(
+    failure: ServerFailure, host: InventoryHost, *, has_quorum: bool, then: Suggestions = ()
+) -> Suggestions:
+    """What to do, in order; nothing for an unknown failure.
 
     `has_quorum`: whether the other members serve, so that this one can get their data
-    `then`: the command to type after a correction; empty if the caller adds it
+    `then`: what to type after a correction; nothing if the caller adds it
     """
-    steps = _corrections(failure, host)
-    if steps and then:
-        steps.append(then)
+    correction = _correction(failure, host)
+    steps = [correction, *then] if correction else []
     may_be_damage = failure.kind is FailureKind.TOO_LARGE and failure.while_loading
     if failure.kind in DAMAGED or may_be_damage:
         if steps:
-            steps.append("otherwise its data is damaged:")
+            steps.append(manual_step("otherwise its data is damaged:"))
         steps += _replace_data(host, has_quorum=has_quorum)
-    return "\n".join(steps)
+    return tuple(steps)
 
 
-def _corrections(failure: ServerFailure, host: InventoryHost) -> list[str]:
+def remedy_for(failure: ServerFailure, host: InventoryHost, *, has_quorum: bool, then: str = "") -> str:
+    # TRANSITION: use suggest_for_failure
+    following = (Suggestion(then),) if then else ()
+    return remedy_text(suggest_for_failure(failure, host, has_quorum=has_quorum, then=following))
+
+
+def _correction(failure: ServerFailure, host: InventoryHost) -> Suggestion | None:
     """What corrects the failure and keeps the server's data."""
     name = host.name
-    folders = list(dict.fromkeys((host.data_dir, host.data_log_dir)))
     if failure.kind is FailureKind.EMPTY_LOG:
         # ZooKeeper reads every file in version-2 whose name begins with `log.`
         logs = [path for path in failure.files if _is_transaction_log(path, host)]
         move = shell_command("mv {} {}/", logs, host.data_log_dir)
-        return [f"{move}    on {name}; no transaction is lost by that"]
+        return Suggestion(move, f"on {name}; no transaction is lost by that")
+
+    folders = _data_folders(host)
     flags = "-Xmx in zkprov_jvm_flags" if host.connection == "local" else "zkprov_heap, or -Xmx in your own unit"
     ports = f"{host.client_port}, {host.quorum_port} and {host.election_port}"
-    corrections = {
+    manual_steps = {
         FailureKind.THREADS: f"raise TasksMax of the unit on {name}, or ulimit -u of the server's user",
         FailureKind.MEMORY: f"give {name} a larger heap ({flags}); its host must have that much memory",
-        FailureKind.DISK_SPACE: shell_command("df -h {}", folders)
-        + f"    on {name}: free disk space there, or raise the quota",
         FailureKind.OPEN_FILES: f"raise LimitNOFILE of the unit on {name}, or ulimit -n of the server's user",
         FailureKind.KEY_STORE: f"correct location, type and password of ssl.*keyStore and ssl.*trustStore on {name}",
-        FailureKind.ACCESS: shell_command("ls -lR {}", folders)
-        + f"    on {name}: the server's user must be able to write all of this",
-        FailureKind.PORT: f"ss -ltnp    on {name}: shows what listens at the ports {ports}; stop that process",
-        FailureKind.ADDRESS: f"ip address    on {name}: it must show the address of its server line and clientPortAddress",
         FailureKind.TOO_LARGE: f"give {name} the -Djute.maxbuffer of the other members (zkprov_jvm_flags)",
         FailureKind.NO_SNAPSHOT: f"mount {host.data_dir} on {name}; for data of 3.4, set snapshot.trust.empty=true once",
-        FailureKind.LATER_EPOCH: "zkprov heal --plan    shows how it can join again",
     }
-    return [corrections[failure.kind]] if failure.kind in corrections else []
+    commands = {
+        FailureKind.DISK_SPACE: Suggestion(
+            shell_command("df -h {}", folders), f"on {name}: free disk space there, or raise the quota"
+        ),
+        FailureKind.ACCESS: Suggestion(
+            shell_command("ls -lR {}", folders), f"on {name}: the server's user must be able to write all of this"
+        ),
+        FailureKind.PORT: Suggestion(
+            "ss -ltnp", f"on {name}: shows what listens at the ports {ports}; stop that process"
+        ),
+        FailureKind.ADDRESS: Suggestion(
+            "ip address", f"on {name}: it must show the address of its server line and clientPortAddress"
+        ),
+        FailureKind.LATER_EPOCH: Suggestion("zkprov heal --plan", "shows how it can join again"),
+    }
+    if failure.kind in manual_steps:
+        return manual_step(manual_steps[failure.kind])
+    return commands.get(failure.kind)
+
+
+def _data_folders(host: InventoryHost) -> list[str]:
+    """dataDir and dataLogDir, once if they are the same."""
+    return list(dict.fromkeys((host.data_dir, host.data_log_dir)))
 
 
 def _is_transaction_log(path: str, host: InventoryHost) -> bool:
@@ -101,16 +125,16 @@ def _is_transaction_log(path: str, host: InventoryHost) -> bool:
     return folder == f"{host.data_log_dir}/version-2" and re.fullmatch(r"log\.[0-9a-f]+", name) is not None
 
 
-def _replace_data(host: InventoryHost, *, has_quorum: bool) -> list[str]:
-    folders = [f"{folder}/version-2" for folder in dict.fromkeys((host.data_dir, host.data_log_dir))]
-    aside = " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)
+def _replace_data(host: InventoryHost, *, has_quorum: bool) -> Suggestions:
+    folders = [f"{folder}/version-2" for folder in _data_folders(host)]
+    move_aside = " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)
     if not has_quorum:
-        return [
-            f"{aside}    on {host.name}, if another member has the data; otherwise restore a backup",
-            "zkprov status    then shows the way to a quorum",
-        ]
-    return [
-        "zkprov abort",
-        f"{aside}    on {host.name}: its data is damaged",
-        f"zkprov replace-node {host.name} --same-host    starts it with the data of the others",
-    ]
+        return (
+            Suggestion(move_aside, f"on {host.name}, if another member has the data; otherwise restore a backup"),
+            Suggestion("zkprov status", "then shows the way to a quorum"),
+        )
+    return (
+        ABORT,
+        Suggestion(move_aside, f"on {host.name}: its data is damaged"),
+        Suggestion(f"zkprov replace-node {host.name} --same-host", "starts it with the data of the others"),
+    )

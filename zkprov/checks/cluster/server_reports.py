@@ -23,13 +23,26 @@ def reported_list(facts: ServerFacts) -> Members | None:
     leader. `conf` is about the server itself. Measured on 3.9.5: restarted with five members, a
     server shows the three of its snapshot in the znode.
     """
-    there = facts.config.value
-    own = facts.conf.value.members if facts.conf.value else None
-    if there is not None and (static := _static_in_force(facts)) is not None:
+    by_znode = facts.config.value
+    by_conf = config_by_conf(facts)
+    if by_znode is None:
+        return by_conf
+    static = _static_in_force(facts)
+    if static is not None:
         return static
-    if there is not None and (there.version or own is None or own.version or not own.servers):
-        return there
-    return own
+    if not by_znode.version and is_static(by_conf):
+        return by_conf
+    return by_znode
+
+
+def config_by_conf(facts: ServerFacts) -> Members | None:
+    """The configuration in the server's answer to `conf`."""
+    return facts.conf.value.members if facts.conf.value else None
+
+
+def is_static(config: Members | None) -> bool:
+    """Whether the configuration has servers, but no version."""
+    return config is not None and bool(config.servers) and not config.version
 
 
 def _static_in_force(facts: ServerFacts) -> Members | None:
@@ -40,10 +53,10 @@ def _static_in_force(facts: ServerFacts) -> Members | None:
     disk = facts.disk.value
     if disk is None or disk.reconfig_enabled:
         return None
-    own = facts.conf.value.members if facts.conf.value else None
+    own = config_by_conf(facts)
     if own is None and disk.written_since is False:
         own = list_on_disk(facts)
-    return own if own is not None and own.servers and not own.version else None
+    return own if is_static(own) else None
 
 
 def member_at(live: Members, facts: ServerFacts) -> Server | None:
@@ -56,14 +69,18 @@ def member_at(live: Members, facts: ServerFacts) -> Server | None:
     for member in live.servers:
         if is_at(facts, member):
             return member
-    named = live.get(facts.id) if facts.id is not None else None
-    if named is None:
+
+    member_with_id = live.get(facts.id) if facts.id is not None else None
+    if member_with_id is None:
         return None
     own = own_list(facts)
-    if own is None:
-        elsewhere = facts.address is not None and facts.address not in named.addresses
-        return named if client_of(named) is None and not elsewhere else None
-    return named if same_server(own.get(named.id), named) else None
+    if own is not None:
+        return member_with_id if same_server(own.get(member_with_id.id), member_with_id) else None
+
+    is_elsewhere = facts.address is not None and facts.address not in member_with_id.addresses
+    if is_elsewhere or client_of(member_with_id) is not None:
+        return None
+    return member_with_id
 
 
 def is_at(facts: ServerFacts, member: Server) -> bool:
@@ -84,11 +101,12 @@ def is_at(facts: ServerFacts, member: Server) -> bool:
 
 def expected_elsewhere(facts: ServerFacts) -> bool:
     """Whether a member that is down has another address in the inventory than in the configuration."""
-    asked = facts.srvr.source.partition("@")[2]
-    return not facts.up and facts.client is not None and asked not in ("", str(facts.client))
+    _, _, asked_at = facts.srvr.source.partition("@")
+    return not facts.up and facts.client is not None and asked_at not in ("", str(facts.client))
 
 
 def same_server(one: Server | None, other: Server | None) -> bool:
+    """Whether two server lines have an address in common."""
     return one is not None and other is not None and bool(set(one.addresses) & set(other.addresses))
 
 
@@ -102,15 +120,14 @@ def has_list_on_disk(facts: ServerFacts, members: Members) -> bool:
 
 def reports_mode(facts: ServerFacts) -> bool:
     """Whether a server reports if it leads."""
-    return bool(facts.srvr.value or facts.leader.value or "zk_server_state" in (facts.mntr.value or {}))
+    return reported_mode(facts) is not None or facts.leader.value is not None
 
 
 def leads(facts: ServerFacts) -> bool:
     """Whether a server claims to lead. One that serves alone does."""
-    if facts.srvr.value:
-        return facts.srvr.value.mode in (Mode.LEADER, Mode.STANDALONE)
-    if facts.mntr.value and "zk_server_state" in facts.mntr.value:
-        return facts.mntr.value["zk_server_state"] in ("leader", "standalone")
+    mode = reported_mode(facts)
+    if mode is not None:
+        return mode in (Mode.LEADER, Mode.STANDALONE)
     return facts.leader.value is not None and facts.leader.value.is_leading
 
 
@@ -128,8 +145,7 @@ def names_us(own: Members | None, live: Members) -> tuple[int, ...]:
     """The ids of our members that another server's configuration has at our addresses."""
     if own is None:
         return ()
-    both = (s.id for s in own.servers if (m := live.get(s.id)) is not None and set(m.addresses) & set(s.addresses))
-    return tuple(both)
+    return tuple(server.id for server in own.servers if same_server(server, live.get(server.id)))
 
 
 @lru_cache(maxsize=4096)
@@ -145,20 +161,28 @@ def client_of(server: Server) -> HostPort | None:
     host = server.client.host
     if host is not None and loopback(host) and not loopback(server.address.host):
         return None
-    return HostPort(server.address.host if host is None or host in WILDCARDS else host, server.client.port)
+    if host is None or host in WILDCARDS:
+        host = server.address.host
+    return HostPort(host, server.client.port)
 
 
 def reported_release(facts: ServerFacts) -> Release | None:
     """The release that a server reports."""
-    return Release.read(
-        facts.srvr.value.release if facts.srvr.value else (facts.mntr.value or {}).get("zk_version", "")
-    )
+    if facts.srvr.value:
+        return Release.read(facts.srvr.value.release)
+    return Release.read((facts.mntr.value or {}).get("zk_version", ""))
 
 
 def is_standalone(facts: ServerFacts) -> bool:
     """Whether a server reports that it serves alone."""
-    said = facts.srvr.value.mode if facts.srvr.value else (facts.mntr.value or {}).get("zk_server_state")
-    return said == Mode.STANDALONE
+    return reported_mode(facts) == Mode.STANDALONE
+
+
+def reported_mode(facts: ServerFacts) -> str | None:
+    """The mode by `srvr`, otherwise by `mntr`; None if the server reports none."""
+    if facts.srvr.value:
+        return facts.srvr.value.mode
+    return (facts.mntr.value or {}).get("zk_server_state")
 
 
 def predates_reconfig(facts: ServerFacts) -> bool:
@@ -175,10 +199,12 @@ def list_in_force(facts: ServerFacts) -> Members | None:
 
     Before 3.5, that in zoo.cfg, if the file was not written since the server was started.
     """
+    if facts.config.value is not None:
+        return reported_list(facts)
     disk = facts.disk.value
-    if facts.config.value is not None or disk is None or disk.acting is None or not predates_reconfig(facts):
-        return reported_list(facts) if facts.config.value is not None else None
-    return disk.acting.members if disk.written_since is False else None
+    if disk is not None and disk.written_since is False and predates_reconfig(facts):
+        return list_on_disk(facts)
+    return None
 
 
 def two_histories(one: ServerFacts, other: ServerFacts) -> bool:
@@ -193,8 +219,9 @@ def two_histories(one: ServerFacts, other: ServerFacts) -> bool:
         return False
     if left.lasting or left.czxid == right.czxid:
         return True
-    former, later = (one, right.czxid) if left.czxid < right.czxid else (other, left.czxid)
-    return had_reached(former, later)
+    if left.czxid < right.czxid:
+        return had_reached(one, right.czxid)
+    return had_reached(other, left.czxid)
 
 
 def had_reached(facts: ServerFacts, czxid: int) -> bool:

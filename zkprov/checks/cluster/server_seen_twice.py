@@ -35,10 +35,14 @@ def serves_at(facts: ServerFacts) -> Server | None:
     # the server itself writes a configuration with a version
     if disk.active is not True or (disk.written_since and not disk.acting.members.version):
         return None
+    if facts.serving or facts.srvr.outcome is not Outcome.REFUSED:
+        return None
+
     line = disk.acting.members.get(disk.my_id)
-    at = client_of(line) if line is not None else None
-    other = at is not None and at.host == facts.client.host and at.port != facts.client.port
-    return line if other and facts.srvr.outcome is Outcome.REFUSED and not facts.serving else None
+    endpoint = client_of(line) if line is not None else None
+    if endpoint is None or endpoint.host != facts.client.host or endpoint.port == facts.client.port:
+        return None
+    return line
 
 
 def distinct_servers(survey: Survey) -> Iterator[ServerFacts]:
@@ -47,29 +51,30 @@ def distinct_servers(survey: Survey) -> Iterator[ServerFacts]:
     A server that `serves_at` another port and answers there is returned under the name of the
     answer, with its disk.
     """
-    disks = [(f, line) for f in survey.servers if (line := serves_at(f)) is not None]
-    one = {}
+    disks = [(facts, line) for facts in survey.servers if (line := serves_at(facts)) is not None]
+    disk_of_answer: dict[str, ServerFacts] = {}
+    for answer in survey.servers:
+        matching = [disk for disk, line in disks if _answers_at(answer, line)]
+        if len(matching) == 1:
+            disk_of_answer[answer.name] = matching[0]
+
+    merged = {disk.name for disk in disk_of_answer.values()}
     for facts in survey.servers:
-        here = [f for f, line in disks if _is_at(facts, line)]
-        if len(here) == 1:
-            one[facts.name] = here[0]
-    merged = {f.name for f in one.values()}
-    for facts in survey.servers:
-        if facts.name in one:
-            yield msgspec.structs.replace(facts, disk=one[facts.name].disk)
+        if facts.name in disk_of_answer:
+            yield msgspec.structs.replace(facts, disk=disk_of_answer[facts.name].disk)
         elif facts.name not in merged:
             yield facts
 
 
-def _is_at(facts: ServerFacts, line: Server) -> bool:
+def _answers_at(facts: ServerFacts, line: Server) -> bool:
     """Whether a server answers at the line's client port."""
     own = own_list(facts)
-    said = own.get(line.id) if own is not None else None
+    own_line = own.get(line.id) if own is not None else None
     return (
         facts.serving
         and facts.disk.value is None
         and facts.client == client_of(line)
         and facts.id == line.id
-        and said is not None
-        and said.same_place(line)
+        and own_line is not None
+        and own_line.same_place(line)
     )

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.server_reports import is_standalone
+from zkprov.checks.verdict import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.shell import shell_command
 
-CONVERT = "zkprov adopt  converts the standalone server into an ensemble of one, with one short outage"
+CONVERT = NarrowSuggestion(
+    "zkprov adopt", "converts the standalone server into an ensemble of one, with one short outage"
+)
 
 
 def lone_standalone(survey: Survey) -> ServerFacts | None:
@@ -14,13 +18,13 @@ def lone_standalone(survey: Survey) -> ServerFacts | None:
 
     Otherwise it may be a member that has lost its configuration, and must not begin a second ensemble.
     """
-    in_use = [facts for facts in survey.servers if facts.up or _has_server(facts)]
+    in_use = [facts for facts in survey.servers if _is_in_use(facts)]
     return in_use[0] if len(in_use) == 1 and is_standalone(in_use[0]) else None
 
 
 def stopped_standalone(survey: Survey) -> ServerFacts | None:
     """The only server with data, if it is stopped and its zoo.cfg has no server lines."""
-    in_use = [facts for facts in survey.servers if facts.up or _has_server(facts)]
+    in_use = [facts for facts in survey.servers if _is_in_use(facts)]
     disk = in_use[0].disk.value if len(in_use) == 1 else None
     if disk is None or disk.acting is None or disk.acting.members.servers or disk.active is not False:
         return None
@@ -29,16 +33,22 @@ def stopped_standalone(survey: Survey) -> ServerFacts | None:
     return in_use[0] if is_alone and not in_use[0].up else None
 
 
-def how_to_convert(facts: ServerFacts) -> str:
+def suggest_conversion(facts: ServerFacts) -> Suggestion:
     """The next command for the server of `lone_standalone`."""
     if "inventory" in facts.known_as:
         return CONVERT
-    return (
-        shell_command("zkprov discover --connect {}", str(facts.client))
-        + "  writes an inventory, with which zkprov adopt converts the server"
-    )
+    discover = shell_command("zkprov discover --connect {}", str(facts.client))
+    return NarrowSuggestion(discover, "writes an inventory, with which zkprov adopt converts the server")
 
 
-def _has_server(facts: ServerFacts) -> bool:
+def how_to_convert(facts: ServerFacts) -> str:
+    # TRANSITION: use suggest_conversion
+    return suggest_conversion(facts).line()
+
+
+def _is_in_use(facts: ServerFacts) -> bool:
+    """Whether the host has a running server, or data."""
+    if facts.up:
+        return True
     disk = facts.disk.value
     return disk is not None and (disk.has_data or bool(disk.active))

@@ -57,13 +57,15 @@ def cut_short(survey: Survey) -> bool:
     If the answers that came were quick, a missing one has another reason, such as a port behind a
     firewall.
     """
-    late = any(f.outcome is Outcome.TIMEOUT for s in survey.servers if s.serving for f in _facts(s))
-    return late and answered_s(survey) > survey.took / 3
+    serving = [server for server in survey.servers if server.serving]
+    has_timeout = any(fact.outcome is Outcome.TIMEOUT for server in serving for fact in _facts(server))
+    return has_timeout and answered_s(survey) > survey.took / 3
 
 
 def answered_s(survey: Survey) -> float:
     """When the last answer came in, in seconds since the survey began."""
-    return max((f.at for s in survey.servers for f in _facts(s) if f.value is not None), default=0.0)
+    answers = [fact for server in survey.servers for fact in _facts(server) if fact.value is not None]
+    return max((answer.at for answer in answers), default=0.0)
 
 
 def sync_limit_s(survey: Survey) -> float:
@@ -71,7 +73,9 @@ def sync_limit_s(survey: Survey) -> float:
 
     After so much time without an answer, a leader drops a follower.
     """
-    return min((tick_s(s) * number_of(s, "syncLimit", SYNC_LIMIT) for s in survey.servers if s.serving), default=10.0)
+    serving = [facts for facts in survey.servers if facts.serving]
+    limits_s = [tick_s(facts) * number_of(facts, "syncLimit", SYNC_LIMIT) for facts in serving]
+    return min(limits_s, default=TICK_S * SYNC_LIMIT)
 
 
 def tick_s(facts: ServerFacts) -> float:
@@ -81,10 +85,11 @@ def tick_s(facts: ServerFacts) -> float:
 
 def number_of(facts: ServerFacts, name: str, default: float) -> float:
     """The server's setting `name`, or `default` if it reports no number above 0."""
-    settings = facts.conf.value.settings if facts.conf.value else facts.disk.value.settings if facts.disk.value else {}
-    text = settings.get(name, "")
+    source = facts.conf.value or facts.disk.value
+    text = source.settings.get(name, "") if source else ""
     return float(text) if text.isdecimal() and int(text) > 0 else default
 
 
 def _facts(facts: ServerFacts) -> list[Fact[object]]:
-    return [found for name in facts.__struct_fields__ if isinstance(found := getattr(facts, name), Fact)]
+    fields = (getattr(facts, name) for name in facts.__struct_fields__)
+    return [field for field in fields if isinstance(field, Fact)]

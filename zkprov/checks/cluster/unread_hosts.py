@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import Outcome, Survey
 
 
-def how_to_reach(names: Collection[str]) -> list[str]:
+def suggest_reaching(names: Collection[str]) -> Suggestions:
     """One manual step; none if there are no names."""
-    return [f"make {', '.join(names)} reachable for zkprov"] if names else []
+    if not names:
+        return ()
+    return (manual_step(f"make {', '.join(names)} reachable for zkprov"),)
+
+
+def how_to_reach(names: Collection[str]) -> list[str]:
+    # TRANSITION: use suggest_reaching
+    return [suggestion.line() for suggestion in suggest_reaching(names)]
 
 
 def unread_hosts(survey: Survey, names: Collection[str]) -> list[str]:

@@ -19,7 +19,8 @@ DIGITS = 16
 
 def digests(topology: Topology) -> dict[int, str]:
     """Id → a digest of the member's zoo.cfg without its comments and passwords; none for one that was not read."""
-    return {topology.member_id(f): _digest(f.disk.value) for f in topology.members if f.disk.value is not None}
+    disks = ((topology.member_id(facts), facts.disk.value) for facts in topology.members)
+    return {server_id: _digest(disk) for server_id, disk in disks if disk is not None}
 
 
 def renewed(planned: Mapping[int, str], survey: Survey, converted_to: Members | None = None) -> dict[int, str]:
@@ -31,7 +32,11 @@ def renewed(planned: Mapping[int, str], survey: Survey, converted_to: Members | 
     if converted_to is not None:
         disks = [msgspec.structs.replace(disk, acting=ListOnDisk(converted_to, "")) for disk in disks]
     by_hash = {_plain_hash(_whole(disk)): disk for disk in disks}
-    return {i: _digest(by_hash[digest]) if digest in by_hash else digest for i, digest in planned.items()}
+    current = dict(planned)
+    for server_id, digest in planned.items():
+        if digest in by_hash:
+            current[server_id] = _digest(by_hash[digest])
+    return current
 
 
 def _digest(disk: Disk) -> str:
@@ -49,5 +54,7 @@ def _whole(disk: Disk) -> bytes:
 
 
 def _encoded(disk: Disk, settings: Mapping[str, str]) -> bytes:
-    static = disk.acting.as_written.canonical if disk.acting and POINTER not in settings else None
-    return msgspec.json.encode((sorted(settings.items()), str(static and static.servers)))
+    static_servers = None
+    if disk.acting and POINTER not in settings:
+        static_servers = disk.acting.as_written.canonical.servers
+    return msgspec.json.encode((sorted(settings.items()), str(static_servers)))

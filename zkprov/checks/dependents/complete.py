@@ -9,18 +9,21 @@ This is for `status` and `check`. A run may be needed to repair such a system, s
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator, Mapping
 
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.membership import members_to_check
+from zkprov.checks.gates.members_to_check import (
+    members_to_check,
+)
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_to_restart
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, gate_result, listed
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, DependentState, Watch
+from zkprov.model.suggestion import manual_step
 
-GATE = Gate.DEPENDENTS
 START = "start what is missing; its connect string must name present members: zkprov connect-string"
 LET_READ = f"let zkprov read these znodes, or set `watch: warn` in {VARIABLE}"
 
@@ -50,43 +53,45 @@ class SystemHealth(msgspec.Struct, frozen=True):
 
 def health_of_systems(topology: Topology) -> tuple[SystemHealth, ...]:
     """One result for each system that the survey has read."""
-    asked = [facts for _, facts in members_to_check(topology, frozenset()) if facts is not None and facts.serving]
-    unanswered = [Evidence(f.name, str(f.dependents)) for f in asked if f.dependents.value is None]
-    if not asked:
+    serving = [facts for _, facts in members_to_check(topology) if facts is not None and facts.serving]
+    answers = {facts.name: facts.dependents.value for facts in serving if facts.dependents.value is not None}
+    unanswered = [Evidence(facts.name, str(facts.dependents)) for facts in serving if facts.dependents.value is None]
+    if not serving:
         unanswered = [Evidence("", "no member serves")]
-    found = []
+
+    systems = []
     for number, dependent in enumerate(topology.survey.dependents):
-        states = {f.name: f.dependents.value[number] for f in asked if f.dependents.value is not None}
-        found.append(_judge(dependent, states, unanswered))
-    return tuple(found)
+        states = {name: answer[number] for name, answer in answers.items()}
+        systems.append(_judge(dependent, states, unanswered))
+    return tuple(systems)
 
 
 def dependents_complete(topology: Topology) -> GateResult:
     """Whether each member of the ensemble shows all members of the systems, and one history of them."""
     systems = health_of_systems(topology)
     binding = [system for system in systems if system.dependent.watch is Watch.STOP]
-    warning = [system for system in systems if system.dependent.watch is Watch.WARN]
-    histories = [e for system in systems for e in system.histories]
-    failed = [e for system in binding for e in system.failed]
-    unknown = list(dict.fromkeys(e for system in binding for e in system.unknown))
-    warnings = [e for system in (*binding, *warning) for e in system.warnings]
-    warnings += [e for system in warning for e in (*system.failed, *system.unknown)]
+    only_warning = [system for system in systems if system.dependent.watch is Watch.WARN]
+    histories = [evidence for system in systems for evidence in system.histories]
+    failed = [evidence for system in binding for evidence in system.failed]
+    unknown = list(dict.fromkeys(evidence for system in binding for evidence in system.unknown))
+    warnings = [evidence for system in (*binding, *only_warning) for evidence in system.warnings]
+    warnings += [evidence for system in only_warning for evidence in (*system.failed, *system.unknown)]
 
     remedies = [START] if histories or failed else []
     if moved := brokers_to_restart(topology):
         failed += [Evidence("", f"{broker} must restart: it was on the other side of a split") for broker in moved]
         remedies.append(f"restart the brokers that were on the other side; {KEEP_PROPERTIES}")
     result = gate_result(
-        GATE,
+        Gate.DEPENDENTS,
         [*histories, *failed],
         unknown,
-        "; ".join(map(_summary, systems)),
-        ("their znodes, on every member",),
+        passed="; ".join(map(_summary, systems)),
+        sources=("their znodes, on every member",),
         unsafe=bool(histories),
-        remedy="; ".join(remedies),
-        to_know=LET_READ if any(system.is_closed for system in binding) else REPEAT,
+        if_failed=manual_step("; ".join(remedies)),
+        if_unknown=manual_step(LET_READ) if any(system.is_closed for system in binding) else REPEAT,
     )
-    return msgspec.structs.replace(result, warnings=tuple(dict.fromkeys(warnings)))
+    return result.with_warnings(dict.fromkeys(warnings))
 
 
 def _summary(system: SystemHealth) -> str:
@@ -140,8 +145,10 @@ def _judge(dependent: Dependent, states: States, unanswered: list[Evidence]) -> 
 
 def member_names(dependent: Dependent, state: DependentState) -> tuple[str, ...]:
     """Each member once. A leader that is not registered as a member has the name of its znode."""
-    paths = [*state.members, *(held[0] for held in state.holders.values() if held[0] not in state.members)]
-    return tuple(sorted({dependent.name_of(path, state) if path in state.members else path for path in paths}))
+    names = {dependent.name_of(path, state) for path in state.members}
+    first_paths = [paths[0] for paths in state.holders.values()]
+    names |= {path for path in first_paths if path not in state.members}
+    return tuple(sorted(names))
 
 
 def has_member(state: DependentState, wanted: str) -> bool:
@@ -151,7 +158,7 @@ def has_member(state: DependentState, wanted: str) -> bool:
 
 def is_member(state: DependentState, path: str, wanted: str) -> bool:
     """Whether the member at `path` is the one that the inventory calls `wanted`."""
-    names = path, path.rpartition("/")[2], state.folder_of(path).rpartition("/")[2]
+    names = (path, posixpath.basename(path), posixpath.basename(state.folder_of(path)))
     return wanted in names or wanted.lower() in (address.lower() for address in state.members[path])
 
 

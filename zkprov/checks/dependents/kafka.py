@@ -3,38 +3,48 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
+from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import BrokerFacts, KafkaCluster, Mode
+from zkprov.model.suggestion import manual_step
 
 T = TypeVar("T")
 
 CLIENT_PORT = 2181
 """ZooKeeper's client takes this port if the connect string has none."""
 SHOWN = 8
-GATE = Gate.BROKERS
-CONTROLLERS_GATE = Gate.CONTROLLERS
 ENOUGH = 2
 """A broker must know so many members, or all if there are fewer."""
 NAME_CONTROLLERS = "name all KRaft controllers in zkprov_dependents, as `controllers: [ID@HOST:PORT, …]`"
 
 
-def connect_parts(connect: str) -> tuple[tuple[tuple[str, int], ...], str]:
-    """The servers (host, port) and the chroot of a connect string, as ZooKeeper's client reads it."""
+class ConnectParts(NamedTuple):
+    """`servers`: the host and the port of each."""
+
+    servers: tuple[tuple[str, int], ...]
+    chroot: str
+
+
+def connect_parts(connect: str) -> ConnectParts:
+    """A connect string as ZooKeeper's client reads it."""
     servers, slash, path = connect.partition("/")
-    found = []
-    for one in filter(None, (part.strip() for part in servers.split(","))):
-        host, colon, port = one.rpartition(":")
-        if not colon or one.endswith("]") or (":" in host and not host.startswith("[")):
-            host = one
-            port = ""
-        found.append((host.strip("[]").lower(), int(port) if port.isdecimal() else CLIENT_PORT))
-    return tuple(found), (slash + path).rstrip("/")
+    entries = filter(None, (entry.strip() for entry in servers.split(",")))
+    return ConnectParts(servers=tuple(map(_host_and_port, entries)), chroot=(slash + path).rstrip("/"))
+
+
+def _host_and_port(entry: str) -> tuple[str, int]:
+    host, colon, port = entry.rpartition(":")
+    is_ipv6_without_port = entry.endswith("]") or (":" in host and not host.startswith("["))
+    if not colon or is_ipv6_without_port:
+        host = entry
+        port = ""
+    return host.strip("[]").lower(), int(port) if port.isdecimal() else CLIENT_PORT
 
 
 def known_members(
@@ -44,22 +54,33 @@ def known_members(
 
     `addresses`: see `KafkaCluster`. A name that is neither resolved nor in the inventory is no member.
     """
-    named = [(_with_addresses((host,), addresses), port) for host, port in connect_parts(connect)[0]]
-    found = set[int]()
+    named = [(_with_addresses((host,), addresses), port) for host, port in connect_parts(connect).servers]
+    known = set[int]()
     for server in members.servers:
-        names, ports = client_endpoints(server, next((h for h in hosts if h.is_server(server)), None))
+        names, ports = client_endpoints(server, _host_of(server, hosts))
         places = _with_addresses(names, addresses)
-        if any(port in ports and places & there for there, port in named):
-            found.add(server.id)
-    return frozenset(found)
+        if any(port in ports and places & named_places for named_places, port in named):
+            known.add(server.id)
+    return frozenset(known)
 
 
-def client_endpoints(server: Server, host: InventoryHost | None) -> tuple[tuple[str, ...], tuple[int, ...]]:
-    """The names and the ports at which clients reach a member. The first of each is the usual one.
+def _host_of(server: Server, hosts: Sequence[InventoryHost]) -> InventoryHost | None:
+    return next((host for host in hosts if host.is_server(server)), None)
+
+
+class ClientEndpoints(NamedTuple):
+    """The names and the ports at which clients reach a member. The first of each is the usual one."""
+
+    names: tuple[str, ...]
+    ports: tuple[int, ...]
+
+
+def client_endpoints(server: Server, host: InventoryHost | None) -> ClientEndpoints:
+    """Where clients reach a member.
 
     `host`: its host in the inventory, which has the ports that a server line lacks (TLS)
     """
-    names = [a.host for a in server.addresses]
+    names = [address.host for address in server.addresses]
     ports: list[int] = []
     for part in (server.secure, server.client):
         if part is None or (part.host and loopback(part.host) and not loopback(server.address.host)):
@@ -72,8 +93,9 @@ def client_endpoints(server: Server, host: InventoryHost | None) -> tuple[tuple[
             ports.insert(0, host.secure_client_port)
         elif not ports:
             ports.append(host.client_port)
-        names += [host.name] if host.address in names else []
-    return tuple(dict.fromkeys(names)), tuple(dict.fromkeys(ports))
+        if host.address in names:
+            names.append(host.name)
+    return ClientEndpoints(tuple(dict.fromkeys(names)), tuple(dict.fromkeys(ports)))
 
 
 def _with_addresses(names: Iterable[str], addresses: Mapping[str, frozenset[str]]) -> frozenset[str]:
@@ -86,13 +108,13 @@ def unknown_brokers(cluster: KafkaCluster) -> tuple[str, ...]:
     silent = [f"{broker.at}: {broker.why}" for broker in cluster.brokers if broker.facts is None]
     answered = [b.facts for b in cluster.brokers if b.facts is not None]
     asked = {facts.id for facts in answered}
-    registered = {i: at for facts in answered for i, at in facts.brokers.items()}
+    registered = {broker_id: at for facts in answered for broker_id, at in facts.brokers.items()}
     # one that did not answer has no id, but may be known by its address
     named = {broker.at.lower() for broker in cluster.brokers}
     others = (
-        f"{at}: broker {i} is registered, but not named in zkprov_dependents"
-        for i, at in sorted(registered.items())
-        if i not in asked and at.lower() not in named
+        f"{at}: broker {broker_id} is registered, but not named in zkprov_dependents"
+        for broker_id, at in sorted(registered.items())
+        if broker_id not in asked and at.lower() not in named
     )
     return (*silent, *others)
 
@@ -102,7 +124,7 @@ def unknown_controllers(cluster: KafkaCluster) -> tuple[str, ...]:
 
     Only a controller knows whether its migration is finalized. Until then it writes each change to ZooKeeper.
     """
-    found = [f"{controller}: {controller.why}" for controller in cluster.controllers if controller.facts is None]
+    problems = [f"{controller}: {controller.why}" for controller in cluster.controllers if controller.facts is None]
     voters = dict[int, str]()
     for facts in cluster.answers.values():
         if facts.mode is not Mode.ZOOKEEPER:
@@ -112,28 +134,27 @@ def unknown_controllers(cluster: KafkaCluster) -> tuple[str, ...]:
     named = {controller.id for controller in cluster.controllers}
     lacking = ", ".join(f"{number}@{at}" for number, at in sorted(voters.items()) if number not in named)
     if lacking or (cluster.uses_kraft and not named):
-        found.append(
-            "Kafka migrates to KRaft, but `controllers` in zkprov_dependents lacks " + (lacking or "its controllers")
-        )
-    return tuple(found)
+        lacking = lacking or "its controllers"
+        problems.append(f"Kafka migrates to KRaft, but `controllers` in zkprov_dependents lacks {lacking}")
+    return tuple(problems)
 
 
 def disagreements(cluster: KafkaCluster) -> tuple[str, ...]:
     """What the brokers say differently, and what is wrong with the cluster, in words."""
     answered = cluster.answers
-    found = list(_differences("cluster id", answered, lambda f: f.cluster))
+    problems = list(_differences("cluster id", answered, lambda f: f.cluster))
     if not cluster.uses_kraft:  # under a KRaft controller, each broker names a random one
-        found += _differences("controller", answered, lambda f: str(f.controller))
-    found += _differences("brokers", answered, lambda f: ", ".join(map(str, sorted(f.brokers))))
+        problems += _differences("controller", answered, lambda f: str(f.controller))
+    problems += _differences("brokers", answered, lambda f: ", ".join(map(str, sorted(f.brokers))))
     if any(facts.controller < 0 for facts in answered.values()):
-        found.append("there is no controller")
+        problems.append("there is no controller")
     for at, connect in cluster.connect_strings.items():
-        chroot = connect_parts(connect)[1]
+        chroot = connect_parts(connect).chroot
         if chroot != cluster.chroot:
-            found.append(f"{at} uses {chroot or 'no chroot'}, but the inventory has {cluster.chroot or 'none'}")
-    found += _partitions("offline", [f.offline for f in answered.values()])
-    found += _partitions("under-replicated", [f.under_replicated for f in answered.values()])
-    return tuple(found)
+            problems.append(f"{at} uses {chroot or 'no chroot'}, but the inventory has {cluster.chroot or 'none'}")
+    problems += _partitions("offline", [f.offline for f in answered.values()])
+    problems += _partitions("under-replicated", [f.under_replicated for f in answered.values()])
+    return tuple(problems)
 
 
 def brokers_know_members(
@@ -150,13 +171,17 @@ def brokers_know_members(
         count += len(connects)
         failed += _knowing_too_few(connects, cluster, configurations, hosts)
     return gate_result(
-        GATE,
+        Gate.BROKERS,
         failed,
         unknown,
-        f"{count} Kafka brokers know at least {ENOUGH} members" if count else "no Kafka broker connects to ZooKeeper",
-        ("the brokers in zkprov_dependents",),
-        remedy="repair Kafka, or restart these brokers with the right zookeeper.connect: zkprov connect-string",
-        to_know="correct the brokers in zkprov_dependents; remove one that is gone for good",
+        passed=f"{count} Kafka brokers know at least {ENOUGH} members"
+        if count
+        else "no Kafka broker connects to ZooKeeper",
+        sources=("the brokers in zkprov_dependents",),
+        if_failed=manual_step(
+            "repair Kafka, or restart these brokers with the right zookeeper.connect: zkprov connect-string"
+        ),
+        if_unknown=manual_step("correct the brokers in zkprov_dependents; remove one that is gone for good"),
     )
 
 
@@ -179,14 +204,14 @@ def controllers_know_members(
         failed += _knowing_too_few(connects, cluster, configurations, hosts)
     passed = f"{count} KRaft controllers know at least {ENOUGH} members"
     return gate_result(
-        CONTROLLERS_GATE,
+        Gate.CONTROLLERS,
         failed,
         unknown,
-        passed if count else "no KRaft controller connects to ZooKeeper",
-        ("the controllers in zkprov_dependents",),
+        passed=passed if count else "no KRaft controller connects to ZooKeeper",
+        sources=("the controllers in zkprov_dependents",),
         required=any(cluster.controllers and unknown_controllers(cluster) for cluster in clusters),
-        remedy="restart these controllers with the right zookeeper.connect: zkprov connect-string",
-        to_know=NAME_CONTROLLERS,
+        if_failed=manual_step("restart these controllers with the right zookeeper.connect: zkprov connect-string"),
+        if_unknown=manual_step(NAME_CONTROLLERS),
     )
 
 
@@ -210,35 +235,37 @@ def _too_few(
     known = known_members(connect, members, hosts, addresses)
     if len(known) >= min(ENOUGH, len(members.servers)):
         return ""
-    servers = [s for s in members.servers if s.id in known]
-    names = [next((h.name for h in hosts if h.is_server(s)), f"server {s.id}") for s in servers]
-    return f"knows {f'only {names[0]}' if names else 'none'} of the members {members}"
+    if not known:
+        return f"knows none of the members {members}"
+    server = next(server for server in members.servers if server.id in known)
+    host = _host_of(server, hosts)
+    name = host.name if host else f"server {server.id}"
+    return f"knows only {name} of the members {members}"
 
 
 def _differences(what: str, answered: Mapping[str, BrokerFacts], value: Callable[[BrokerFacts], str]) -> Iterator[str]:
     groups = grouped(answered, {at: value(facts) for at, facts in answered.items()})
     if len(groups) > 1:
-        yield f"different {what}: " + "; ".join(f"{said or 'none'} at {some(ats)}" for said, ats in groups)
+        each = (f"{answer or 'none'} at {some(brokers)}" for answer, brokers in groups)
+        yield f"different {what}: {'; '.join(each)}"
 
 
 def grouped(names: Iterable[str], values: Mapping[str, T]) -> list[tuple[T, list[str]]]:
     """Each value with the names that have it, in the order of the names."""
-    found: list[tuple[T, list[str]]] = []
-    for name in names:
-        same = next((group for value, group in found if value == values[name]), None)
-        if same is None:
-            found.append((values[name], [name]))
-        else:
-            same.append(name)
-    return found
+    groups = group_alike(names, lambda name, group: values[group[0]] == values[name])
+    return [(values[group[0]], group) for group in groups]
 
 
 def _partitions(what: str, each: Iterable[Iterable[str]]) -> Iterator[str]:
     if names := sorted({name for one in each for name in one}):
-        yield f"{len(names)} {'partition is' if len(names) == 1 else 'partitions are'} {what}: {some(names)}"
+        partitions_are = "partition is" if len(names) == 1 else "partitions are"
+        yield f"{len(names)} {partitions_are} {what}: {some(names)}"
 
 
 def some(names: Sequence[str]) -> str:
     """The first names, and how many more there are."""
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
     return ", ".join(names[:SHOWN]) + more
+
+
+GATE = Gate.BROKERS  # TRANSITION: use Gate.BROKERS

@@ -1,4 +1,4 @@
-"""Compares two looks at the clients, and finds those that were lost in between.
+"""Compares two readings of the clients, and finds those that were lost in between.
 
 The evidence is about sessions, which every client has:
 
@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
+from typing import NamedTuple
 
 import msgspec
 
@@ -24,11 +25,11 @@ from zkprov.model.survey.client_look import ClientLook, Connected
 
 
 class Interval(msgspec.Struct, frozen=True):
-    """What happened between two looks.
+    """What happened between two readings.
 
     `stopped`: the servers that were stopped, also those that run again
-    `seen`: the sessions of all looks after `before`, with those of `now`
-    `stranded`: sessions that one of these looks showed with a znode, but on no server, and that have not returned
+    `seen`: the sessions of all readings after `before`, with those of `now`
+    `stranded`: sessions that one of these readings showed with a znode, but on no server, and that have not returned
     """
 
     before: ClientLook
@@ -38,7 +39,7 @@ class Interval(msgspec.Struct, frozen=True):
     stranded: Set[int] = frozenset()
 
     def until(self, later: ClientLook) -> Interval:
-        """This interval, extended to a later look."""
+        """This interval, extended to a later reading."""
         longer = Interval(self.before, later, self.stopped, {**self.seen, **later.sessions})
         stranded = {session for session in later.unlisted_members if longer.can_see(session)}
         return msgspec.structs.replace(longer, stranded=(self.stranded | stranded) - later.sessions.keys())
@@ -58,7 +59,9 @@ class Interval(msgspec.Struct, frozen=True):
     @property
     def new_sessions(self) -> Counter[tuple[str, float]]:
         """(Client host, session timeout) → how many such sessions were opened."""
-        return Counter(c.kind for session, c in self.seen.items() if session not in self.before.sessions)
+        return Counter(
+            connection.kind for session, connection in self.seen.items() if session not in self.before.sessions
+        )
 
     @property
     def expired(self) -> int | None:
@@ -101,8 +104,8 @@ class Loss(msgspec.Struct, frozen=True):
 
 def find_losses(interval: Interval) -> tuple[Loss, ...]:
     """The members of systems and the other clients that are missing. Those that stop a run come first."""
-    found = [loss for system in _systems(interval) for loss in system.losses()]
-    return tuple(sorted((*found, *_other_clients(interval)), key=lambda loss: not loss.stops))
+    losses = [loss for system in _systems(interval) for loss in system.losses()]
+    return tuple(sorted((*losses, *_other_clients(interval)), key=lambda loss: not loss.stops))
 
 
 def undecided_s(interval: Interval) -> float:
@@ -110,9 +113,11 @@ def undecided_s(interval: Interval) -> float:
 
     0 if there is no such member.
     """
+    if not interval.stopped:
+        return 0.0
     before = interval.before
     timeouts = list[float]()
-    for system in _systems(interval) if interval.stopped else ():
+    for system in _systems(interval):
         for session in (system.held_before.keys() & system.held_now.keys()) - interval.seen.keys():
             if session not in before.sessions and not before.lists_all:
                 timeouts.append(before.longest_session_s)
@@ -140,11 +145,11 @@ def _other_clients(interval: Interval) -> Iterator[Loss]:
     if not missing:
         return
     sessions = "1 client session" if len(missing) == 1 else f"{len(missing)} client sessions"
-    servers = listed(sorted(c.server for c in missing))
-    hosts = listed(sorted(c.host for c in missing))
+    servers = listed(sorted(connection.server for connection in missing))
+    hosts = listed(sorted(connection.host for connection in missing))
     what = f"{sessions} of {servers} did not appear on another member, from {hosts}"
     why = f"sessions that expired meanwhile: {interval.expired}" if interval.expired else ""
-    yield Loss(None, what, why, final_s=interval.before.expiry_s(max(c.timeout_s for c in missing)))
+    yield Loss(None, what, why, final_s=interval.before.expiry_s(max(connection.timeout_s for connection in missing)))
 
 
 def _systems(interval: Interval) -> Iterator[_System]:
@@ -152,8 +157,15 @@ def _systems(interval: Interval) -> Iterator[_System]:
         yield _System(interval, dependent, before, now)
 
 
+class _SessionEnd(NamedTuple):
+    """How a session ended, in words, and whether it has expired for lack of a server."""
+
+    how: str
+    has_expired: bool
+
+
 class _System:
-    """One system in both looks."""
+    """One system in both readings."""
 
     def __init__(self, interval: Interval, dependent: Dependent, before: DependentState, now: DependentState) -> None:
         self.interval = interval
@@ -162,20 +174,22 @@ class _System:
         self.now = now
         self.held_before = before.holders
         self.held_now = now.holders
-        self._new_holders = {s: paths for s, paths in self.held_now.items() if s not in self.held_before}
+        self._new_holders = {
+            session: paths for session, paths in self.held_now.items() if session not in self.held_before
+        }
         """Each of them can stand for one member that has returned."""
 
     def losses(self) -> list[Loss]:
         # members come first, so that their new sessions are not taken for those of a former leader
         holders = sorted(self.held_before.items(), key=lambda holder: holder[1][0] not in self.before.members)
         lost = [loss for session, paths in holders if (loss := self._loss_of(session, paths))]
-        found = [*(lost or self._missing_without_a_lost_session()), *self._unread(), *self._changed_history()]
+        losses = [*(lost or self._missing_without_a_lost_session()), *self._unread(), *self._changed_history()]
         if not self.now.is_moving_out:
-            return found
+            return losses
         # its members close their sessions one after the other, and run on
         lenient = msgspec.structs.replace(self.dependent, watch=Watch.WARN)
-        doubts = [loss for loss in found if not loss.is_strong and self.interval.expired != 0]
-        return [loss for loss in found if loss.is_strong] + [Loss(lenient, loss.what, loss.why) for loss in doubts]
+        doubts = [loss for loss in losses if not loss.is_strong and self.interval.expired != 0]
+        return [loss for loss in losses if loss.is_strong] + [Loss(lenient, loss.what, loss.why) for loss in doubts]
 
     def _unread(self) -> Iterator[Loss]:
         if paths := [path for held in self.held_before.values() for path in held if self.now.why_unread(path)]:
@@ -237,20 +251,26 @@ class _System:
         was = self.interval.before.sessions.get(session)
         if self.dependent.paths.members:
             # its standbys were registered, so a new holder is none of them
-            return self._new_holders.pop(next(iter(self._new_holders), 0), None) is not None
+            if not self._new_holders:
+                return False
+            del self._new_holders[next(iter(self._new_holders))]
+            return True
         new = (now for other, now in interval.now.sessions.items() if other not in interval.before.sessions)
         return was is not None and any(now.kind == was.kind for now in new)
 
-    def _end_of(self, session: int) -> tuple[str, bool]:
-        """How a session ended, in words, and whether it has expired for lack of a server."""
+    def _end_of(self, session: int) -> _SessionEnd:
         interval = self.interval
         expired = interval.expired
         was = interval.before.sessions.get(session)
         if was is not None and (session in interval.stranded or (expired and interval.left_behind(session))):
-            return f"its session (from {was.host}) was on {was.server}, and expired", True
+            return _SessionEnd(f"its session (from {was.host}) was on {was.server}, and expired", has_expired=True)
         if was is None and expired and interval.stopped:
-            return f"a session expired after {listed(sorted(interval.stopped))} was stopped", True
-        return "its client closed the session" if expired == 0 else "its session has ended", False
+            return _SessionEnd(
+                f"a session expired after {listed(sorted(interval.stopped))} was stopped", has_expired=True
+            )
+        if expired == 0:
+            return _SessionEnd("its client closed the session", has_expired=False)
+        return _SessionEnd("its session has ended", has_expired=False)
 
     def _label(self, path: str) -> str:
         if path in self.before.members:
@@ -262,9 +282,9 @@ class _System:
         dependent = self.dependent
         gone = [name for name in dependent.expected if has_member(self.before, name) and not has_member(self.now, name)]
         is_whole = not self.now.is_sample and not self.now.unread
-        found = [Loss(dependent, f"{dependent}: {name} is not registered") for name in gone if is_whole]
+        losses = [Loss(dependent, f"{dependent}: {name} is not registered") for name in gone if is_whole]
         vacant = sorted(self.before.single.keys() & self.now.vacant)
-        return found + [
+        return losses + [
             Loss(dependent, f"{dependent} has no leader: {dependent.chroot}{path} is gone") for path in vacant
         ]
 

@@ -12,13 +12,12 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.inventory.dependents import Watch
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.client_look import ClientLook
 from zkprov.model.survey.facts import ServerFacts
 
-GATE = Gate.CLIENTS_ON_MEMBERS
 OWN = 2
 """Connections of zkprov itself to a server: its session, and the one that asks for their number."""
-REMEDY = "let its connect string name only members: zkprov connect-string"
 
 
 def clients_on_members(topology: Topology, look: ClientLook, excused: Set[int] = frozenset()) -> GateResult:
@@ -27,33 +26,42 @@ def clients_on_members(topology: Topology, look: ClientLook, excused: Set[int] =
     `look`: has the dependents
     `excused`: ids of servers that the run has yet to stop
     """
-    known = _sessions(look)
+    holders = _holders_by_session(look)
+    outsiders = topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE) if holders else ()
     failed = []
     unknown = []
-    for facts in topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE) if known else ():
+    for facts in outsiders:
         if facts.id in excused:
             continue
         if facts.cons.value is not None:
-            clients = dict.fromkeys(known.get(int(c.session, 16), "") for c in facts.cons.value if c.session)
-            failed += [
-                Evidence(facts.name, f"is no member, but {client} is connected to it") for client in clients if client
-            ]
+            sessions = [int(connection.session, 16) for connection in facts.cons.value if connection.session]
+            clients = dict.fromkeys(holders[session] for session in sessions if session in holders)
+            failed += [Evidence(facts.name, f"is no member, but {client} is connected to it") for client in clients]
         elif _may_have_clients(facts):
             unknown.append(Evidence(facts.name, f"is no member, and its clients are unknown ({facts.cons})"))
-    passed = "no client of the dependents is on another server"
-    allow = "add cons to 4lw.commands.whitelist"
-    return gate_result(GATE, failed, unknown, passed, ("cons of each server",), remedy=REMEDY, to_know=allow)
+    return gate_result(
+        Gate.CLIENTS_ON_MEMBERS,
+        failed,
+        unknown,
+        passed="no client of the dependents is on another server",
+        sources=("cons of each server",),
+        if_failed=manual_step("let its connect string name only members: zkprov connect-string"),
+        if_unknown=manual_step("add cons to 4lw.commands.whitelist"),
+    )
 
 
 def _may_have_clients(facts: ServerFacts) -> bool:
     return facts.serving and (facts.srvr.value is None or facts.srvr.value.connections > OWN)
 
 
-def _sessions(look: ClientLook) -> Mapping[int, str]:
+def _holders_by_session(look: ClientLook) -> Mapping[int, str]:
     """Session → the member or leader that holds a znode by it, for each system that may stop a run."""
-    found = dict[int, str]()
+    holders = dict[int, str]()
     for dependent, state in look.systems:
-        for session, (path, *_) in state.holders.items() if dependent.watch is not Watch.WARN else ():
+        if dependent.watch is Watch.WARN:
+            continue
+        for session, (path, *_) in state.holders.items():
             address = next(iter(state.members.get(path, ())), "")
-            found[session] = f"{address} ({dependent.chroot}{path})" if address else f"{dependent.chroot}{path}"
-    return found
+            znode = f"{dependent.chroot}{path}"
+            holders[session] = f"{address} ({znode})" if address else znode
+    return holders

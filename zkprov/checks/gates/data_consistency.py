@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
 from zkprov.checks.cluster.server_reports import had_reached, leads, two_histories
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.membership import NO_LIST, members_to_check, why_unknown
+from zkprov.checks.gates.members_to_check import (
+    NO_CONFIG,
+    Objection,
+    Objections,
+    doubt,
+    failure,
+    members_to_check,
+    not_asked,
+)
 from zkprov.checks.verdict import COMPARE_SIDES, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import LASTING, Identity, Outcome, ServerFacts, Survey
 
 MAX_BEHIND = 1000
@@ -24,7 +33,6 @@ ON_ITS_WAY_S = 0.25
 
 Two surveys may follow each other so closely.
 """
-NO_HEAD = "the leader's zxid is unknown"
 
 
 def synced(
@@ -38,100 +46,139 @@ def synced(
     failure after half a tick, and unknown until then: the leader pings and checks its followers
     twice a tick, so ZooKeeper notices nothing in a shorter time.
     """
-    leaders = [f for f in topology.members if leads(f)]
-    leader = leaders[0] if len(leaders) == 1 else None
-    head = zxid_of(leader)
-    failed: list[Evidence] = []
-    unknown: list[Evidence] = [] if topology.live else [NO_LIST]
+    objections = Objections(topology)
+    leaders = [facts for facts in topology.members if leads(facts)]
     if len(leaders) > 1:
-        unknown.append(Evidence("", "more than one member claims to lead"))
-    for server, facts in members_to_check(topology, excused) if len(leaders) < 2 else ():
-        own = zxid_of(facts)
-        if facts is None:
-            unknown.append(why_unknown(server, facts))
-        elif leader is not None and own is not None and head is not None:
-            if facts is leader:
-                continue
-            behind = _behind(facts, own, head)
-            if behind is None and head & 0xFFFFFFFF == 0:
-                what = f"is at zxid {own:#x}; the leader's epoch {head >> 32} has no transaction yet"
-                unknown.append(Evidence(facts.name, what))
-            elif behind is None:
-                what = f"is in epoch {own >> 32}, but leader {leader.name} is in epoch {head >> 32}"
-                failed.append(Evidence(facts.name, what))
-            elif (stuck := _stuck(leader, head, earlier, facts, own, topology.survey)) is not None:
-                since = f"although the leader was at {stuck.past:#x} then"
-                what = f"has been at zxid {own:#x} for {stuck.for_s:.1f} s, {since}: {behind} behind"
-                (failed if stuck.for_s >= tick_s(leader) / 2 else unknown).append(Evidence(facts.name, what))
-            elif abs(behind) > _allowed_distance(leader, facts, earlier, topology.survey):
-                where = f"{behind} transactions behind" if behind > 0 else f"{-behind} transactions ahead"
-                failed.append(Evidence(facts.name, f"is at zxid {own:#x}, the leader at {head:#x}: {where}"))
-        elif facts is not leader:
-            what = f"its zxid cannot be read ({facts.srvr})" if own is None else NO_HEAD
-            unknown.append(Evidence(facts.name, what))
+        objections.unknown.append(Evidence("", "more than one member claims to lead"))
+    else:
+        leader = leaders[0] if leaders else None
+        for server, facts in members_to_check(topology, excused):
+            if facts is None:
+                objections.unknown.append(not_asked(server))
+            elif facts is not leader:
+                objections.add(_check_follower(facts, leader, topology.survey, earlier))
+
     return gate_result(
         Gate.SYNCED,
-        failed,
-        unknown,
-        "all members are in sync with the leader",
-        ("srvr zxid", "zabstate zxid"),
+        objections.failed,
+        objections.unknown,
+        passed="all members are in sync with the leader",
+        sources=("srvr zxid", "zabstate zxid"),
         required=purpose is Purpose.CHANGE,
-        remedy=f"check disk, load and network of {names_in(failed)}",
+        if_failed=manual_step(f"check disk, load and network of {names_in(objections.failed)}"),
     )
 
 
-def _allowed_distance(leader: ServerFacts, facts: ServerFacts, earlier: Survey | None, survey: Survey) -> float:
+class _Position(NamedTuple):
+    """A server, and the last transaction that it has applied."""
+
+    facts: ServerFacts
+    zxid: int
+
+    @property
+    def epoch(self) -> int:
+        return self.zxid >> 32
+
+    @property
+    def transactions_in_epoch(self) -> int:
+        return self.zxid & 0xFFFFFFFF
+
+
+def _position_of(facts: ServerFacts | None) -> _Position | None:
+    zxid = zxid_of(facts)
+    return None if facts is None or zxid is None else _Position(facts, zxid)
+
+
+def _earlier_in_same_epoch(leader: _Position, earlier: Survey) -> _Position | None:
+    """Where the leader was in the earlier survey; None if that is unknown, or was another epoch."""
+    before = _position_of(earlier.by_name(leader.facts.name))
+    return before if before is not None and before.epoch == leader.epoch else None
+
+
+def _check_follower(
+    facts: ServerFacts, leaders_facts: ServerFacts | None, survey: Survey, earlier: Survey | None
+) -> Objection | None:
+    follower = _position_of(facts)
+    leader = _position_of(leaders_facts)
+    if follower is None:
+        return doubt(Evidence(facts.name, f"its zxid cannot be read ({facts.srvr})"))
+    if leader is None:
+        return doubt(Evidence(facts.name, "the leader's zxid is unknown"))
+
+    behind = _transactions_behind(follower, leader)
+    if behind is None:
+        return _object_to_other_epoch(follower, leader)
+    if earlier is not None and (stuck := _stuck(follower, leader, survey, earlier)):
+        since = f"although the leader was at {stuck.leaders_zxid:#x} then"
+        what = f"has been at zxid {follower.zxid:#x} for {stuck.for_s:.1f} s, {since}: {behind} behind"
+        return Objection(Evidence(facts.name, what), is_certain=stuck.for_s >= tick_s(leader.facts) / 2)
+    if abs(behind) > _allowed_distance(follower, leader, survey, earlier):
+        distance = f"{behind} transactions behind" if behind > 0 else f"{-behind} transactions ahead"
+        return failure(facts.name, f"is at zxid {follower.zxid:#x}, the leader at {leader.zxid:#x}: {distance}")
+    return None
+
+
+def _object_to_other_epoch(follower: _Position, leader: _Position) -> Objection:
+    name = follower.facts.name
+    if leader.transactions_in_epoch == 0:
+        what = f"is at zxid {follower.zxid:#x}; the leader's epoch {leader.epoch} has no transaction yet"
+        return doubt(Evidence(name, what))
+    return failure(name, f"is in epoch {follower.epoch}, but leader {leader.facts.name} is in epoch {leader.epoch}")
+
+
+def _allowed_distance(follower: _Position, leader: _Position, survey: Survey, earlier: Survey | None) -> float:
     """How many transactions may lie between the leader and a follower that is in sync.
 
     Clients write between the two answers. A follower may also be late by half a tick, which ZooKeeper does not notice.
     """
-    between_s = max(leader.srvr.at, facts.srvr.at) - min(leader.srvr.asked, facts.srvr.asked)
-    return MAX_BEHIND + _writes_per_s(leader, earlier, survey) * (between_s + tick_s(leader) / 2)
+    if earlier is None:
+        return MAX_BEHIND
+    answers = (leader.facts.srvr, follower.facts.srvr)
+    between_s = max(answer.at for answer in answers) - min(answer.asked for answer in answers)
+    return MAX_BEHIND + _writes_per_s(leader, survey, earlier) * (between_s + tick_s(leader.facts) / 2)
 
 
-def _writes_per_s(leader: ServerFacts, earlier: Survey | None, survey: Survey) -> float:
+def _writes_per_s(leader: _Position, survey: Survey, earlier: Survey) -> float:
     """The leader's transactions a second since the earlier survey; 0 if unknown."""
-    before = earlier.by_name(leader.name) if earlier else None
-    past = zxid_of(before)
-    head = zxid_of(leader)
-    if earlier is None or before is None or past is None or head is None or past >> 32 != head >> 32:
+    before = _earlier_in_same_epoch(leader, earlier)
+    if before is None:
         return 0.0
-    elapsed_s = (survey.began + leader.srvr.at) - (earlier.began + before.srvr.at)
-    return max(0, head - past) / elapsed_s if elapsed_s > 0 else 0.0
+    elapsed_s = (survey.began + leader.facts.srvr.at) - (earlier.began + before.facts.srvr.at)
+    writes = max(0, leader.zxid - before.zxid)
+    return writes / elapsed_s if elapsed_s > 0 else 0.0
 
 
 class _Stuck(NamedTuple):
-    """A follower that has not moved for `for_s` seconds, although the leader was at zxid `past` before that."""
+    """A follower that has not moved for `for_s` seconds, although the leader was at `leaders_zxid` before that."""
 
     for_s: float
-    past: int
+    leaders_zxid: int
 
 
-def _stuck(
-    leader: ServerFacts, head: int, earlier: Survey | None, facts: ServerFacts, own: int, later: Survey
-) -> _Stuck | None:
+def _stuck(follower: _Position, leader: _Position, survey: Survey, earlier: Survey) -> _Stuck | None:
     """None if the follower is not stuck."""
-    led = earlier.by_name(leader.name) if earlier else None
-    past = zxid_of(led)
-    if earlier is None or led is None or past is None or past >> 32 != head >> 32 or not past & 0xFFFFFFFF:
+    leader_before = _earlier_in_same_epoch(leader, earlier)
+    if leader_before is None or leader_before.transactions_in_epoch == 0 or follower.zxid >= leader_before.zxid:
         return None
-    before = zxid_of(earlier.by_name(facts.name))
-    moved = before is not None and before < own
-    for_s = (later.began + facts.srvr.asked) - (earlier.began + led.srvr.at)
-    return None if own >= past or moved or for_s < ON_ITS_WAY_S else _Stuck(for_s, past)
+    zxid_before = zxid_of(earlier.by_name(follower.facts.name))
+    if zxid_before is not None and zxid_before < follower.zxid:
+        return None
+    for_s = (survey.began + follower.facts.srvr.asked) - (earlier.began + leader_before.facts.srvr.at)
+    return _Stuck(for_s, leader_before.zxid) if for_s >= ON_ITS_WAY_S else None
 
 
-def _behind(facts: ServerFacts, own: int, head: int) -> int | None:
+def _transactions_behind(follower: _Position, leader: _Position) -> int | None:
     """The number of transactions that a follower is behind; None if it is in another epoch than the leader.
 
     A follower that broadcasts in the leader's epoch has everything from earlier epochs. Its zxid
     shows that only with the first transaction of the new epoch.
     """
-    if own >> 32 == head >> 32:
-        return head - own
-    zab = facts.zabstate.value
-    if zab is not None and zab.phase == "BROADCAST" and zab.epoch == head >> 32 > own >> 32:
-        return head & 0xFFFFFFFF
+    if follower.epoch == leader.epoch:
+        return leader.zxid - follower.zxid
+    zabstate = follower.facts.zabstate.value
+    is_broadcasting = zabstate is not None and zabstate.phase == "BROADCAST" and zabstate.epoch == leader.epoch
+    if is_broadcasting and follower.epoch < leader.epoch:
+        return leader.transactions_in_epoch
     return None
 
 
@@ -152,50 +199,77 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
     that lacks a znode which is never deleted lags behind too, unless it was past the creation when
     it was asked.
     """
-    asked = [(s.id, topology.member(s.id)) for s, _ in members_to_check(topology, excused)]
-    servers = [f for _, f in asked if f is not None] + list(topology.with_standing(ServerStanding.JOINER))
-    # followers have their leader's history, so a leader that accepts no clients need not show it
-    any_known = any(f.identity.value or f.identity.outcome is Outcome.ABSENT for f in servers)
-    silent = next((f for f in servers if any_known and f.accepts_no_clients), None)
-    unknown = [why_unknown(s, f) for s, f in members_to_check(topology, excused) if f is None]
-    unknown += [] if topology.live else [NO_LIST]
-    unknown += [
-        Evidence(f.name, str(f.identity))
-        for f in servers
-        if f.identity.value is None and f.identity.outcome is not Outcome.ABSENT and f is not silent
-    ]
+    members = members_to_check(topology, excused)
+    servers = [facts for _, facts in members if facts is not None]
+    servers += topology.with_standing(ServerStanding.JOINER)
     holders: dict[Identity, list[ServerFacts]] = defaultdict(list)
     for facts in servers:
         if facts.identity.value is not None:
             holders[facts.identity.value].append(facts)
-    failed: list[Evidence] = []
-    differing: list[Evidence] = []
-    for v, who in sorted(holders.items(), key=lambda item: -len(item[1])):
-        if any(w.path == v.path and w != v for w in holders):
-            what = str(v)
-            proved = any(two_histories(f, other) for f in who for other in servers)
-            (failed if proved else differing).append(Evidence(", ".join(f.name for f in who), what))
-    unknown = differing + unknown
-    first = min(holders, key=lambda v: (LASTING.index(v.path) if v.lasting else len(LASTING), v.path), default=None)
-    if first is not None and not failed:
-        for facts in servers:
-            own = facts.identity.value
-            if (own is None and facts.identity.outcome is Outcome.ABSENT) or (own and own.path != first.path):
-                surely = first.lasting and had_reached(facts, first.czxid)
-                (failed if surely else unknown).append(
-                    Evidence(
-                        facts.name,
-                        f"has no {first.path}" + (", although it has later transactions" if surely else " yet"),
-                    )
-                )
+
+    conflicts = list(_different_creations(holders, servers))
+    objections = [*conflicts]
+    objections += [doubt(not_asked(server)) for server, facts in members if facts is None]
+    if topology.live is None:
+        objections.append(doubt(NO_CONFIG))
+    objections += _unread_identities(servers)
+    if holders and not any(conflict.is_certain for conflict in conflicts):
+        objections += _lacking_znode(min(holders, key=_preference), servers)
+
     return gate_result(
         Gate.SAME_HISTORY,
-        failed,
-        unknown,
-        "all members have the same history" if holders else "no server has a permanent znode yet",
-        ("identity znode (czxid, ctime)",),
-        required=purpose is Purpose.CHANGE or bool(differing),
+        failed=[objection.evidence for objection in objections if objection.is_certain],
+        unknown=[objection.evidence for objection in objections if not objection.is_certain],
+        passed="all members have the same history" if holders else "no server has a permanent znode yet",
+        sources=("identity znode (czxid, ctime)",),
+        required=purpose is Purpose.CHANGE or not all(conflict.is_certain for conflict in conflicts),
         unsafe=True,
-        remedy=COMPARE_SIDES,
-        to_know=REPEAT,
+        if_failed=COMPARE_SIDES,
+        if_unknown=REPEAT,
     )
+
+
+def _different_creations(
+    holders: Mapping[Identity, Sequence[ServerFacts]], servers: Sequence[ServerFacts]
+) -> Iterator[Objection]:
+    """Each creation of a znode that other servers show with another creation, the most common one first."""
+    for identity in sorted(holders, key=lambda identity: -len(holders[identity])):
+        if not any(other.path == identity.path and other != identity for other in holders):
+            continue
+        names = ", ".join(holder.name for holder in holders[identity])
+        is_proved = any(two_histories(holder, other) for holder in holders[identity] for other in servers)
+        yield Objection(Evidence(names, str(identity)), is_certain=is_proved)
+
+
+def _unread_identities(servers: Sequence[ServerFacts]) -> Iterator[Objection]:
+    unread = [facts for facts in servers if facts.identity.value is None and not _has_no_identity(facts)]
+    # followers have their leader's history, so a leader that accepts no clients need not show it
+    exempt = None
+    if len(unread) < len(servers):
+        exempt = next((facts for facts in servers if facts.accepts_no_clients), None)
+    for facts in unread:
+        if facts is not exempt:
+            yield doubt(Evidence(facts.name, str(facts.identity)))
+
+
+def _has_no_identity(facts: ServerFacts) -> bool:
+    """Whether the server has answered that it has no permanent znode."""
+    return facts.identity.value is None and facts.identity.outcome is Outcome.ABSENT
+
+
+def _preference(identity: Identity) -> tuple[int, str]:
+    """The order in which a survey takes znodes as the identity: first those that are never deleted."""
+    rank = LASTING.index(identity.path) if identity.lasting else len(LASTING)
+    return rank, identity.path
+
+
+def _lacking_znode(expected: Identity, servers: Sequence[ServerFacts]) -> Iterator[Objection]:
+    for facts in servers:
+        own = facts.identity.value
+        shows_another = own is not None and own.path != expected.path
+        if not shows_another and not _has_no_identity(facts):
+            continue
+        if expected.lasting and had_reached(facts, expected.czxid):
+            yield failure(facts.name, f"has no {expected.path}, although it has later transactions")
+        else:
+            yield doubt(Evidence(facts.name, f"has no {expected.path} yet"))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from itertools import combinations
 
 import msgspec
 
@@ -24,10 +25,11 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
 from zkprov.checks.gates.leaders import number_in
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
+from zkprov.model.errors import Remedy
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import MISMATCHES, Outcome, ServerFacts, Survey
 from zkprov.model.survey.server_settings import makes_no_digests
 
-GATE = Gate.DIGESTS
 LOST = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED})
 """Outcomes of a question that the next survey may answer."""
 UNREADABLE = frozenset({Outcome.REFUSED, Outcome.CLOSED, Outcome.DENIED, Outcome.JUNK, Outcome.ANOTHERS})
@@ -37,10 +39,10 @@ BUSY = LOST | {Outcome.NOT_SERVING}
 SETTLED_S = 10.0
 """A server that has followed its leader for less time may not have applied what it missed."""
 NOT_COMPARED = Evidence("", "not compared yet: servers make them every 128 writes")
-COMPARE_TREES = "zkprov check --trees    find the znodes that differ"
-TREES_INSTEAD = "zkprov check --trees    compare the znodes instead"
-NEXT_DIGEST = "zkprov check    repeat it after the next common digest, at most 128 transactions later"
-ENABLE_DIGESTS = "enable the AdminServer and digest.enabled on all members\n" + COMPARE_TREES
+COMPARE_TREES = Suggestion("zkprov check --trees", "find the znodes that differ")
+TREES_INSTEAD = Suggestion("zkprov check --trees", "compare the znodes instead")
+NEXT_DIGEST = Suggestion("zkprov check", "repeat it after the next common digest, at most 128 transactions later")
+ENABLE_DIGESTS = (manual_step("enable the AdminServer and digest.enabled on all members"), COMPARE_TREES)
 
 _Pairs = dict[tuple[str, str], Comparison]
 """The names of two servers → their newest common digests."""
@@ -49,12 +51,12 @@ _Pairs = dict[tuple[str, str], Comparison]
 class _Finding(msgspec.Struct, frozen=True):
     """Why the gate does not pass.
 
-    `passing`: for an unknown result, whether a later survey can decide it
+    `is_temporary`: for an unknown result, whether a later survey can decide it
     """
 
     verdict: Verdict
     evidence: Evidence
-    passing: bool = True
+    is_temporary: bool = True
 
 
 def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None = None) -> GateResult:
@@ -62,45 +64,56 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
 
     A doubt stops a change. If there is nothing to compare, as with 3.5, that is only reported.
     """
-    serving = [f for f in (*topology.members, *topology.with_standing(ServerStanding.JOINER)) if f.serving]
-    pairs = {
-        (one.name, other.name): comparison
-        for number, one in enumerate(serving)
-        for other in serving[number + 1 :]
-        if (comparison := compare_digests(one, other, earlier)) is not None
-    }
-    of_servers = (_judge_server(facts, serving, pairs, topology.survey, earlier) for facts in serving)
-    findings = [*_judge_pairs(pairs), *filter(None, of_servers)]
+    servers = (*topology.members, *topology.with_standing(ServerStanding.JOINER))
+    serving = [facts for facts in servers if facts.serving]
+    pairs = _compare_pairs(serving, earlier)
+    findings = _judge_pairs(pairs)
+    for facts in serving:
+        if finding := _judge_server(facts, serving, pairs, topology.survey, earlier):
+            findings.append(finding)
 
-    failed = [f.evidence for f in findings if f.verdict is Verdict.FAIL]
-    unknown = [f.evidence for f in findings if f.verdict is Verdict.UNKNOWN]
-    passing = any(f.passing for f in findings)
-    alone = topology.live is not None and len(topology.live.servers) == 1 and len(serving) == 1
-    to_know = NEXT_DIGEST if passing else ENABLE_DIGESTS if findings else ""
-    if not findings and not pairs and not alone:
-        never = _why_never_compared(serving)
-        unknown = [Evidence("", never) if never else NOT_COMPARED]
-        to_know = TREES_INSTEAD if never else ""
+    failed = [finding.evidence for finding in findings if finding.verdict is Verdict.FAIL]
+    unknown = [finding.evidence for finding in findings if finding.verdict is Verdict.UNKNOWN]
+    may_resolve = any(finding.is_temporary for finding in findings)
+    required = bool(unknown) and (may_resolve or purpose is Purpose.CHANGE)
+    if_unknown: Remedy = NEXT_DIGEST if may_resolve else ENABLE_DIGESTS
+
+    is_single_server = len(topology.live_servers) == 1 and len(serving) == 1
+    if not findings and not pairs and not is_single_server:
+        why_never = _why_never_compared(serving)
+        unknown = [Evidence("", why_never) if why_never else NOT_COMPARED]
+        if_unknown = TREES_INSTEAD if why_never else ()
+
+    noun = "pair" if len(pairs) == 1 else "pairs"
     return gate_result(
-        GATE,
+        Gate.DIGESTS,
         failed,
         unknown,
-        f"equal in {len(pairs)} pair{'' if len(pairs) == 1 else 's'} of servers",
-        ("AdminServer hash", f"mntr {MISMATCHES}"),
-        required=bool(unknown and findings) and (passing or purpose is Purpose.CHANGE),
+        passed=f"equal in {len(pairs)} {noun} of servers",
+        sources=("AdminServer hash", f"mntr {MISMATCHES}"),
+        required=required,
         unsafe=True,
-        remedy=COMPARE_TREES,
-        to_know=to_know,
+        if_failed=COMPARE_TREES,
+        if_unknown=if_unknown,
     )
+
+
+def _compare_pairs(serving: Sequence[ServerFacts], earlier: Survey | None) -> _Pairs:
+    """Compares every two servers that have a digest in common."""
+    pairs: _Pairs = {}
+    for one, other in combinations(serving, 2):
+        if comparison := compare_digests(one, other, earlier):
+            pairs[one.name, other.name] = comparison
+    return pairs
 
 
 def _why_never_compared(serving: Sequence[ServerFacts]) -> str:
     """Why more writes will bring no digests to compare; empty if they may."""
-    reasons = {facts.name: _why_no_digests(facts) for facts in serving}
-    if len(serving) < 2 or sum(not reason for reason in reasons.values()) >= 2:
+    reasons = [reason for reason in map(_why_no_digests, serving) if reason]
+    comparable = len(serving) - len(reasons)
+    if len(serving) < 2 or comparable >= 2:
         return ""
-    reason = next(filter(None, reasons.values()))
-    return f"not compared: {reason}; zkprov check --trees compares the znodes"
+    return f"not compared: {reasons[0]}; zkprov check --trees compares the znodes"
 
 
 def _why_no_digests(facts: ServerFacts) -> str:
@@ -118,7 +131,7 @@ def _why_no_digests(facts: ServerFacts) -> str:
 
 def awaits_digest(gates: Sequence[GateResult]) -> bool:
     """Whether the gate has a doubt that the next digest may decide."""
-    return any(gate.gate == GATE and gate.verdict is Verdict.UNKNOWN and gate.required for gate in gates)
+    return any(gate.gate == Gate.DIGESTS and gate.verdict is Verdict.UNKNOWN and gate.required for gate in gates)
 
 
 def _judge_pairs(pairs: _Pairs) -> list[_Finding]:
@@ -129,10 +142,10 @@ def _judge_pairs(pairs: _Pairs) -> list[_Finding]:
             others[name, comparison].append(other)
 
     findings = []
-    for (name, found), names in others.items():
-        difference = f"from {listed(names)} at zxid {found.zxid:#x}"
-        if found.agreement is Agreement.DIFFERENT:
-            what = f"its data differs {difference} (digests {found.digest:#x}, {found.other_digest:#x})"
+    for (name, comparison), names in others.items():
+        difference = f"from {listed(names)} at zxid {comparison.zxid:#x}"
+        if comparison.agreement is Agreement.DIFFERENT:
+            what = f"its data differs {difference} (digests {comparison.digest:#x}, {comparison.other_digest:#x})"
             findings.append(_Finding(Verdict.FAIL, Evidence(name, what)))
         else:
             what = f"its digest differs {difference}, which may date from a sync"
@@ -146,28 +159,34 @@ def _judge_server(
     """What one server's count of mismatches says; None if it gives no reason for doubt."""
     count = _mismatches_of(facts)
     if not count:
-        # the AdminServer answered other questions, so the missing digests may hide a difference
-        if facts.hash.outcome in LOST and (facts.zabstate.value or facts.leader.value):
-            return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"its digests could not be read ({facts.hash})"))
-        return None
-
-    def finding(verdict: Verdict, more: str, *, passing: bool = True) -> _Finding:
-        return _Finding(verdict, Evidence(facts.name, f"{MISMATCHES} is {count}{more}"), passing)
+        return _judge_lost_digests(facts)
 
     before = _with_lower_count(facts, earlier)
     if _count_grows(facts, before, survey, earlier):
-        return finding(Verdict.FAIL, ", and grows")
+        return _Finding(Verdict.FAIL, Evidence(facts.name, f"{MISMATCHES} is {count}, and grows"))
+    if facts.new_mismatches.value == 0 and _transactions_are_compared(serving):
+        return None
+    if _has_later_digest(facts, pairs, since=zxid_of(before) or 0):
+        return None
+    return _doubt_about_count(facts, count)
 
-    is_steady = facts.new_mismatches.value == 0
-    if is_steady and _transactions_are_compared(serving):
-        return None
-    if _has_later_digest(facts, pairs, since=(zxid_of(before) or 0)):
-        return None
+
+def _judge_lost_digests(facts: ServerFacts) -> _Finding | None:
+    """If the AdminServer answered other questions, its missing digests may hide a difference."""
+    if facts.hash.outcome in LOST and (facts.zabstate.value or facts.leader.value):
+        return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"its digests could not be read ({facts.hash})"))
+    return None
+
+
+def _doubt_about_count(facts: ServerFacts, count: int) -> _Finding:
+    """For a server that has counted mismatches, if nothing shows whether its data is right now."""
+    what = f"{MISMATCHES} is {count}"
     if facts.hash.value is not None:
-        return finding(Verdict.UNKNOWN, ", which may date from a sync")
-    if is_steady:
-        return finding(Verdict.UNKNOWN, " and does not grow, but the leader may send no digests", passing=False)
-    return finding(Verdict.UNKNOWN, f", and its digests could not be read ({facts.hash})")
+        return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"{what}, which may date from a sync"))
+    if facts.new_mismatches.value == 0:
+        evidence = Evidence(facts.name, f"{what} and does not grow, but the leader may send no digests")
+        return _Finding(Verdict.UNKNOWN, evidence, is_temporary=False)
+    return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"{what}, and its digests could not be read ({facts.hash})"))
 
 
 def _with_lower_count(facts: ServerFacts, earlier: Survey | None) -> ServerFacts | None:
@@ -185,10 +204,10 @@ def _count_grows(facts: ServerFacts, before: ServerFacts | None, survey: Survey,
         return facts.new_mismatches.value > 0
     if before is None or earlier is None or facts.new_mismatches.outcome in BUSY:
         return False
-    head = max((zxid_of(other) or 0 for other in earlier.servers), default=0)
+    newest_zxid = max((zxid_of(other) or 0 for other in earlier.servers), default=0)
     followed_s = _uptime_s(before)
     has_settled = followed_s is None or followed_s >= SETTLED_S
-    had_caught_up = has_settled and head - (zxid_of(before) or 0) <= MAX_BEHIND
+    had_caught_up = has_settled and newest_zxid - (zxid_of(before) or 0) <= MAX_BEHIND
     return had_caught_up and not _has_synced_since(before, facts, survey.began - earlier.began)
 
 
@@ -243,3 +262,6 @@ def _uptime_s(facts: ServerFacts) -> float | None:
     """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
     uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
     return None if uptime_ms is None else uptime_ms / 1000
+
+
+GATE = Gate.DIGESTS  # TRANSITION: use Gate.DIGESTS

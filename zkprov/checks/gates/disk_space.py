@@ -1,4 +1,4 @@
-"""The gate `enough_disk_space`: whether each member has disk space to write, by its disks and by its log.
+"""The gate `room`: whether each member has disk space to write, by its disks and by its log.
 
 A member without disk space does not serve for long. If it leads, it fails with the highest zxid. So
 it may be elected again and again, while nothing is committed. One survey may see it as the leader,
@@ -7,22 +7,26 @@ the next one as stopped.
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterable, Sequence, Set
 
 import msgspec
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.leaders import Leader
-from zkprov.checks.gates.membership import NO_LIST, members_to_check, why_unknown
+from zkprov.checks.gates.leaders import Leader, our_leaders
+from zkprov.checks.gates.members_to_check import (
+    Objections,
+    members_to_check,
+    why_disk_unknown,
+)
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, gate_result
 from zkprov.model.host.disk_facts import Disk, DiskSpace
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import is_plain_path, shell_command
 from zkprov.model.text.sizes import short_size
 
-GATE = Gate.DISK_SPACE
 SOURCES = ("free space of dataDir and dataLogDir", "the server's log")
 FULL = 1 << 20
 """A disk with fewer free bytes is full.
@@ -37,7 +41,7 @@ The next write may be a snapshot of the whole tree, seldom larger than 1 GB, and
 allocated in advance. A percentage of a large disk says nothing about those, and a small disk never
 has 1 GiB free.
 """
-TO_KNOW = "give zkprov read access to the disks of the members"
+READ_DISKS = manual_step("give zkprov read access to the disks of the members")
 RECENT_S = 20.0
 """A server that failed to write within this time has not recovered, even if it serves.
 
@@ -65,60 +69,71 @@ class FullDisk(msgspec.Struct, frozen=True):
 
 def members_with_full_disk(topology: Topology) -> tuple[FullDisk, ...]:
     """The members without disk space, by id."""
-    return tuple(found for facts in topology.members if (found := _full_disk(facts)) is not None)
+    return tuple(filter(None, map(_full_disk, topology.members)))
 
 
 def _full_disk(facts: ServerFacts) -> FullDisk | None:
     disk = facts.disk.value
     if disk is None:
         return None
-    # two folders on one disk have the same free space
-    apart = tuple({(r.free, r.size): r for r in disk.rooms}.values())
-    full = [r for r in apart if r.free < FULL]
-    said = disk.unwritten
+    spaces = _one_for_each_disk(disk.rooms)
+    full = [space for space in spaces if space.free < FULL]
     runs = facts.up or disk.active is True
-    failed = said is not None and (not facts.serving or 0 <= said.ago_s <= RECENT_S)
-    evidence = [Evidence(facts.name, f"its disk is full: {', '.join(_free_space(r) for r in full)}")] if full else []
-    if said is not None and failed:
-        ago = f", {said.ago_s:.0f} s ago" if said.ago_s >= 0 else ""
+    write_error = disk.unwritten
+
+    texts = [f"its disk is full: {_describe(full)}"] if full else []
+    if write_error is not None and (not facts.serving or 0 <= write_error.ago_s <= RECENT_S):
         what = "could not write" if runs else "has stopped, and could not write"
-        evidence.append(Evidence(facts.name, f"{what}: {said.said} ({said.log}{ago})"))
+        ago = f", {write_error.ago_s:.0f} s ago" if write_error.ago_s >= 0 else ""
+        texts.append(f"{what}: {write_error.said} ({write_error.log}{ago})")
         if not full:
-            rooms = ", ".join(_free_space(r) for r in apart)
-            evidence.append(
-                Evidence(
-                    facts.name,
-                    f"{rooms or 'free disk space unknown'}: space was freed since, or a quota or limit (ulimit -f) is reached",
-                )
-            )
-    if not evidence:
+            free = _describe(spaces) or "free disk space unknown"
+            texts.append(f"{free}: space was freed since, or a quota or limit (ulimit -f) is reached")
+    if not texts:
         return None
-    where = full[0].path if full else disk.rooms[-1].path if disk.rooms else ""
-    doubtful = not full and runs and said is not None and said.ago_s > RECENT_S
-    return FullDisk(facts, where, tuple(evidence), not full and not runs, bool(apart) and not full, doubtful)
+
+    suspects = full or disk.rooms[-1:]
+    failed_long_ago = write_error is not None and write_error.ago_s > RECENT_S
+    return FullDisk(
+        facts=facts,
+        where=suspects[0].path if suspects else "",
+        evidence=tuple(Evidence(facts.name, text) for text in texts),
+        ended=not full and not runs,
+        has_space=not full and bool(spaces),
+        doubtful=not full and runs and failed_long_ago,
+    )
 
 
-def concerns_leader(one: FullDisk, leaders: Sequence[Leader]) -> bool:
+def _one_for_each_disk(spaces: Iterable[DiskSpace]) -> list[DiskSpace]:
+    """Two folders on one disk have the same free space. The last of them stands for that disk."""
+    return list({(space.free, space.size): space for space in spaces}.values())
+
+
+def concerns_leader(member: FullDisk, leaders: Sequence[Leader]) -> bool:
     """Whether writes fail because of this member, now or soon: it leads, or there is no leader."""
-    return leads(one.facts) or not any(x.established for x in leaders if not x.stranger)
+    return leads(member.facts) or not any(leader.established for leader in our_leaders(leaders))
 
 
-def repair_steps(one: FullDisk) -> tuple[str, ...]:
+def suggest_freeing_space(member: FullDisk) -> Suggestions:
     """How to repair it: steps in order, as an operator types them."""
-    name = one.facts.name
-    disk = one.facts.disk.value
-    measure = shell_command("df -h {}", one.where) if one.where else "df -h"
-    space = f"disk space on {name} ({measure})"
-    free = f"free {space}: move away files of other programs, and files in version-2 older than the 3 newest snapshots"
-    start = f"zkprov restart --only {name}    if it has stopped; a server that runs recovers by itself"
-    if one.has_space:
+    name = member.facts.name
+    measure = shell_command("df -h {}", member.where) if member.where else "df -h"
+    restart = f"zkprov restart --only {name}"
+    check = Suggestion("zkprov check")
+
+    if member.has_space:
         limit = "if it still cannot write, raise ulimit -f or the quota of the server's user"
-        free = f"the disk of {name} has space now ({measure}); {limit}"
-        start = f"zkprov restart --only {name}    if it has stopped, or after a change of ulimit -f"
-    stop = f"{stop_command(disk)}    on {name}, if that cannot be done soon; the others continue"
-    if one.ended:
-        return f"check that there is {space}", start, "zkprov check"
-    return free, start, stop, "zkprov check"
+        free = manual_step(f"the disk of {name} has space now ({measure}); {limit}")
+        start = Suggestion(restart, "if it has stopped, or after a change of ulimit -f")
+    else:
+        how = "move away files of other programs, and files in version-2 older than the 3 newest snapshots"
+        free = manual_step(f"free disk space on {name} ({measure}): {how}")
+        start = Suggestion(restart, "if it has stopped; a server that runs recovers by itself")
+
+    if member.ended:
+        return manual_step(f"check that there is disk space on {name} ({measure})"), start, check
+    stop = stop_command(member.facts.disk.value)
+    return free, start, Suggestion(stop, f"on {name}, if that cannot be done soon; the others continue"), check
 
 
 def stop_command(disk: Disk | None) -> str:
@@ -128,7 +143,8 @@ def stop_command(disk: Disk | None) -> str:
     """
     if disk is not None and disk.own_unit:
         return shell_command("systemctl stop {}", disk.own_unit)
-    folder = disk.acting.source.rpartition("/")[0] if disk is not None and disk.acting is not None else ""
+    config_file = disk.acting.source if disk is not None and disk.acting is not None else ""
+    folder, _, _ = config_file.rpartition("/")
     # zoo.cfg names the folder, and pkill reads it as a regular expression
     if is_plain_path(folder):
         return shell_command("pkill -f {}/zoo.cfg", folder.replace("+", "[+]"))
@@ -140,37 +156,44 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
 
     A server that stopped for lack of disk space, and has some now, may be started.
     """
-    bad = {id(x.facts): x for x in members_with_full_disk(topology)}
-    failed: list[Evidence] = []
-    unknown = [] if topology.live else [NO_LIST]
-    warned: list[Evidence] = []
-    remedy = ""
-    asked = members_to_check(topology, excused)
-    for server, facts in asked:
-        found = bad.get(id(facts))
-        if found is not None and found.doubtful:
-            unknown += found.evidence
-        elif found is not None and not found.ended:
-            failed += found.evidence
-            remedy = remedy or repair_steps(found)[0]
-        elif found is not None:
-            warned += found.evidence
-        elif facts is None or facts.disk.value is None:
-            unknown.append(why_unknown(server, facts, *([facts.disk] if facts else [])))
+    full_disks = {member.facts.name: member for member in members_with_full_disk(topology)}
+    members = members_to_check(topology, excused)
+    objections = Objections(topology)
+    warnings: list[Evidence] = []
+    failing: list[FullDisk] = []
+    for server, facts in members:
+        if facts is None or facts.disk.value is None:
+            objections.unknown.append(why_disk_unknown(server, facts))
+        elif full := full_disks.get(facts.name):
+            if full.doubtful:
+                objections.unknown += full.evidence
+            elif full.ended:
+                warnings += full.evidence
+            else:
+                objections.failed += full.evidence
+                failing.append(full)
         elif not facts.disk.value.rooms:
-            unknown.append(Evidence(facts.name, "its free disk space is unknown"))
+            objections.unknown.append(Evidence(facts.name, "its free disk space is unknown"))
         else:
-            free_space = {(r.free, r.size): _free_space(r) for r in facts.disk.value.rooms if nearly_full(r)}.values()
-            warned += [Evidence(facts.name, f"its disk is nearly full: {what}") for what in free_space]
-    passed = f"{len(asked)} members have free disk space"
-    to_know = REPEAT if any(x.doubtful for x in bad.values()) else TO_KNOW
-    result = gate_result(GATE, failed, unknown, passed, SOURCES, required=False, remedy=remedy, to_know=to_know)
-    return msgspec.structs.replace(result, warnings=tuple(warned))
+            scarce = _one_for_each_disk(filter(nearly_full, facts.disk.value.rooms))
+            warnings += [Evidence(facts.name, f"its disk is nearly full: {_describe([space])}") for space in scarce]
+
+    result = gate_result(
+        Gate.DISK_SPACE,
+        objections.failed,
+        objections.unknown,
+        passed=f"{len(members)} members have free disk space",
+        sources=SOURCES,
+        required=False,
+        if_failed=suggest_freeing_space(failing[0])[0] if failing else (),
+        if_unknown=REPEAT if any(full.doubtful for full in full_disks.values()) else READ_DISKS,
+    )
+    return result.with_warnings(warnings)
 
 
-def nearly_full(one: DiskSpace) -> bool:
-    return one.free < min(SOON, SOON_OF * one.size)
+def nearly_full(space: DiskSpace) -> bool:
+    return space.free < min(SOON, SOON_OF * space.size)
 
 
-def _free_space(one: DiskSpace) -> str:
-    return f"{short_size(one.free)} of {short_size(one.size)} free at {one.path}"
+def _describe(spaces: Iterable[DiskSpace]) -> str:
+    return ", ".join(f"{short_size(space.free)} of {short_size(space.size)} free at {space.path}" for space in spaces)

@@ -8,73 +8,122 @@ from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.members_to_check import (
+    Objection,
+    doubt,
+    failure,
+)
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.survey.facts import Mode, Outcome, ServerFacts
 
+SOURCES = ("AdminServer zabstate and leader", "srvr Mode", "/zookeeper/config", "identity znode")
+
 
 def joiner_follows(topology: Topology, name: str, server_id: int) -> GateResult:
     """Whether a started joiner is ready to become a member."""
-    sources = ("AdminServer zabstate and leader", "srvr Mode", "/zookeeper/config", "identity znode")
     facts = topology.survey.by_name(name)
-    leaders = [f for f in topology.members if leads(f)]
-    leader = leaders[0] if leaders else None
-
-    def fail(what: str, verdict: Verdict = Verdict.FAIL) -> GateResult:
-        return GateResult(Gate.JOINER, verdict, f"{name}: {what}", (Evidence(name, what),), sources)
-
+    leaders = [member for member in topology.members if leads(member)]
     if facts is None:
-        return fail("was not asked", Verdict.UNKNOWN)
-    if leader is None:
-        return fail("there is no leader that it could follow", Verdict.UNKNOWN)
+        return _stopped_by(_unknown(name, "was not asked"))
+    if not leaders:
+        return _stopped_by(_unknown(name, "there is no leader that it could follow"))
     if len(leaders) > 1:
-        return fail("more than one member claims to lead", Verdict.UNKNOWN)
+        return _stopped_by(_unknown(name, "more than one member claims to lead"))
+
+    (leader,) = leaders
+    objection = (
+        _check_serves(facts, server_id)
+        or _check_has_no_vote(topology, facts, server_id)
+        or _check_leader(topology, facts, leader)
+        or _check_config(topology, facts)
+        or _check_history(topology, facts, leader)
+        or _check_standing(topology, name)
+    )
+    if objection:
+        return _stopped_by(objection)
+    return GateResult(Gate.JOINER, Verdict.PASS, f"follows {leader.name}, no vote yet", sources=SOURCES)
+
+
+def _stopped_by(objection: Objection) -> GateResult:
+    verdict = Verdict.FAIL if objection.is_certain else Verdict.UNKNOWN
+    return GateResult(Gate.JOINER, verdict, str(objection.evidence), evidence=(objection.evidence,), sources=SOURCES)
+
+
+def _unknown(name: str, why: str) -> Objection:
+    return doubt(Evidence(name, why))
+
+
+def _check_serves(facts: ServerFacts, server_id: int) -> Objection | None:
+    """The joiner must serve under a leader, report its role, and have the planned id."""
     if not facts.serving:
-        return fail(f"does not serve ({facts.srvr})")
+        return failure(facts.name, f"does not serve ({facts.srvr})")
     if leads(facts):
-        return fail("leads instead of following")
+        return failure(facts.name, "leads instead of following")
     if facts.zabstate.outcome is Outcome.ANOTHERS:
-        return fail(str(facts.zabstate), Verdict.UNKNOWN)
+        return _unknown(facts.name, str(facts.zabstate))
     if facts.srvr.value is None and facts.zabstate.value is None:
-        return fail(f"does not report its role ({facts.srvr})", Verdict.UNKNOWN)
-    if facts.id is not None and facts.id != server_id:
-        return fail(f"reports id {facts.id}, not {server_id}")
-    if facts.zabstate.value is not None:
-        if facts.zabstate.value.phase != "BROADCAST":
-            return fail(f"is in phase {facts.zabstate.value.phase}, not yet in BROADCAST")
-        listed = topology.live.get(server_id) if topology.live else None
-        if facts.zabstate.value.voting and not (listed and listed.votes):
-            return fail("votes already, but must not yet")
-    elif facts.srvr.value is not None and facts.srvr.value.mode not in (Mode.FOLLOWER, Mode.OBSERVER):
-        return fail(f"reports mode {facts.srvr.value.mode}")
+        return _unknown(facts.name, f"does not report its role ({facts.srvr})")
+    if facts.id not in (None, server_id):
+        return failure(facts.name, f"reports id {facts.id}, not {server_id}")
+    return None
+
+
+def _check_has_no_vote(topology: Topology, facts: ServerFacts, server_id: int) -> Objection | None:
+    """The joiner may vote only if the live configuration gives it a vote already."""
+    zabstate = facts.zabstate.value
+    if zabstate is None:
+        srvr = facts.srvr.value
+        if srvr is not None and srvr.mode not in (Mode.FOLLOWER, Mode.OBSERVER):
+            return failure(facts.name, f"reports mode {srvr.mode}")
+    elif zabstate.phase != "BROADCAST":
+        return failure(facts.name, f"is in phase {zabstate.phase}, not yet in BROADCAST")
+    elif zabstate.voting and server_id not in topology.live_voters:
+        return failure(facts.name, "votes already, but must not yet")
+    return None
+
+
+def _check_leader(topology: Topology, facts: ServerFacts, leader: ServerFacts) -> Objection | None:
     followed = leader_followed(facts, topology.survey)
     if followed is not None and followed != topology.member_id(leader):
-        return fail(f"follows {topology.name_of(followed)}, but the leader is {leader.name}")
-    if facts.config.value is None:
-        return fail(f"its configuration cannot be read ({facts.config})", Verdict.UNKNOWN)
-    if not facts.config.value.same_config(topology.live):
-        return fail(
-            f"has {facts.config.value.config_text}; the ensemble has {topology.live.config_text if topology.live else 'none'}"
-        )
-    holder = _tells_history(topology, leader)
-    if facts.identity.value is None or holder.identity.value is None:
-        unread = holder if facts.identity.value is not None else facts
-        return fail(f"its history cannot be compared ({unread.name}: {unread.identity})", Verdict.UNKNOWN)
-    if facts.identity.value != holder.identity.value:
-        return fail("its data is not of the leader's history")
-    if topology.standing[name] not in (ServerStanding.JOINER, ServerStanding.MEMBER):
-        return fail(topology.why[name] or "does not follow this ensemble")
-    return GateResult(Gate.JOINER, Verdict.PASS, f"follows {leader.name}, no vote yet", (), sources)
+        return failure(facts.name, f"follows {topology.name_of(followed)}, but the leader is {leader.name}")
+    return None
 
 
-def _tells_history(topology: Topology, leader: ServerFacts) -> ServerFacts:
+def _check_config(topology: Topology, facts: ServerFacts) -> Objection | None:
+    own = facts.config.value
+    if own is None:
+        return _unknown(facts.name, f"its configuration cannot be read ({facts.config})")
+    if not own.same_config(topology.live):
+        live_text = topology.live.config_text if topology.live else "none"
+        return failure(facts.name, f"has {own.config_text}; the ensemble has {live_text}")
+    return None
+
+
+def _check_history(topology: Topology, facts: ServerFacts, leader: ServerFacts) -> Objection | None:
+    reference = _reference_for_history(topology, leader)
+    for server in (facts, reference):
+        if server.identity.value is None:
+            return _unknown(facts.name, f"its history cannot be compared ({server.name}: {server.identity})")
+    if facts.identity.value != reference.identity.value:
+        return failure(facts.name, "its data is not of the leader's history")
+    return None
+
+
+def _check_standing(topology: Topology, name: str) -> Objection | None:
+    if topology.standing[name] in (ServerStanding.JOINER, ServerStanding.MEMBER):
+        return None
+    return failure(name, topology.why[name] or "does not follow this ensemble")
+
+
+def _reference_for_history(topology: Topology, leader: ServerFacts) -> ServerFacts:
     """The server whose history is compared: the leader, or one of its followers if it accepts no clients."""
     if not leader.accepts_no_clients:
         return leader
-    number = topology.member_id(leader)
-    following = (f for f in topology.members if leader_followed(f, topology.survey) == number)
-    return next((f for f in following if f.identity.value is not None), leader)
+    leader_id = topology.member_id(leader)
+    followers = (facts for facts in topology.members if leader_followed(facts, topology.survey) == leader_id)
+    return next((follower for follower in followers if follower.identity.value is not None), leader)
 
 
 def joins_too_early(before: Members, after: Members, up: Set[int], joiner: int) -> str:
@@ -89,11 +138,9 @@ def joins_too_early(before: Members, after: Members, up: Set[int], joiner: int) 
     """
     if len(before.voters) == 1:
         return ""
-    now = tolerated_failures(before.quorums, up)
-    then = tolerated_failures(after.quorums, {*up, joiner})
-    if after.quorums.contains_quorum(up) and then >= min(now, 1):
+    tolerated_before = tolerated_failures(before.quorums, up)
+    tolerated_after = tolerated_failures(after.quorums, {*up, joiner})
+    if after.quorums.contains_quorum(up) and tolerated_after >= min(tolerated_before, 1):
         return ""
-    text = (
-        f"in sync without the joiner: {format_ids(up)}; tolerated failures: {max(now, 0)} before, {max(then, 0)} after"
-    )
-    return f"{text}; {after.quorums.describe()}"
+    tolerated = f"tolerated failures: {max(tolerated_before, 0)} before, {max(tolerated_after, 0)} after"
+    return f"in sync without the joiner: {format_ids(up)}; {tolerated}; {after.quorums.describe()}"

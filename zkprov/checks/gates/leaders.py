@@ -7,23 +7,46 @@ most (syncLimit + 1) × tickTime. Different histories prove two ensembles; equal
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable, Sequence, Set
 from itertools import combinations
 from math import ceil
 
 import msgspec
 
+from zkprov.checks.cluster.absent_members import ASK_ALL, suggest_asking_all, suggest_bringing_back
 from zkprov.checks.cluster.last_result import keeps_last_result
 from zkprov.checks.cluster.observer_masters import leader_followed
-from zkprov.checks.cluster.server_reports import epoch_of, leads, own_list, reported_list, reports_mode, two_histories
+from zkprov.checks.cluster.server_reports import (
+    epoch_of,
+    leads,
+    own_list,
+    reported_list,
+    reports_mode,
+    same_server,
+    two_histories,
+)
 from zkprov.checks.cluster.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
-from zkprov.checks.cluster.topology import ASK_ALL, ServerStanding, Topology, how_to_ask_all, how_to_bring_back
+from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import COMPARE_SIDES, OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, Verdict, listed
+from zkprov.checks.verdict import (
+    COMPARE_SIDES,
+    OPEN_SRVR,
+    REPEAT,
+    Evidence,
+    GateResult,
+    Purpose,
+    Verdict,
+    as_suggestions,
+    listed,
+)
 from zkprov.model.cluster.members import Members
+from zkprov.model.errors import Remedy
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Mode, Outcome, ServerFacts, Survey
 
-BESIDE = frozenset({ServerStanding.STRANGER, ServerStanding.DOWN})
+UNRELATED = frozenset({ServerStanding.STRANGER, ServerStanding.DOWN})
+"""The standings of a server whose leadership is not that of our ensemble."""
+LONGEST_DEPOSED_S = 120.0
 SOURCES = ("srvr Mode", "AdminServer leader and zabstate", "mntr", "/zookeeper/config", "identity znode")
 
 
@@ -58,8 +81,8 @@ class Leader(msgspec.Struct, frozen=True):
 
 def followed_by(leader: str, names: Iterable[str]) -> str:
     """`followed by zk1, zk3`. `names`: the servers of the leader's side, with or without the leader."""
-    rest = sorted(set(names) - {leader}, key=lambda n: (len(n), n))
-    return f"followed by {listed(rest)}" if rest else "without followers"
+    followers = sorted(set(names) - {leader}, key=lambda name: (len(name), name))
+    return f"followed by {listed(followers)}" if followers else "without followers"
 
 
 def leaders_of(topology: Topology, earlier: Survey | None = None) -> tuple[Leader, ...]:
@@ -69,22 +92,30 @@ def leaders_of(topology: Topology, earlier: Survey | None = None) -> tuple[Leade
 
 @keeps_last_result
 def _leaders_of(topology: Topology, earlier: Survey | None) -> tuple[Leader, ...]:
-    declared: list[ServerFacts] = []
+    claimants: list[ServerFacts] = []
+    for facts in filter(leads, topology.survey.servers):
+        if not any(_is_same_leader(facts, other) for other in claimants):
+            claimants.append(facts)
+
+    sides = {claimant.name: [claimant] for claimant in claimants}
     for facts in topology.survey.servers:
-        if leads(facts) and not any(_same(facts, other) for other in declared):
-            declared.append(facts)
-    sides = {f.name: [f] for f in declared}
-    for facts in topology.survey.servers:
-        if (leader := _led_by(facts, declared, topology)) is not None:
-            sides[leader.name].append(facts)
-    found = [_leader(f, sides[f.name], topology, earlier) for f in declared]
-    return tuple(sorted(found, key=lambda x: (x.stranger, x.id is None, x.id or 0, x.name)))
+        if (claimant := _followed_claimant(facts, claimants, topology)) is not None:
+            sides[claimant.name].append(facts)
+
+    leaders = [_leader(claimant, sides[claimant.name], topology, earlier) for claimant in claimants]
+    return tuple(sorted(leaders, key=lambda leader: (leader.stranger, leader.id is None, leader.id or 0, leader.name)))
+
+
+def our_leaders(leaders: Iterable[Leader]) -> list[Leader]:
+    """The leaders without those of unrelated ensembles."""
+    return [leader for leader in leaders if not leader.stranger]
 
 
 def followers_elsewhere(leaders: Iterable[Leader], voters: Set[int]) -> frozenset[int]:
     """Of these voters, those that do not serve the leader with most of them, but another one."""
-    sides = [(x.followers | {x.id}) & voters for x in leaders if x.id is not None]
-    return frozenset().union(*sides) - max(sides, key=len, default=frozenset())
+    sides = [(leader.followers | {leader.id}) & voters for leader in leaders if leader.id is not None]
+    largest = max(sides, key=len, default=frozenset())
+    return frozenset().union(*sides) - largest
 
 
 def _id(facts: ServerFacts, topology: Topology) -> int:
@@ -95,52 +126,58 @@ def _id(facts: ServerFacts, topology: Topology) -> int:
     return facts.id if facts.id is not None else topology.member_id(facts)
 
 
-def _same(facts: ServerFacts, other: ServerFacts) -> bool:
+def _is_same_leader(facts: ServerFacts, other: ServerFacts) -> bool:
     """Whether one server was asked under two names.
 
     Two servers with the same id, epoch, configuration and history cannot both lead.
     """
-    same_list = facts.config.value is not None and facts.config.value.same_config(other.config.value)
-    known = facts.id is not None and facts.identity.value is not None and same_list
+    if facts.id is None or facts.identity.value is None or facts.config.value is None:
+        return False
     return (
-        known
-        and facts.id == other.id
+        facts.id == other.id
+        and facts.config.value.same_config(other.config.value)
         and facts.identity.value == other.identity.value
         and epoch_of(facts) == epoch_of(other)
     )
 
 
-def _leader(facts: ServerFacts, side: Iterable[ServerFacts], topology: Topology, earlier: Survey | None) -> Leader:
+def _leader(facts: ServerFacts, side: Sequence[ServerFacts], topology: Topology, earlier: Survey | None) -> Leader:
     """`side`: the server and its followers."""
-    own = _list_of(facts, topology)
-    followers = frozenset(_id(f, topology) for f in side) - {-1}
-    ident = _id(facts, topology)
-    alone = facts.srvr.value is not None and facts.srvr.value.mode is Mode.STANDALONE
-    rivals = frozenset(
-        f.name
-        for f in topology.survey.servers
-        if leads(f) and not _same(f, facts) and topology.standing[f.name] not in BESIDE and f is not facts
-    )
+    own = _config_of(facts, topology)
+    followers = frozenset(_id(follower, topology) for follower in side) - {-1}
+    server_id = _id(facts, topology)
+    is_standalone = facts.srvr.value is not None and facts.srvr.value.mode is Mode.STANDALONE
+    rivals = _rivals_of(facts, topology)
     return Leader(
         name=facts.name,
-        id=None if ident < 0 else ident,
+        id=None if server_id < 0 else server_id,
         epoch=epoch_of(facts),
         followers=followers,
-        has_quorum=True if alone else _has_quorum(facts, own, followers, topology, alone=not rivals),
-        serves_writes=alone or _wrote(facts, rivals, earlier),
+        has_quorum=is_standalone or _has_quorum(facts, own, followers, topology, has_rival=bool(rivals)),
+        serves_writes=is_standalone or _has_committed(facts, rivals, earlier),
         members=own,
-        stranger=topology.standing[facts.name] in BESIDE,
+        stranger=topology.standing[facts.name] in UNRELATED,
         history=_history(facts),
-        names=frozenset(f.name for f in side),
+        names=frozenset(follower.name for follower in side),
     )
 
 
-def _list_of(facts: ServerFacts, topology: Topology) -> Members | None:
+def _rivals_of(leader: ServerFacts, topology: Topology) -> frozenset[str]:
+    """The names of the other servers that claim to lead our ensemble."""
+    others = [facts for facts in topology.survey.servers if facts is not leader and leads(facts)]
+    related = [facts for facts in others if topology.standing[facts.name] not in UNRELATED]
+    return frozenset(facts.name for facts in related if not _is_same_leader(facts, leader))
+
+
+def _config_of(facts: ServerFacts, topology: Topology) -> Members | None:
+    """The configuration that a leader reports. A member that reports none has the live one, unless its voters differ."""
     own = reported_list(facts)
-    if own is None and topology.live is not None and topology.standing[facts.name] is ServerStanding.MEMBER:
-        view = facts.voting_view.value
-        return topology.live if view is None or frozenset(view) == topology.live.voters else None
-    return own
+    if own is not None or topology.standing[facts.name] is not ServerStanding.MEMBER:
+        return own
+    voters = facts.voting_view.value
+    if voters is not None and frozenset(voters) != topology.live_voters:
+        return None
+    return topology.live
 
 
 def _history(facts: ServerFacts) -> str:
@@ -149,8 +186,8 @@ def _history(facts: ServerFacts) -> str:
     return "no permanent znode" if facts.identity.outcome is Outcome.ABSENT else "not read"
 
 
-def _led_by(facts: ServerFacts, declared: list[ServerFacts], topology: Topology) -> ServerFacts | None:
-    """Which of `declared` a server follows.
+def _followed_claimant(facts: ServerFacts, claimants: list[ServerFacts], topology: Topology) -> ServerFacts | None:
+    """Which of `claimants` a server follows.
 
     Its own report decides (AdminServer `leader`), otherwise an equal configuration, history and
     epoch. Without a report, exactly one leader must match. While the new epoch has no transaction,
@@ -158,44 +195,57 @@ def _led_by(facts: ServerFacts, declared: list[ServerFacts], topology: Topology)
     """
     if leads(facts) or not facts.serving:
         return None
-    followed = leader_followed(facts, topology.survey)
-    if followed is not None:
-        fits = [x for x in declared if x.id == followed and _may_follow(facts, x, topology)]
+    candidates = [claimant for claimant in claimants if _may_follow(facts, claimant, topology)]
+    reported_id = leader_followed(facts, topology.survey)
+    if reported_id is not None:
+        matches = [candidate for candidate in candidates if candidate.id == reported_id]
     else:
-        fits = [x for x in declared if _may_follow(facts, x, topology) and _fits_epoch(facts, x, len(declared) == 1)]
-        own = own_list(facts)
-        if own is not None:
-            fits = [x for x in fits if (led := _list_of(x, topology)) is None or own.same_list(led)]
-    return fits[0] if len(fits) == 1 else None
+        is_only = len(claimants) == 1
+        matches = [
+            candidate
+            for candidate in candidates
+            if _fits_epoch(facts, candidate, is_only_leader=is_only) and _fits_config(facts, candidate, topology)
+        ]
+    return matches[0] if len(matches) == 1 else None
 
 
-def _fits_epoch(facts: ServerFacts, leader: ServerFacts, only: bool) -> bool:
-    mine = epoch_of(facts)
-    led = epoch_of(leader)
-    if mine is None or led is None:
+def _fits_epoch(facts: ServerFacts, leader: ServerFacts, *, is_only_leader: bool) -> bool:
+    own_epoch = epoch_of(facts)
+    leaders_epoch = epoch_of(leader)
+    if own_epoch is None or leaders_epoch is None:
         return False
+    if own_epoch == leaders_epoch:
+        return True
     # a follower shows the new epoch only with the first transaction in it
-    young = only and leader.srvr.value is not None and leader.srvr.value.zxid & 0xFFFFFFFF == 0
-    return mine == led or (young and mine < led)
+    has_no_transaction = leader.srvr.value is not None and leader.srvr.value.zxid & 0xFFFFFFFF == 0
+    return is_only_leader and has_no_transaction and own_epoch < leaders_epoch
+
+
+def _fits_config(facts: ServerFacts, leader: ServerFacts, topology: Topology) -> bool:
+    """Whether both have the same servers in their configurations, or one of these is unknown."""
+    own = own_list(facts)
+    leaders_config = _config_of(leader, topology)
+    return own is None or leaders_config is None or own.same_list(leaders_config)
 
 
 def _may_follow(facts: ServerFacts, leader: ServerFacts, topology: Topology) -> bool:
     """Whether the server may follow this leader, because nothing contradicts it."""
-    one = facts.identity.value
-    other = leader.identity.value
-    if one is not None and other is not None and one.path == other.path and one != other:
+    identity = facts.identity.value
+    leaders_identity = leader.identity.value
+    if identity and leaders_identity and identity.path == leaders_identity.path and identity != leaders_identity:
         return False
-    mine = own_list(facts)
-    led = _list_of(leader, topology)
-    if mine is None or led is None or leader.id is None:
+
+    own = own_list(facts)
+    leaders_config = _config_of(leader, topology)
+    if own is None or leaders_config is None or leader.id is None:
         return True
-    known = mine.get(leader.id)
-    real = led.get(leader.id)
-    return known is None or real is None or bool(set(known.addresses) & set(real.addresses))
+    known_line = own.get(leader.id)
+    real_line = leaders_config.get(leader.id)
+    return known_line is None or real_line is None or same_server(known_line, real_line)
 
 
 def _has_quorum(
-    facts: ServerFacts, own: Members | None, followers: frozenset[int], topology: Topology, *, alone: bool
+    facts: ServerFacts, own: Members | None, followers: frozenset[int], topology: Topology, *, has_rival: bool
 ) -> bool | None:
     """Whether the followers are a quorum of the leader's own configuration; None if unknown.
 
@@ -207,15 +257,25 @@ def _has_quorum(
         return None
     if own.quorums.contains_quorum(followers):
         return True
-    elsewhere = {_id(f, topology) for f in topology.survey.servers if f is not facts and f.up} - followers
-    if not own.quorums.contains_quorum(own.voters - elsewhere):
+    others_up = {_id(other, topology) for other in topology.survey.servers if other is not facts and other.up}
+    not_following = others_up - followers
+    if not own.quorums.contains_quorum(own.voters - not_following):
         return False
-    if alone and facts.mntr.value and not own.hierarchical:
-        synced = number_in(facts.mntr.value, "zk_synced_followers")
-        others = number_in(facts.mntr.value, "zk_synced_non_voting_followers") or 0
-        if synced is not None:
-            return 2 * (synced - others + 1) > len(own.voters)
-    return None
+
+    if has_rival or own.hierarchical:
+        return None
+    synced = synced_voters_in(facts.mntr.value or {})
+    if synced is None:
+        return None
+    return 2 * (synced + 1) > len(own.voters)
+
+
+def synced_voters_in(mntr: dict[str, str]) -> int | None:
+    """How many other voters a leader counts as in sync; None if it does not report that."""
+    followers = number_in(mntr, "zk_synced_followers")
+    if followers is None:
+        return None
+    return followers - (number_in(mntr, "zk_synced_non_voting_followers") or 0)
 
 
 def number_in(mntr: dict[str, str], key: str) -> int | None:
@@ -226,7 +286,7 @@ def number_in(mntr: dict[str, str], key: str) -> int | None:
         return None
 
 
-def _wrote(facts: ServerFacts, rivals: frozenset[str], earlier: Survey | None) -> bool:
+def _has_committed(facts: ServerFacts, rivals: frozenset[str], earlier: Survey | None) -> bool:
     """Whether a quorum has acknowledged a write of this leader while a rival claimed to lead too.
 
     That is the case if its zxid has grown within its epoch since the earlier survey, and that
@@ -236,89 +296,108 @@ def _wrote(facts: ServerFacts, rivals: frozenset[str], earlier: Survey | None) -
     before = earlier.by_name(facts.name) if earlier else None
     if earlier is None or before is None or not before.srvr.value or not facts.srvr.value or not leads(before):
         return False
-    if not any(leads(f) for f in earlier.servers if f.name in rivals):
+    if not any(leads(rival) for rival in earlier.servers if rival.name in rivals):
         return False
     return before.srvr.value.epoch == facts.srvr.value.epoch and facts.srvr.value.zxid > before.srvr.value.zxid
 
 
 def deposed_limit_s(survey: Survey) -> float:
     """How long a deposed leader may claim to lead: (syncLimit + 1) × tickTime, at most 120 s."""
-    limits = [(number_of(f, "syncLimit", SYNC_LIMIT) + 1) * tick_s(f) for f in survey.servers if leads(f)]
-    return min(max(limits, default=(SYNC_LIMIT + 1) * TICK_S), 120.0)
+    leaders = filter(leads, survey.servers)
+    limits_s = [(number_of(leader, "syncLimit", SYNC_LIMIT) + 1) * tick_s(leader) for leader in leaders]
+    longest_s = max(limits_s, default=(SYNC_LIMIT + 1) * TICK_S)
+    return min(longest_s, LONGEST_DEPOSED_S)
 
 
 def one_leader(
     topology: Topology, purpose: Purpose = Purpose.LOOK, *, doubted_s: float = 0.0, earlier: Survey | None = None
 ) -> GateResult:
-    ours = [x for x in leaders_of(topology, earlier) if not x.stranger]
-    evidence = tuple(Evidence(x.name, _describe(x)) for x in ours)
+    """The gate. `doubted_s`: for how long more than one server has claimed to lead, in seconds."""
+    leaders = our_leaders(leaders_of(topology, earlier))
+    if not leaders:
+        return _judge_no_leader(topology, purpose)
+    if len(leaders) == 1:
+        return _judge_only_leader(topology, leaders[0])
+    return _judge_several_leaders(topology, leaders, doubted_s)
 
-    def result(verdict: Verdict, summary: str, remedy: str = "", *, unsafe: bool = False) -> GateResult:
-        return GateResult(Gate.ONE_LEADER, verdict, summary, evidence, SOURCES, unsafe=unsafe, remedy=remedy)
 
-    if not ours:
-        return _no_leader(topology, purpose)
-    if len(ours) == 1:
-        leader = ours[0]
-        evidence += tuple(astray := _following_others(topology, leader))
-        if leader.has_quorum is False:
-            return result(Verdict.UNKNOWN, f"{leader.name} leads without a quorum of its configuration", REPEAT)
-        if leader.has_quorum is None:
-            return result(
-                Verdict.UNKNOWN, f"{leader.name} leads, but zkprov cannot determine whether a quorum follows it", REPEAT
-            )
-        if astray:
-            return result(
-                Verdict.UNKNOWN, f"one leader: {leader.name}; " + "; ".join(str(e) for e in astray[:3]), REPEAT
-            )
-        return result(Verdict.PASS, f"one leader: {leader.name}")
-    summary = ("two leaders: " if len(ours) == 2 else f"{len(ours)} leaders: ") + " and ".join(str(x) for x in ours)
-    claim = [f for x in ours if (f := topology.survey.by_name(x.name))]
-    different = any(two_histories(one, other) for one, other in combinations(claim, 2))
-    limit = deposed_limit_s(topology.survey)
-    if all(x.established for x in ours) or different:
-        why = "their data has different histories"
-        if not different:
-            why = "each has a quorum of its own configuration, or accepts writes"
-        evidence += (Evidence("", why),)
-        return result(Verdict.FAIL, summary, COMPARE_SIDES, unsafe=True)
-    if doubted_s >= limit:
-        return result(Verdict.FAIL, f"{summary}, for {doubted_s:.1f} s", COMPARE_SIDES, unsafe=True)
-    doubt = f"one may not know yet that it was replaced: for {doubted_s:.1f} s, limit {limit:g} s"
-    return result(
-        Verdict.UNKNOWN, f"{summary}; {doubt}", f"zkprov check    repeat it in {max(1, ceil(limit - doubted_s))} s"
+def _result(verdict: Verdict, summary: str, evidence: Iterable[Evidence], remedy: Remedy) -> GateResult:
+    return GateResult(
+        Gate.ONE_LEADER, verdict, summary, evidence=tuple(evidence), sources=SOURCES, next=as_suggestions(remedy)
     )
 
 
-def _no_leader(topology: Topology, purpose: Purpose) -> GateResult:
+def _danger(summary: str, evidence: Iterable[Evidence]) -> GateResult:
+    return msgspec.structs.replace(_result(Verdict.FAIL, summary, evidence, COMPARE_SIDES), unsafe=True)
+
+
+def _judge_only_leader(topology: Topology, leader: Leader) -> GateResult:
+    following_others = _following_others(topology, leader)
+    evidence = [_evidence_of(leader), *following_others]
+    if leader.has_quorum is False:
+        summary = f"{leader.name} leads without a quorum of its configuration"
+    elif leader.has_quorum is None:
+        summary = f"{leader.name} leads, but zkprov cannot determine whether a quorum follows it"
+    elif following_others:
+        summary = f"one leader: {leader.name}; " + "; ".join(map(str, following_others[:3]))
+    else:
+        return _result(Verdict.PASS, f"one leader: {leader.name}", evidence, remedy=())
+    return _result(Verdict.UNKNOWN, summary, evidence, REPEAT)
+
+
+def _judge_several_leaders(topology: Topology, leaders: Sequence[Leader], doubted_s: float) -> GateResult:
+    count = "two" if len(leaders) == 2 else len(leaders)
+    summary = f"{count} leaders: " + " and ".join(map(str, leaders))
+    evidence = [_evidence_of(leader) for leader in leaders]
+
+    claimants = filter(None, (topology.survey.by_name(leader.name) for leader in leaders))
+    if any(two_histories(one, other) for one, other in combinations(claimants, 2)):
+        return _danger(summary, [*evidence, Evidence("", "their data has different histories")])
+    if all(leader.established for leader in leaders):
+        proof = Evidence("", "each has a quorum of its own configuration, or accepts writes")
+        return _danger(summary, [*evidence, proof])
+
+    limit_s = deposed_limit_s(topology.survey)
+    if doubted_s >= limit_s:
+        return _danger(f"{summary}, for {doubted_s:.1f} s", evidence)
+    doubt = f"one may not know yet that it was replaced: for {doubted_s:.1f} s, limit {limit_s:g} s"
+    wait_s = max(1, ceil(limit_s - doubted_s))
+    repeat = Suggestion("zkprov check", f"repeat it in {wait_s} s")
+    return _result(Verdict.UNKNOWN, f"{summary}; {doubt}", evidence, repeat)
+
+
+def _judge_no_leader(topology: Topology, purpose: Purpose) -> GateResult:
     """The result if no server claims to lead: a failure if members answer, unknown if none can be asked.
 
     A quorum may serve all the same.
     """
-
-    def result(verdict: Verdict, summary: str, remedy: str, evidence: tuple[Evidence, ...] = ()) -> GateResult:
-        return GateResult(Gate.ONE_LEADER, verdict, summary, evidence, SOURCES, remedy=remedy)
-
     if topology.live is None:
-        return result(Verdict.UNKNOWN, "no configuration could be read from any server", ASK_ALL)
-    if quiet := _unreported_leader(topology):
+        summary = "no configuration could be read from any server"
+        return _result(Verdict.UNKNOWN, summary, evidence=(), remedy=manual_step(ASK_ALL))
+    if _has_unreported_leader(topology, topology.live):
         verdict = Verdict.PASS if purpose is Purpose.LOOK else Verdict.UNKNOWN
-        return result(verdict, quiet, OPEN_SRVR)
-    remedy = how_to_bring_back(topology)
-    evidence = tuple(
-        Evidence(f.name, str(f.srvr) if f.srvr.value is None else f"reports mode {f.srvr.value.mode}")
-        for f in topology.members
-    )
-    if silent := topology.unasked:
-        names = ", ".join(f.name for f in silent)
+        summary = "one leader, but no server reports which: a quorum serves with one configuration and one history"
+        return _result(verdict, summary, evidence=(), remedy=OPEN_SRVR)
+
+    evidence = [_reported_mode(facts) for facts in topology.members]
+    if topology.unasked:
+        names = ", ".join(facts.name for facts in topology.unasked)
         summary = f"no leader among the servers asked; not asked: {names}"
-        return result(Verdict.UNKNOWN, summary, how_to_ask_all(topology), evidence)
+        return _result(Verdict.UNKNOWN, summary, evidence, suggest_asking_all(topology))
+
+    bring_back = suggest_bringing_back(topology)
     if followed := _silent_leaders(topology):
         summary = f"no leader answers; members that serve follow {topology.names_of(followed)}"
-        return result(Verdict.FAIL, summary, remedy, evidence)
-    if any(f.up for f in topology.members):
-        return result(Verdict.FAIL, "no leader", remedy, evidence)
-    return result(Verdict.UNKNOWN, "no member answers", remedy, evidence)
+        return _result(Verdict.FAIL, summary, evidence, bring_back)
+    if any(facts.up for facts in topology.members):
+        return _result(Verdict.FAIL, "no leader", evidence, bring_back)
+    return _result(Verdict.UNKNOWN, "no member answers", evidence, bring_back)
+
+
+def _reported_mode(facts: ServerFacts) -> Evidence:
+    if facts.srvr.value is None:
+        return Evidence(facts.name, str(facts.srvr))
+    return Evidence(facts.name, f"reports mode {facts.srvr.value.mode}")
 
 
 def _silent_leaders(topology: Topology) -> list[int]:
@@ -330,34 +409,37 @@ def _silent_leaders(topology: Topology) -> list[int]:
 
 def _following_others(topology: Topology, leader: Leader) -> list[Evidence]:
     """The members that serve and report another leader than the one that was seen."""
-    followed = {f.name: leader_followed(f, topology.survey) for f in topology.members if f.serving and not leads(f)}
+    followers = [facts for facts in topology.members if facts.serving and not leads(facts)]
+    followed = {facts.name: leader_followed(facts, topology.survey) for facts in followers}
     return [
-        Evidence(name, f"follows server {other}, which does not claim to lead")
-        for name, other in followed.items()
-        if other not in (None, -1, leader.id)
+        Evidence(name, f"follows server {leader_id}, which does not claim to lead")
+        for name, leader_id in followed.items()
+        if leader_id not in (None, -1, leader.id)
     ]
 
 
-def _unreported_leader(topology: Topology) -> str:
-    """Says that there is one leader although no server says which; empty if that is not certain.
+def _has_unreported_leader(topology: Topology, live: Members) -> bool:
+    """Whether there certainly is one leader, although no server says which.
 
     It is certain if a quorum of the live configuration serves sessions, with one configuration and
     one history. A server serves only while it follows an established leader, and two disjoint
     quorums of one configuration do not exist.
     """
-    if all(reports_mode(f) for f in topology.members if f.serving):
-        return ""
-    serving = [f for f in topology.members if f.config.value is not None and f.identity.value is not None]
-    if topology.live is None or any(not topology.live.same_config(f.config.value) for f in serving):
-        return ""
-    ids = frozenset(topology.member_id(f) for f in serving)
-    if len({f.identity.value for f in serving}) != 1 or not topology.live.quorums.contains_quorum(ids):
-        return ""
-    return "one leader, but no server reports which: a quorum serves with one configuration and one history"
+    if all(reports_mode(facts) for facts in topology.members if facts.serving):
+        return False
+    with_session = [facts for facts in topology.members if facts.config.value and facts.identity.value]
+    has_one_config = all(live.same_config(facts.config.value) for facts in with_session)
+    has_one_history = len({facts.identity.value for facts in with_session}) == 1
+    ids = frozenset(map(topology.member_id, with_session))
+    return has_one_config and has_one_history and live.quorums.contains_quorum(ids)
 
 
-def _describe(leader: Leader) -> str:
-    quorum = {True: "has a quorum", False: "has no quorum", None: "has an unknown number of followers"}
-    own = f" of {leader.members.config_text}" if leader.members is not None and leader.has_quorum is not None else ""
-    by = followed_by(leader.name, leader.names)
-    return f"leads, {by}; {quorum[leader.has_quorum]}{own}; history: {leader.history}"
+def _evidence_of(leader: Leader) -> Evidence:
+    if leader.has_quorum is None:
+        quorum = "has an unknown number of followers"
+    else:
+        quorum = "has a quorum" if leader.has_quorum else "has no quorum"
+        if leader.members is not None:
+            quorum += f" of {leader.members.config_text}"
+    followers = followed_by(leader.name, leader.names)
+    return Evidence(leader.name, f"leads, {followers}; {quorum}; history: {leader.history}")

@@ -3,79 +3,109 @@
 from __future__ import annotations
 
 from collections.abc import Sequence, Set
+from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.electorate import servers_of, with_unseen_voters
+from zkprov.checks.cluster.electorate import configs_of, servers_of, shows_no_config, with_unseen_voters
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rendered_config import joiner_list
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, in_short, listed
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND
+from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof, all_configs
 
 SOURCES = ("/zookeeper/config", "configurations on disk, and .next", "ledger: retired")
 
+Servers = tuple[ServerUnderProof, ...]
+
+
+class StageProof(NamedTuple):
+    """The proof for one state of a step. `stage`: `before`, `crash within` or `after`, as messages name it."""
+
+    stage: str
+    proof: prove.Proof
+
 
 def one_quorum(topology: Topology, purpose: Purpose) -> GateResult:
     """The gate: no two disjoint sets of the servers seen can each elect a leader (R1)."""
-    result = prove.prove(servers_of(topology))
-    if result.safe and (seeking := _seeking(topology)):
-        evidence = tuple(Evidence(f.name, "runs without a leader, and its configuration is unknown") for f in seeking)
-        remedy = f"give zkprov read access to the disk of {listed(f.name for f in seeking)}, or stop the server"
-        return GateResult(Gate.ONE_QUORUM, Verdict.UNKNOWN, in_short(evidence), evidence, SOURCES, remedy=remedy)
-    if result.safe:
-        said = f"proved for {result.servers} servers and {result.lists} configuration{'s' * (result.lists != 1)}"
-        return GateResult(Gate.ONE_QUORUM, Verdict.PASS, said, (), SOURCES)
-    evidence = tuple(Evidence("", line) for line in result.witness.lines()) if result.witness else ()
-    if result.verdict is prove.Verdict.UNSAFE:
-        said = "two sets of servers can each elect a leader"
-        return GateResult(Gate.ONE_QUORUM, Verdict.FAIL, said, evidence, SOURCES, unsafe=True, remedy="zkprov prove")
+    proof = prove.prove(servers_of(topology))
+    if proof.safe:
+        return _result_of_safe_proof(topology, proof)
+
+    evidence = tuple(Evidence("", line) for line in proof.witness.lines()) if proof.witness else ()
+    if proof.verdict is prove.Verdict.UNSAFE:
+        return GateResult(
+            gate=Gate.ONE_QUORUM,
+            verdict=Verdict.FAIL,
+            summary="two sets of servers can each elect a leader",
+            evidence=evidence,
+            sources=SOURCES,
+            unsafe=True,
+            next=(Suggestion("zkprov prove"),),
+        )
     return GateResult(
-        Gate.ONE_QUORUM,
-        Verdict.UNKNOWN,
-        result.reason,
-        evidence,
-        SOURCES,
-        remedy=f"missing for the proof: {'; '.join(result.fetch)}{_or_gone(topology)}" if result.fetch else "",
+        gate=Gate.ONE_QUORUM,
+        verdict=Verdict.UNKNOWN,
+        summary=proof.reason,
+        evidence=evidence,
+        sources=SOURCES,
+        next=_how_to_complete(topology, proof),
     )
 
 
-def _or_gone(topology: Topology) -> str:
-    """How to do without the disk of a removed server whose last configuration is unknown; empty if there is none."""
+def _result_of_safe_proof(topology: Topology, proof: prove.Proof) -> GateResult:
+    """A pass, unless a server runs that the proof does not cover."""
+    names = [facts.name for facts in _seeking_votes(topology)]
+    noun = "configuration" if proof.lists == 1 else "configurations"
+    return gate_result(
+        Gate.ONE_QUORUM,
+        failed=[],
+        unknown=[Evidence(name, "runs without a leader, and its configuration is unknown") for name in names],
+        passed=f"proved for {proof.servers} servers and {proof.lists} {noun}",
+        sources=SOURCES,
+        if_unknown=manual_step(f"give zkprov read access to the disk of {listed(names)}, or stop the server"),
+    )
+
+
+def _how_to_complete(topology: Topology, proof: prove.Proof) -> Suggestions:
+    """What the proof lacks, and how to do without the disk of a removed server whose last configuration is unknown."""
+    if not proof.fetch:
+        return ()
+    advice = f"missing for the proof: {'; '.join(proof.fetch)}"
+    for retired in _retired_servers(topology):
+        if retired.fate not in GONE and retired.last_list is None:
+            attest = f"zkprov retired attest {retired.id} --destroyed --reason …"
+            advice += f"; if the disk of {retired.host} no longer exists: {attest}"
+            break
+    return (manual_step(advice),)
+
+
+def _retired_servers(topology: Topology) -> Sequence[Retired]:
     ledger = ledger_in(topology)
-    unread = (r for r in (ledger.retired if ledger else ()) if r.fate not in GONE and r.last_list is None)
-    one = next(unread, None)
-    if one is None:
-        return ""
-    return f"; if the disk of {one.host} no longer exists: zkprov retired attest {one.id} --destroyed --reason …"
+    return ledger.retired if ledger else ()
 
 
-def _seeking(topology: Topology) -> list[ServerFacts]:
+def _seeking_votes(topology: Topology) -> list[ServerFacts]:
     """Servers outside the configuration that run without a leader, under an unknown configuration.
 
     Each of them asks others for votes. A removed server whose disk was left in place is not
     included, because the proof covers what its disk allows. If the disk was moved aside or is
     confirmed as gone, a server that runs there is another one, with an unknown configuration.
     """
-    ledger = ledger_in(topology)
-    kept = {r.client for r in (ledger.retired if ledger else ()) if r.fate == LEFT_BEHIND} - {None}
-    return [
-        f
-        for f in topology.with_standing(ServerStanding.DOWN)
-        if f.up and f.disk.value is None and f.config.value is None and f.conf.value is None and f.client not in kept
-    ]
+    left_behind = {retired.client for retired in _retired_servers(topology) if retired.fate == LEFT_BEHIND} - {None}
+    running = [facts for facts in topology.with_standing(ServerStanding.DOWN) if facts.up]
+    return [facts for facts in running if shows_no_config(facts) and facts.client not in left_behind]
 
 
-def prove_step(
-    topology: Topology, before: Members, after: Members, server: Server
-) -> tuple[tuple[str, prove.Proof], ...]:
+def prove_step(topology: Topology, before: Members, after: Members, server: Server) -> tuple[StageProof, ...]:
     """The proofs for the states of one step: `before` it, `crash within` it, and `after` it.
 
     `before` may be a configuration that earlier steps of the plan lead to. Then the servers that
@@ -86,53 +116,57 @@ def prove_step(
     rendered for it.
     """
     live = topology.live
-    version = before.version
-    if live is not None and not before.same_list(live):
-        version = max(before.version, live.version + 1)
-    old = before.at_version(version)
-    new = after.at_version(version + 1)
     serving = _serving(topology)
     servers = servers_of(topology)
+    old = before.at_version(before.version)
     if live is not None and not before.same_list(live):
+        old = before.at_version(max(before.version, live.version + 1))
         servers = state_after_step(servers, live, old, serving)
-    servers = _present(servers, topology, old)
-    starting = _starting(servers, topology, old, [server, *(s for s in after.servers if s.id != server.id)])
+    new = after.at_version(old.version + 1)
+
+    servers = _with_added_servers(servers, topology, old)
+    others = [other for other in after.servers if other.id != server.id]
+    started = _with_started_servers(servers, topology, old, [server, *others])
     if after.same_list(before):
-        proved = prove.prove(starting)
-        first = proved if proved.safe else prove.prove(servers)
-        return ("before", first), ("after", proved)
-    crash = prove.prove(state_within_step(starting, old, new))
-    if crash.safe:
+        proof_after = prove.prove(started)
+        proof_before = proof_after if proof_after.safe else prove.prove(servers)
+        return StageProof("before", proof_before), StageProof("after", proof_after)
+
+    within = prove.prove(state_within_step(started, old, new))
+    if within.safe:
         # the crash covers every state, from the one before the step to the one after it
-        return ("before", crash), ("crash within", crash), ("after", crash)
-    named = frozenset(here.name for s in new.servers if (here := _here(starting, topology, s)))
-    done = state_after_step(starting, old, new, serving | named)
-    return ("before", prove.prove(starting)), ("crash within", crash), ("after", prove.prove(done))
+        return _stages(before=within, within=within, after=within)
+    new_members = filter(None, (_find(started, topology, member) for member in new.servers))
+    done = state_after_step(started, old, new, serving | {member.name for member in new_members})
+    return _stages(before=prove.prove(started), within=within, after=prove.prove(done))
 
 
-def prove_move(topology: Topology, before: Members, to: Server) -> tuple[tuple[str, prove.Proof], ...]:
+def prove_move(topology: Topology, before: Members, to: Server) -> tuple[StageProof, ...]:
     """Like `prove_step`, for a member that changes its address to that of `to`.
 
     It stays the same server, so it is found by its id and not by its address. `before` is the live
     configuration.
     """
-    old = before
-    new = before.with_server(to).at_version(before.version + 1)
+    after = before.with_server(to).at_version(before.version + 1)
     servers = servers_of(topology)
-    crash = prove.prove(state_within_step(servers, old, new))
-    if crash.safe:
-        return ("before", crash), ("crash within", crash), ("after", crash)
-    done = state_after_step(servers, old, new, _serving(topology))
-    return ("before", prove.prove(servers)), ("crash within", crash), ("after", prove.prove(done))
+    within = prove.prove(state_within_step(servers, before, after))
+    if within.safe:
+        return _stages(before=within, within=within, after=within)
+    done = state_after_step(servers, before, after, _serving(topology))
+    return _stages(before=prove.prove(servers), within=within, after=prove.prove(done))
+
+
+def _stages(*, before: prove.Proof, within: prove.Proof, after: prove.Proof) -> tuple[StageProof, ...]:
+    return StageProof("before", before), StageProof("crash within", within), StageProof("after", after)
 
 
 def _serving(topology: Topology) -> frozenset[str]:
-    return frozenset(f.name for f in topology.with_standing(ServerStanding.MEMBER, ServerStanding.JOINER) if f.serving)
+    """The names of the members and joiners that serve."""
+    servers = topology.with_standing(ServerStanding.MEMBER, ServerStanding.JOINER)
+    return frozenset(facts.name for facts in servers if facts.serving)
 
 
-def state_within_step(
-    servers: tuple[ServerUnderProof, ...], before: Members, after: Members
-) -> tuple[ServerUnderProof, ...]:
+def state_within_step(servers: Servers, before: Members, after: Members) -> Servers:
     """Every state that a crash within the step from `before` to `after` can leave, as one state.
 
     Each server named in either configuration may use what it has, or `before` with `after` as its
@@ -152,98 +186,110 @@ def state_within_step(
         ObservedConfig.of(before, "this step, not committed", after, "this step's .next"),
         ObservedConfig(after, "this step, committed"),
     )
-    return tuple(
-        msgspec.structs.replace(s, lists=(*s.lists, *stages)) if s.id in before.ids | after.ids and not s.gone else s
-        for s in servers
-    )
+    concerned = before.ids | after.ids
+
+    def with_stages(server: ServerUnderProof) -> ServerUnderProof:
+        if server.gone or server.id not in concerned:
+            return server
+        return msgspec.structs.replace(server, lists=(*server.lists, *stages))
+
+    return tuple(map(with_stages, servers))
 
 
-def state_after_step(
-    servers: tuple[ServerUnderProof, ...], before: Members, after: Members, names: Set[str]
-) -> tuple[ServerUnderProof, ...]:
+def state_after_step(servers: Servers, before: Members, after: Members, names: Set[str]) -> Servers:
     """The servers as a step leaves them.
 
     Those in `names` that used `before` use `after`. All others keep what they have, also what is
     only assumed.
     """
-    assumed = all_configs(servers)
-    found = []
-    for s in servers:
-        if not s.seen:
-            older = tuple(x for x in assumed if x.members.version >= s.confirmed)
-            s = msgspec.structs.replace(s, supposed=(*s.supposed, *older))  # noqa: PLW2901
-        here = [ObservedConfig(after, x.source) if x.members.same_list(before) else x for x in s.lists]
-        found.append(msgspec.structs.replace(s, lists=tuple(dict.fromkeys(here))) if s.name in names else s)
-    return tuple(found)
+    seen_anywhere = all_configs(servers)
+
+    def after_step(server: ServerUnderProof) -> ServerUnderProof:
+        if not server.seen:
+            possible = [config for config in seen_anywhere if config.members.version >= server.confirmed]
+            server = msgspec.structs.replace(server, supposed=(*server.supposed, *possible))
+        if server.name not in names:
+            return server
+        configs = [
+            ObservedConfig(after, config.source) if config.members.same_list(before) else config
+            for config in server.lists
+        ]
+        return msgspec.structs.replace(server, lists=tuple(dict.fromkeys(configs)))
+
+    return tuple(map(after_step, servers))
 
 
-def _present(
-    servers: tuple[ServerUnderProof, ...], topology: Topology, members: Members
-) -> tuple[ServerUnderProof, ...]:
+def _with_added_servers(servers: Servers, topology: Topology, members: Members) -> Servers:
     """The servers, with those that earlier steps will have added."""
-    lists = (ObservedConfig(members, "after the previous steps"),)
-    found = list(servers)
-    for server in members.servers:
-        here = _here(found, topology, server)
-        if here is None:
-            found.append(ServerUnderProof(_name(found, topology, server), server.id, lists, reconfig_enabled=True))
-        elif here.seen and not here.lists:
-            found[found.index(here)] = msgspec.structs.replace(here, lists=lists)
-    return tuple(found)
+    configs = (ObservedConfig(members, "after the previous steps"),)
+    result = list(servers)
+    for member in members.servers:
+        existing = _find(result, topology, member)
+        if existing is None:
+            name = _new_name(result, topology, member)
+            result.append(ServerUnderProof(name, member.id, configs, reconfig_enabled=True))
+        elif existing.seen and not existing.lists:
+            result[result.index(existing)] = msgspec.structs.replace(existing, lists=configs)
+    return tuple(result)
 
 
-def _starting(
-    servers: tuple[ServerUnderProof, ...], topology: Topology, before: Members, named: Sequence[Server]
-) -> tuple[ServerUnderProof, ...]:
-    """The servers, with each of `named`: as it is, or with the files that are rendered for it."""
-    found = list(servers)
-    for server in named:
-        here = _here(found, topology, server)
-        if here is not None and (here.lists or not here.seen):
+def _with_started_servers(servers: Servers, topology: Topology, before: Members, lines: Sequence[Server]) -> Servers:
+    """The servers, with one for each of `lines`: as it is, or with the files that are rendered for it."""
+    result = list(servers)
+    for line in lines:
+        existing = _find(result, topology, line)
+        if existing is not None and (existing.lists or not existing.seen):
             continue
-        own = ObservedConfig(joiner_list(before, server), f"the files for server {server.id}")
-        found = [s for s in found if s is not here]
-        found.append(ServerUnderProof(_name(found, topology, server), server.id, (own,), reconfig_enabled=True))
-    return with_unseen_voters(found, None)
+        rendered = ObservedConfig(joiner_list(before, line), f"the files for server {line.id}")
+        result = [server for server in result if server is not existing]
+        name = _new_name(result, topology, line)
+        result.append(ServerUnderProof(name, line.id, (rendered,), reconfig_enabled=True))
+    return with_unseen_voters(result, ledger=None)
 
 
-def _here(servers: Sequence[ServerUnderProof], topology: Topology, server: Server) -> ServerUnderProof | None:
-    """The one in `servers` that is this server, by its address, because another disk may have its id."""
-    facts = _facts_of(topology, server)
-    short, long = _names(topology, server)
-    for s in servers:
-        if s.id != server.id:
+def _find(servers: Sequence[ServerUnderProof], topology: Topology, line: Server) -> ServerUnderProof | None:
+    """The one in `servers` that has this server line, by its address, because another disk may have its id."""
+    facts = _facts_of(topology, line)
+    for server in servers:
+        if server.id != line.id:
             continue
-        if s.name == long or (facts is not None and s.name == facts.name):
-            return s
+        if server.name == _long_name(line, facts) or (facts is not None and server.name == facts.name):
+            return server
         # a voter that was not seen is another disk if some configuration has it at another address
-        if s.name == short and (s.seen or not _elsewhere(servers, server)):
-            return s
+        if server.name == _short_name(line) and (server.seen or not _votes_elsewhere(servers, line)):
+            return server
     return None
 
 
-def _elsewhere(servers: Sequence[ServerUnderProof], server: Server) -> bool:
-    lists = [m for s in servers for seen in s.lists for m in (seen.members, seen.next) if m is not None]
-    named = [x for m in lists if (x := m.get(server.id)) is not None and x.votes]
-    return any(not x.same_place(server) for x in named)
+def _votes_elsewhere(servers: Sequence[ServerUnderProof], line: Server) -> bool:
+    """Whether some configuration has a voter with this id at another address."""
+    with_its_id = filter(None, (config.get(line.id) for config in configs_of(servers)))
+    return any(other.votes and not other.same_place(line) for other in with_its_id)
 
 
-def _facts_of(topology: Topology, server: Server) -> ServerFacts | None:
+def _facts_of(topology: Topology, line: Server) -> ServerFacts | None:
     """What the survey saw of this server."""
-    servers = topology.survey.servers
-    at = [client_of(server)]
-    if server.client is not None:
-        at += [HostPort(a.host, server.client.port) for a in server.addresses]
-    place = next((f for place in at if place for f in servers if f.client == place), None)
-    return place or next((f for f in topology.members if member_at(Members.of(server), f)), None)
+    endpoints = [client_of(line)]
+    if line.client is not None:
+        endpoints += [HostPort(address.host, line.client.port) for address in line.addresses]
+    for endpoint in filter(None, endpoints):
+        for facts in topology.survey.servers:
+            if facts.client == endpoint:
+                return facts
+    return next((facts for facts in topology.members if member_at(Members.of(line), facts)), None)
 
 
-def _name(servers: Sequence[ServerUnderProof], topology: Topology, server: Server) -> str:
+def _new_name(servers: Sequence[ServerUnderProof], topology: Topology, line: Server) -> str:
     """The name for a server that does not exist yet. Two disks with one id get different names."""
-    short, long = _names(topology, server)
-    return long if any(s.name == short for s in servers) else short
+    if any(server.name == _short_name(line) for server in servers):
+        return _long_name(line, _facts_of(topology, line))
+    return _short_name(line)
 
 
-def _names(topology: Topology, server: Server) -> tuple[str, str]:
-    facts = _facts_of(topology, server)
-    return f"server {server.id}", f"server {server.id} ({facts.name if facts else server.address.host})"
+def _short_name(line: Server) -> str:
+    return f"server {line.id}"
+
+
+def _long_name(line: Server, facts: ServerFacts | None) -> str:
+    host = facts.name if facts else line.address.host
+    return f"server {line.id} ({host})"

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import posixpath
 
-import msgspec
-
 from zkprov.checks.gates.next_start import why_start_fails
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk, History
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
@@ -26,16 +25,20 @@ def why_not_its_disk(disk: Disk | None, server: Server, *, left: bool = False) -
     if disk.server_elsewhere or disk.data_elsewhere:
         return disk.server_elsewhere or disk.data_elsewhere
     if disk.my_id != server.id:
-        return f"its myid is {'missing' if disk.my_id is None else disk.my_id}"
+        my_id = "missing" if disk.my_id is None else disk.my_id
+        return f"its myid is {my_id}"
+    return _why_not_its_config(disk, server, left=left)
+
+
+def _why_not_its_config(disk: Disk, server: Server, *, left: bool) -> str:
     if disk.acting is None:
         return "there is no configuration on its disk"
-    named = disk.acting.members.get(server.id)
-    if named is None and not left:
-        return f"it is not in the configuration on its disk: {disk.acting.source} has {disk.acting.members}"
-    if named is not None and not named.same_place(server):
-        return (
-            f"{disk.acting.source} has server {server.id} at {named.address}; the ensemble has it at {server.address}"
-        )
+    source = disk.acting.source
+    line = disk.acting.members.get(server.id)
+    if line is None and not left:
+        return f"it is not in the configuration on its disk: {source} has {disk.acting.members}"
+    if line is not None and not line.same_place(server):
+        return f"{source} has server {server.id} at {line.address}; the ensemble has it at {server.address}"
     return ""
 
 
@@ -57,7 +60,8 @@ def why_not_start(disk: Disk | None, server: Server, release: Release | None = N
         return why
     if not disk.has_data:
         return "its data is gone"
-    return next((f"ZooKeeper would not start: {x}" for x in why_start_fails(disk, release)), "")
+    problems = why_start_fails(disk, release)
+    return f"ZooKeeper would not start: {problems[0]}" if problems else ""
 
 
 def why_not_new(facts: ServerFacts | None, server: Server) -> str:
@@ -71,18 +75,25 @@ def why_not_new(facts: ServerFacts | None, server: Server) -> str:
     disk = facts.disk.value if facts is not None else None
     if disk is None:
         return ""
+    if why := _why_in_use(disk):
+        return why
+    if disk.my_id not in (None, server.id):
+        return f"its myid is {disk.my_id}"
+    if disk.acting is None:
+        return ""
+    # myid was lost with the data, so only the configuration shows whose disk this is
+    return _why_not_its_config(disk, server, left=False)
+
+
+def _why_in_use(disk: Disk) -> str:
+    """What shows that a server runs on the disk, has data there, or could vote without any; empty if nothing does."""
     if disk.active or disk.server_elsewhere:
         return disk.server_elsewhere or "a server runs on its files"
     if disk.has_data:
         return "it has data, so it is not a new disk"
     if disk.initialize:
         return "with its `initialize` file it could vote while it is empty"
-    if disk.data_elsewhere:
-        return disk.data_elsewhere
-    if disk.my_id not in (None, server.id):
-        return f"its myid is {disk.my_id}"
-    # myid was lost with the data
-    return why_not_its_disk(msgspec.structs.replace(disk, my_id=server.id), server) if disk.acting is not None else ""
+    return disk.data_elsewhere
 
 
 def why_unread(facts: ServerFacts | None) -> str:
@@ -94,19 +105,26 @@ def why_unread(facts: ServerFacts | None) -> str:
         return "" if facts.disk.outcome is Outcome.ABSENT else str(facts.disk)
     if disk.active is None:
         return "cannot determine whether a server runs on its files"
-    return next((p for p in disk.problems if not p.endswith(": missing")), "")
+    return next((problem for problem in disk.problems if not problem.endswith(": missing")), "")
 
 
-def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str, str] | None:
+def suggest_correcting_id(name: str, disk: Disk | None, server: Server) -> Suggestion | None:
     """What to type on the host `name`, and when. None if more than the id is wrong, or nothing is."""
     if disk is None or disk.my_id == server.id or not disk.has_data or disk.acting is None:
         return None
-    own = disk.acting.members.get(server.id)
+    if disk.server_elsewhere or disk.data_elsewhere:
+        return None
+    line = disk.acting.members.get(server.id)
     folder = disk.settings.get("dataDir")
-    if disk.server_elsewhere or disk.data_elsewhere or own is None or not own.same_place(server) or not folder:
+    if line is None or not line.same_place(server) or not folder:
         return None
     command = shell_command("echo {} > {}", server.id, posixpath.join(folder, "myid"))
-    return command, f"on {name}, if its data is its own, not a copy"
+    return Suggestion(command, f"on {name}, if its data is its own, not a copy")
+
+
+def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str, str] | None:
+    # TRANSITION: use suggest_correcting_id
+    return suggest_correcting_id(name, disk, server)
 
 
 def how_to_find_server(disk: Disk | None, otherwise: str) -> str:

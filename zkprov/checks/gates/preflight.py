@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.cluster.server import loopback
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Reach
 
 CLOCKS_S = 60.0
@@ -14,7 +15,8 @@ CLOCKS_S = 60.0
 
 Above it, logs and ages cannot be compared, and certificates may not be valid yet.
 """
-THROUGH = ("open", "refused")
+REACHED = ("open", "refused")
+"""The outcomes of a connection that show a network path. Before a server runs, its ports refuse."""
 
 
 def preflight(seen: Sequence[Reach], joiner: str) -> GateResult:
@@ -23,48 +25,52 @@ def preflight(seen: Sequence[Reach], joiner: str) -> GateResult:
     A member that cannot be asked is reported as unknown. ZooKeeper listens at the address to which
     its own name resolves on its host. If that is a loopback address, no other server can connect.
     """
-    asked = sum(not r.problem for r in seen)
+    unreached = [reach for reach in seen if reach.problem]
     return gate_result(
         Gate.PREFLIGHT,
-        [*_names(seen), *_ports(seen), *_clocks(seen)],
-        [Evidence(r.host, r.problem) for r in seen if r.problem],
-        f"names, ports and clocks agree on {asked} hosts",
-        ("name resolution and connections on each host, over SSH",),
-        required=any(r.host == joiner and r.problem for r in seen),
-        remedy="correct names, firewall or clocks, then repeat the command",
-        to_know="check the SSH access to these hosts",
+        failed=[*_unresolved_names(seen), *_unusable_addresses(seen), *_blocked_ports(seen), *_clocks_apart(seen)],
+        unknown=[Evidence(reach.host, reach.problem) for reach in unreached],
+        passed=f"names, ports and clocks agree on {len(seen) - len(unreached)} hosts",
+        sources=("name resolution and connections on each host, over SSH",),
+        required=any(reach.host == joiner for reach in unreached),
+        if_failed=manual_step("correct names, firewall or clocks, then repeat the command"),
+        if_unknown=manual_step("check the SSH access to these hosts"),
     )
 
 
-def _names(seen: Sequence[Reach]) -> Iterator[Evidence]:
+def _unresolved_names(seen: Sequence[Reach]) -> Iterator[Evidence]:
     for reach in seen:
         for name, why in reach.unresolved.items():
             yield Evidence(reach.host, f"{name} does not resolve there ({why})")
-    for name in sorted({n for r in seen for n in r.names}):
-        meant = [(r.host, r.names[name]) for r in seen if name in r.names]
-        if len({addresses for _, addresses in meant}) > 1:
-            by_host = ", ".join(f"{host}: {' '.join(addresses)}" for host, addresses in meant)
+
+
+def _unusable_addresses(seen: Sequence[Reach]) -> Iterator[Evidence]:
+    """Names that mean different addresses on different hosts, or a loopback address on all."""
+    for name in sorted({name for reach in seen for name in reach.names}):
+        resolving = [reach for reach in seen if name in reach.names]
+        addresses = resolving[0].names[name]
+        if any(reach.names[name] != addresses for reach in resolving):
+            by_host = ", ".join(f"{reach.host}: {' '.join(reach.names[name])}" for reach in resolving)
             yield Evidence(name, f"resolves to different addresses ({by_host})")
-        elif (
-            (name == "localhost" or not loopback(name))
-            and len(seen) > 1
-            and meant
-            and all(loopback(a) for a in meant[0][1])
-        ):
-            yield Evidence(
-                name, f"resolves to {' '.join(meant[0][1])}, a loopback address, so no other host can connect"
-            )
+            continue
+        is_loopback_address = loopback(name) and name != "localhost"
+        if len(seen) > 1 and not is_loopback_address and all(map(loopback, addresses)):
+            what = f"resolves to {' '.join(addresses)}, a loopback address, so no other host can connect"
+            yield Evidence(name, what)
 
 
-def _ports(seen: Sequence[Reach]) -> Iterator[Evidence]:
+def _blocked_ports(seen: Sequence[Reach]) -> Iterator[Evidence]:
     for reach in seen:
-        for (host, port), what in reach.ports.items():
-            if what not in THROUGH:
-                yield Evidence(reach.host, f"does not reach {host}:{port} ({what})")
+        for (host, port), outcome in reach.ports.items():
+            if outcome not in REACHED:
+                yield Evidence(reach.host, f"does not reach {host}:{port} ({outcome})")
 
 
-def _clocks(seen: Sequence[Reach]) -> Iterator[Evidence]:
-    clocks = sorted((r for r in seen if not r.problem), key=lambda r: r.ahead_s)
-    if len(clocks) > 1 and clocks[-1].ahead_s - clocks[0].ahead_s > CLOCKS_S:
-        apart = clocks[-1].ahead_s - clocks[0].ahead_s
-        yield Evidence(clocks[-1].host, f"its clock is {apart:.0f} s ahead of {clocks[0].host}'s")
+def _clocks_apart(seen: Sequence[Reach]) -> Iterator[Evidence]:
+    reached = [reach for reach in seen if not reach.problem]
+    if len(reached) < 2:
+        return
+    slowest, *_, fastest = sorted(reached, key=lambda reach: reach.ahead_s)
+    apart_s = fastest.ahead_s - slowest.ahead_s
+    if apart_s > CLOCKS_S:
+        yield Evidence(fastest.host, f"its clock is {apart_s:.0f} s ahead of {slowest.host}'s")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from typing import NamedTuple
 
 import msgspec
 
@@ -51,7 +52,7 @@ def joiner_list(live: Members, server: Server) -> Members:
     return live.with_server(server.with_role(Role.OBSERVER)).at_version(0)
 
 
-def check_rendered_files(
+def check_rendered_files(  # noqa: PLR0913 - keywords, one for each field of `_Expected`
     files: Mapping[str, str],
     *,
     wish: Members,
@@ -69,8 +70,15 @@ def check_rendered_files(
     `live`: the disk of a server that has a configuration, and must keep it
     `joiner`: whether the server joins a running ensemble (R5); False for first servers and members
     """
-    listed = live if live is not None and live.acting is not None and live.acting.members.servers else None
-    expected = _Expected(wish, server_id, host, release, listed, joiner and listed is None)
+    has_config = live is not None and live.acting is not None and bool(live.acting.members.servers)
+    expected = _Expected(
+        wish=wish,
+        server_id=server_id,
+        host=host,
+        release=release,
+        live=live if has_config else None,
+        joiner=joiner and not has_config,
+    )
     return tuple(_violations(files, expected))
 
 
@@ -97,10 +105,10 @@ def _violations(files: Mapping[str, str], expected: _Expected) -> Iterator[Viola
             f"a joiner must be an observer in its own configuration; server {server_id} is {own.role if own else 'not in it'}",
         )
     for name in sorted(files.keys() - KNOWN):
-        yield Violation(
-            Rule.EMPTY_JOINER if "initialize" in name else "files", name, "no template may create this file"
-        )
-    if files.get("myid", "").strip() != str(server_id) or not re.fullmatch(r"[0-9]+\n?", files.get("myid", "")):
+        broken = Rule.EMPTY_JOINER if "initialize" in name else "files"
+        yield Violation(broken, name, "no template may create this file")
+    my_id = files.get("myid", "")
+    if my_id.strip() != str(server_id) or not re.fullmatch(r"[0-9]+\n?", my_id):
         yield Violation("files", "myid", f"must contain only {server_id}")
     if ZOO_CFG not in files:
         yield Violation("files", ZOO_CFG, "missing")
@@ -109,29 +117,32 @@ def _violations(files: Mapping[str, str], expected: _Expected) -> Iterator[Viola
         yield Violation("files", f"{ZOO_CFG}:1", "starts with a byte order mark, which hides the first setting")
     try:
         cfg = parse_zoo_cfg(files[ZOO_CFG], ZOO_CFG)
-    except BadInput as bad:
-        yield Violation(Rule.LIVE_CONFIG, bad.place, bad.problem)
+    except BadInput as error:
+        yield Violation(Rule.LIVE_CONFIG, error.place, error.problem)
         return
-    yield from _starts(files, cfg, expected)
-    yield from _settings(cfg, host, expected.release, live)
-    yield from _lists(files, cfg, expected)
-    yield from _client(cfg, host, own, live)
-    yield from _flags(files.get("jvm_flags", ""))
-    yield from _sasl(files, host)
+    yield from _check_start(files, cfg, expected)
+    yield from _check_settings(cfg, host, expected.release, live)
+    yield from _check_members(files, cfg, expected)
+    yield from _check_client_port(cfg, host, own, live)
+    yield from _check_jvm_flags(files.get("jvm_flags", ""))
+    yield from _check_sasl(files, host)
 
 
-def _sasl(files: Mapping[str, str], host: InventoryHost) -> Iterator[Violation]:
+def _check_sasl(files: Mapping[str, str], host: InventoryHost) -> Iterator[Violation]:
     """Check the SASL files. A server without passwords does not start, or accepts no login."""
     if not host.has_sasl:
         return
     if not files.get(JAAS):
         yield Violation("files", JAAS, "missing, but SASL is enabled")
-    missing = [f for f in host.flags[len(host.jvm_flags) :] if f not in files.get("jvm_flags", "").split()]
-    for flag in missing if not host.start_command else []:
-        yield Violation("files", "jvm_flags", f"{flag} is missing: the template must write all of host.flags")
+    if host.start_command:
+        return
+    rendered = files.get("jvm_flags", "").split()
+    for flag in host.flags[len(host.jvm_flags) :]:
+        if flag not in rendered:
+            yield Violation("files", "jvm_flags", f"{flag} is missing: the template must write all of host.flags")
 
 
-def _starts(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterator[Violation]:
+def _check_start(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterator[Violation]:
     """Check whether the server starts with these files.
 
     Uses the intended configuration, because a wrong one is a fault of its own.
@@ -147,54 +158,79 @@ def _starts(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Itera
         yield Violation("files", "myid", what)
 
 
-def _settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Disk | None) -> Iterator[Violation]:
+def _check_settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Disk | None) -> Iterator[Violation]:
     for earlier, later in given_twice(cfg.lines):
         yield Violation(
             "files", f"{ZOO_CFG}:{later.number}", f"{later.key} is there twice, first in line {earlier.number}"
         )
-    dynamic = live is None or "dynamicConfigFile" in live.settings
-    kept = {} if live is None or dynamic else live.settings
-    path = "this is the path in the inventory"
-    rules = [  # setting, its value, ZooKeeper's default, rule, reason
-        ("dataDir", host.data_dir, "", Rule.EMPTY_JOINER, path),
-        ("dataLogDir", host.data_log_dir or host.data_dir, host.data_dir, Rule.EMPTY_JOINER, path),
-        ("standaloneEnabled", "false", "true", Rule.ONE_QUORUM, "a server that may run alone can be a second leader"),
-        (
-            "reconfigEnabled",
-            "true",
-            "false",
-            Rule.DYNAMIC_CONFIG,
-            "this must not change between static and dynamic configuration",
-        ),
-    ]
-    if release.has_autocreate:
-        rules.append(("db.autocreate", "false", "true", Rule.EMPTY_JOINER, "an empty server must not vote"))
-    for key, value, default, rule, why in rules:
-        wanted = value if dynamic or key not in ("standaloneEnabled", "reconfigEnabled") else kept.get(key, default)
-        found = cfg.settings.get(key, default)
-        if found.lower() != wanted.lower() if wanted in ("true", "false") else found != wanted:
-            yield _wrong_value(cfg, key, rule, wanted, found, why)
-    for key, wanted in host.posture_settings.items():
-        if (found := cfg.settings.get(key, "")) != wanted:
-            yield _wrong_value(cfg, key, "files", wanted, found, _why(key, host))
+    for required in _required_settings(host, release, live):
+        actual = cfg.settings.get(required.key, required.default)
+        is_boolean = required.value in ("true", "false")
+        if (actual.lower() if is_boolean else actual) != required.value:
+            yield _wrong_value(cfg, required, actual)
+    for key, value in host.posture_settings.items():
+        actual = cfg.settings.get(key, "")
+        if actual != value:
+            yield _wrong_value(
+                cfg, _Required(key, value, default="", rule="files", why=_why_required(key, host)), actual
+            )
     for key, rule in (("version", Rule.LIVE_CONFIG), ("oraclePath", Rule.ONE_QUORUM)):
         if key in cfg.settings:
             yield Violation(rule, f"{ZOO_CFG}:{cfg.line_of(key)}", f"{key} must not be set: it influences elections")
 
 
-def _wrong_value(cfg: ZooCfg, key: str, rule: str, wanted: str, found: str, why: str) -> Violation:
-    text = f"{key} must be {wanted}, not {public_value(key, found) or 'unset'}: {why}"
-    return Violation(rule, f"{ZOO_CFG}:{cfg.line_of(key) or 1}", text)
+class _Required(NamedTuple):
+    """A setting that must have this value. `default`: ZooKeeper's, if zoo.cfg lacks the setting."""
+
+    key: str
+    value: str
+    default: str
+    rule: str
+    why: str
 
 
-def _why(setting: str, host: InventoryHost) -> str:
+def _required_settings(host: InventoryHost, release: Release, live: Disk | None) -> Iterator[_Required]:
+    in_inventory = "this is the path in the inventory"
+    yield _Required("dataDir", host.data_dir, default="", rule=Rule.EMPTY_JOINER, why=in_inventory)
+    log_dir = host.data_log_dir or host.data_dir
+    yield _Required("dataLogDir", log_dir, default=host.data_dir, rule=Rule.EMPTY_JOINER, why=in_inventory)
+
+    standalone = "false"
+    reconfig = "true"
+    if live is not None and "dynamicConfigFile" not in live.settings:
+        # a server with a static configuration keeps what it has
+        standalone = live.settings.get("standaloneEnabled", "true")
+        reconfig = live.settings.get("reconfigEnabled", "false")
+    why = "a server that may run alone can be a second leader"
+    yield _Required("standaloneEnabled", standalone, default="true", rule=Rule.ONE_QUORUM, why=why)
+    why = "this must not change between static and dynamic configuration"
+    yield _Required("reconfigEnabled", reconfig, default="false", rule=Rule.DYNAMIC_CONFIG, why=why)
+
+    if release.has_autocreate:
+        why = "an empty server must not vote"
+        yield _Required("db.autocreate", "false", default="true", rule=Rule.EMPTY_JOINER, why=why)
+
+
+def _wrong_value(cfg: ZooCfg, required: _Required, actual: str) -> Violation:
+    shown = public_value(required.key, actual) or "unset"
+    text = f"{required.key} must be {required.value}, not {shown}: {required.why}"
+    return Violation(required.rule, _line_in_zoo_cfg(cfg, required.key), text)
+
+
+def _line_in_zoo_cfg(cfg: ZooCfg, key: str) -> str:
+    """The place of a setting; the first line if it is missing."""
+    return f"{ZOO_CFG}:{cfg.line_of(key) or 1}"
+
+
+def _why_required(setting: str, host: InventoryHost) -> str:
     if setting in SASL_SETTINGS:
-        on = [f"zkprov_{s}" for s in ("quorum_sasl", "client_sasl") if getattr(host, s)]
-        return f"because of {' and '.join(on)}"
+        variables = {"zkprov_quorum_sasl": host.quorum_sasl, "zkprov_client_sasl": host.client_sasl}
+        enabled = [variable for variable, is_set in variables.items() if is_set]
+        return f"because of {' and '.join(enabled)}"
     return f"zkprov_posture is {host.posture}"
 
 
-def _lists(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterator[Violation]:
+def _check_members(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterator[Violation]:
     live = expected.live
     pointer = cfg.dynamic_config_file
     place = f"{ZOO_CFG}:{cfg.line_of('dynamicConfigFile') or cfg.list_line or 1}"
@@ -220,27 +256,29 @@ def _lists(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterat
     if cfg.static is not None:
         yield Violation(Rule.LIVE_CONFIG, place, "server lines belong into the dynamic file, not into zoo.cfg")
     try:
-        found = parse_members(files.get(DYNAMIC, ""), DYNAMIC, 0)
-    except BadInput as bad:
-        yield Violation(Rule.LIVE_CONFIG, bad.place, bad.problem)
+        actual = parse_members(files.get(DYNAMIC, ""), DYNAMIC, 0)
+    except BadInput as error:
+        yield Violation(Rule.LIVE_CONFIG, error.place, error.problem)
         return
-    if not found.same_list(expected.wish):
-        difference = _difference(expected.wish, found)
-        yield Violation(Rule.LIVE_CONFIG, DYNAMIC, f"the members must be {expected.wish}, not {found}: {difference}")
+    if not actual.same_list(expected.wish):
+        difference = _difference(expected.wish, actual)
+        yield Violation(Rule.LIVE_CONFIG, DYNAMIC, f"the members must be {expected.wish}, not {actual}: {difference}")
 
 
-def _difference(wish: Members, found: Members) -> str:
-    for server_id in sorted(wish.ids | found.ids):
+def _difference(wish: Members, actual: Members) -> str:
+    for server_id in sorted(wish.ids | actual.ids):
         wanted = wish.get(server_id)
-        given = found.get(server_id)
-        if wanted is None or given is None or wanted.canonical != given.canonical:
-            return f"server.{server_id} must be {wanted.value if wanted else 'absent'}, not {given.value if given else 'absent'}"
+        rendered = actual.get(server_id)
+        if wanted is None or rendered is None or wanted.canonical != rendered.canonical:
+            wanted_line = wanted.value if wanted else "absent"
+            rendered_line = rendered.value if rendered else "absent"
+            return f"server.{server_id} must be {wanted_line}, not {rendered_line}"
     return "groups or weights differ"
 
 
-def _client(cfg: ZooCfg, host: InventoryHost, own: Server | None, live: Disk | None) -> Iterator[Violation]:
+def _check_client_port(cfg: ZooCfg, host: InventoryHost, own: Server | None, live: Disk | None) -> Iterator[Violation]:
     port = cfg.settings.get("clientPort")
-    place = f"{ZOO_CFG}:{cfg.line_of('clientPort') or 1}"
+    place = _line_in_zoo_cfg(cfg, "clientPort")
     kept = live.acting.members.get(own.id) if live and live.acting and own else own
     if kept is not None and kept.client is not None:
         if port is not None and port != str(kept.client.port):
@@ -248,13 +286,17 @@ def _client(cfg: ZooCfg, host: InventoryHost, own: Server | None, live: Disk | N
         if live is None and kept.client.port != host.client_port:
             yield Violation("files", DYNAMIC, f"the client port must be {host.client_port}, as in the inventory")
         return
-    wanted = None if host.posture is TlsMode.TLS_ONLY else str(host.client_port)
-    wanted = live.settings.get("clientPort") if live else wanted
+    if live is not None:
+        wanted = live.settings.get("clientPort")
+    elif host.posture is TlsMode.TLS_ONLY:
+        wanted = None
+    else:
+        wanted = str(host.client_port)
     if port != wanted:
         yield Violation("files", place, f"clientPort must be {wanted or 'unset'}, not {port or 'unset'}")
 
 
-def _flags(text: str) -> Iterator[Violation]:
+def _check_jvm_flags(text: str) -> Iterator[Violation]:
     for number, flag in enumerate(text.splitlines(), 1):
         key = re.match(r"-D([^=\s]+)=", flag)
         if key and names_password(key[1]):

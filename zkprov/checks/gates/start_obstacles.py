@@ -4,31 +4,34 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import Listener, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import Fact
 
 OLDEST_JAVA = 8
 """A Java without a file `release` is assumed to be at least this one."""
 REMEDIES = {
-    StartPart.STARTER: "zkprov discover  writes the commands that start and stop only the server",
-    StartPart.MASKED: "unmask the unit with systemctl unmask",
-    StartPart.FILES: "restore what is missing, or correct the server's unit or start command",
-    StartPart.JAVA: "install a suitable Java, or correct its path (unit, JAVA_HOME, zkprov_java)",
-    StartPart.JARS: "install the jars again, or correct the classpath or the link `current`",
-    StartPart.RELEASE: "undo the change of the unit, the classpath or the link `current`",
-    StartPart.PORT: "stop that program; on the host, ss -ltnp shows its name",
-    StartPart.DATA: "correct the owner and the mode of these files",
+    StartPart.STARTER: NarrowSuggestion("zkprov discover", "writes the commands that start and stop only the server"),
+    StartPart.MASKED: manual_step("unmask the unit with systemctl unmask"),
+    StartPart.FILES: manual_step("restore what is missing, or correct the server's unit or start command"),
+    StartPart.JAVA: manual_step("install a suitable Java, or correct its path (unit, JAVA_HOME, zkprov_java)"),
+    StartPart.JARS: manual_step("install the jars again, or correct the classpath or the link `current`"),
+    StartPart.RELEASE: manual_step("undo the change of the unit, the classpath or the link `current`"),
+    StartPart.PORT: manual_step("stop that program; on the host, ss -ltnp shows its name"),
+    StartPart.DATA: manual_step("correct the owner and the mode of these files"),
 }
 REPAIRED_BY_ADOPT = frozenset({StartPart.JAVA, StartPart.FILES, StartPart.JARS, StartPart.RELEASE})
-ADOPT = "zkprov adopt  writes its drop-in for the unit again"
+ADOPT = NarrowSuggestion("zkprov adopt", "writes its drop-in for the unit again")
 
 
 class StartVerdict(msgspec.Struct, frozen=True):
@@ -45,7 +48,8 @@ class StartVerdict(msgspec.Struct, frozen=True):
     expected: frozenset[Release] = frozenset()
 
     def without(self, *parts: StartPart) -> StartVerdict:
-        return msgspec.structs.replace(self, obstacles=tuple(x for x in self.obstacles if x.part not in parts))
+        others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)
+        return msgspec.structs.replace(self, obstacles=others)
 
     @property
     def lines(self) -> tuple[str, ...]:
@@ -53,10 +57,18 @@ class StartVerdict(msgspec.Struct, frozen=True):
         return tuple(map(sentence_of, self.obstacles))
 
     @property
+    def next(self) -> Suggestions:
+        """What to do: one suggestion for each kind of obstacle."""
+        parts = dict.fromkeys(obstacle.part for obstacle in self.obstacles)
+        suggestions = tuple(REMEDIES[part] for part in parts)
+        if self.outdated_drop_in and not REPAIRED_BY_ADOPT.isdisjoint(parts):
+            return (ADOPT, *suggestions)
+        return suggestions
+
+    @property
     def remedies(self) -> tuple[str, ...]:
-        parts = dict.fromkeys(x.part for x in self.obstacles)
-        adopt = (ADOPT,) if self.outdated_drop_in and not REPAIRED_BY_ADOPT.isdisjoint(parts) else ()
-        return (*adopt, *(REMEDIES[part] for part in parts))
+        # TRANSITION: use `next`
+        return tuple(suggestion.line() for suggestion in self.next)
 
 
 def sentence_of(obstacle: Obstacle) -> str:
@@ -81,55 +93,63 @@ def judge_start(
     It must start with `release`, or else with the release that it runs. If it is down, that is `former`, or else the
     release of any member.
     """
-    found = start.value
-    if found is None:
+    on_host = start.value
+    if on_host is None:
         return StartVerdict(unknown=(start.detail or str(start),))
+
     facts = topology.survey.by_name(name)
     running = reported_release(facts) if facts else None
-    of_members = {r for member in topology.members if (r := reported_release(member))}
-    expected = {own} if (own := release or running or former) else of_members
-    starting = _starting_releases(found, running)
-    obstacles = [*found.obstacles, *_other_release(found, starting, expected)]
-    unknown = list(found.unknown)
-    if found.jars and not starting:
-        unknown.append(f"the name of {found.jars[0].path} has no release")
+    own = release or running or former
+    expected = {own} if own else set(filter(None, map(reported_release, topology.members)))
+    starting = _starting_releases(on_host, running)
+    obstacles = [*on_host.obstacles, *_other_release(on_host, starting, expected)]
+    unknown = list(on_host.unknown)
+    if on_host.jars and not starting:
+        unknown.append(f"the name of {on_host.jars[0].path} has no release")
 
-    newest = max([release] if release else starting or expected, default=None)
-    if found.java and newest is not None:
-        if 0 < found.java_major < newest.java:
-            text = f"{found.java} is Java {found.java_major}, and ZooKeeper {newest} needs Java {newest.java}"
+    newest = release or max(starting or expected, default=None)
+    if on_host.java and newest is not None:
+        if 0 < on_host.java_major < newest.java:
+            text = f"{on_host.java} is Java {on_host.java_major}, and ZooKeeper {newest} needs Java {newest.java}"
             obstacles.append(Obstacle(StartPart.JAVA, text))
-        elif not found.java_major and newest.java > OLDEST_JAVA:
-            unknown.append(f"the version of {found.java} is not in a file `release`")
+        elif not on_host.java_major and newest.java > OLDEST_JAVA:
+            unknown.append(f"the version of {on_host.java} is not in a file `release`")
 
     disk = facts.disk.value if facts else None
-    if disk is not None and any(listener.own for listener in found.listeners):
-        obstacles += _taken_ports(disk, found.listeners)
+    if disk is not None and any(listener.own for listener in on_host.listeners):
+        obstacles += _taken_ports(disk, on_host.listeners)
     elif facts is not None and facts.serving:
         unknown.append("the sockets of the server's process cannot be seen")
     return StartVerdict(
-        tuple(obstacles), tuple(unknown), found.outdated_drop_in, frozenset(starting), frozenset(expected)
+        obstacles=tuple(obstacles),
+        unknown=tuple(unknown),
+        outdated_drop_in=on_host.outdated_drop_in,
+        starting=frozenset(starting),
+        expected=frozenset(expected),
     )
 
 
-def _starting_releases(found: StartFacts, running: Release | None) -> set[Release]:
+def _starting_releases(on_host: StartFacts, running: Release | None) -> set[Release]:
     """The releases that may start. What a server reports about its own jar counts more than the jar's name."""
-    if found.same_jar and running is not None:
+    if on_host.same_jar and running is not None:
         return {running}
-    return {release for jar in found.jars if (release := Release.read(jar.release))}
+    return {release for jar in on_host.jars if (release := Release.read(jar.release))}
 
 
-def _other_release(found: StartFacts, starting: Collection[Release], expected: Collection[Release]) -> list[Obstacle]:
-    others = [jar for jar in found.jars if (r := Release.read(jar.release)) in starting and r not in expected]
-    if not others or not expected:
+def _other_release(on_host: StartFacts, starting: Collection[Release], expected: Collection[Release]) -> list[Obstacle]:
+    if not expected:
         return []
-    wanted = " or ".join(map(str, sorted(expected)))
-    return [Obstacle(StartPart.RELEASE, f"{others[0].release} instead of {wanted} ({others[0].path})")]
+    for jar in on_host.jars:
+        release = Release.read(jar.release)
+        if release in starting and release not in expected:
+            wanted = " or ".join(map(str, sorted(expected)))
+            return [Obstacle(StartPart.RELEASE, f"{jar.release} instead of {wanted} ({jar.path})")]
+    return []
 
 
 def _taken_ports(disk: Disk, listeners: Sequence[Listener]) -> Iterator[Obstacle]:
     own = [listener for listener in listeners if listener.own]
-    for purpose, host, port in dict.fromkeys(_places(disk)):
+    for purpose, host, port in dict.fromkeys(_sockets_of(disk)):
         if any(listener.port == port for listener in own):
             continue
         # the server's other sockets show to which addresses a name leads
@@ -140,21 +160,28 @@ def _taken_ports(disk: Disk, listeners: Sequence[Listener]) -> Iterator[Obstacle
                 break
 
 
-def _places(disk: Disk) -> Iterator[tuple[str, str, int]]:
-    """The purpose, the host and the port of each socket that the server opens, by its files."""
+class _Socket(NamedTuple):
+    purpose: str
+    host: str
+    port: int
+
+
+def _sockets_of(disk: Disk) -> Iterator[_Socket]:
+    """The sockets that the server opens, by its files."""
     settings = disk.effective
     everywhere = "::"
     line = disk.acting.members.get(disk.my_id) if disk.acting and disk.my_id is not None else None
     if line is not None:
-        on_all = settings.get("quorumListenOnAllIPs", "").lower() == "true"
+        listens_everywhere = settings.get("quorumListenOnAllIPs", "").lower() == "true"
         for address in line.addresses:
-            yield "quorum", everywhere if on_all else address.host, address.quorum_port
-            yield "election", everywhere if on_all else address.host, address.election_port
+            host = everywhere if listens_everywhere else address.host
+            yield _Socket("quorum", host, address.quorum_port)
+            yield _Socket("election", host, address.election_port)
         for client in filter(None, (line.client, line.secure)):
-            yield "client", client.host or everywhere, client.port
+            yield _Socket("client", client.host or everywhere, client.port)
     for key in ("clientPort", "secureClientPort"):
         if settings.get(key, "").isdecimal():
-            yield "client", settings.get(f"{key}Address") or everywhere, int(settings[key])
+            yield _Socket("client", settings.get(f"{key}Address") or everywhere, int(settings[key]))
 
 
 def _is_address(host: str) -> bool:

@@ -32,7 +32,7 @@ class LastHealthy(msgspec.Struct, frozen=True):
 def lost_transactions(
     topology: Topology, leader: Leader, earlier: Survey | None, confirmed: LastHealthy | None
 ) -> Signs:
-    """(proved, suspected): zxids that the ensemble had and that an established leader has not reached.
+    """Signs of zxids that the ensemble had and that an established leader has not reached.
 
     A disk is compared with the leader's answer in the next survey, because an election in between
     can only raise the leader's zxid. A configuration on disk was committed at its version, and a
@@ -40,38 +40,50 @@ def lost_transactions(
     """
     facts = topology.survey.by_name(leader.name)
     if facts is None or facts.srvr.value is None or topology.live is None:
-        return (), ()
-    head = facts.srvr.value.zxid
-    found: list[Evidence] = []
-    if confirmed is not None and confirmed.zxid > head:
-        found.append(Evidence(leader.name, f"is at zxid {head:#x}, but the ensemble was at {confirmed.zxid:#x} before"))
-    before = confirmed.survey.by_name(leader.name) if confirmed else None
-    if before is not None and two_histories(facts, before):
-        found.append(Evidence(leader.name, f"has {_history(facts)}, but the ensemble had {_history(before)} before"))
-    doubted: list[Evidence] = []
-    for one in topology.members:
-        was = earlier.by_name(one.name) if earlier else None
-        stood = _beyond(was, head, leader) if was is not None else []
-        for sign in _beyond(one, head, leader, was):
-            (found if sign in stood else doubted).append(Evidence(one.name, sign))
-    return tuple(found), tuple(doubted)
+        return Signs()
+    zxid = facts.srvr.value.zxid
+
+    proved = list(_lost_since(confirmed, facts, zxid)) if confirmed is not None else []
+    suspected = []
+    for member in topology.members:
+        before = earlier.by_name(member.name) if earlier else None
+        signs_before = _ahead_of_leader(before, zxid, leader) if before is not None else []
+        for sign in _ahead_of_leader(member, zxid, leader, before):
+            if sign in signs_before:
+                proved.append(Evidence(member.name, sign))
+            else:
+                suspected.append(Evidence(member.name, sign))
+    return Signs(tuple(proved), tuple(suspected))
 
 
-def _beyond(facts: ServerFacts, head: int, leader: Leader, was: ServerFacts | None = None) -> list[str]:
+def _lost_since(confirmed: LastHealthy, leader: ServerFacts, zxid: int) -> Iterator[Evidence]:
+    """What the leader, which is at `zxid`, lacks of that which a watch saw."""
+    if confirmed.zxid > zxid:
+        yield Evidence(leader.name, f"is at zxid {zxid:#x}, but the ensemble was at {confirmed.zxid:#x} before")
+    before = confirmed.survey.by_name(leader.name)
+    if before is not None and two_histories(leader, before):
+        yield Evidence(leader.name, f"has {_history(leader)}, but the ensemble had {_history(before)} before")
+
+
+def _ahead_of_leader(
+    facts: ServerFacts, leaders_zxid: int, leader: Leader, before: ServerFacts | None = None
+) -> list[str]:
     """What the server's disk has and the leader has not reached, in words."""
     disk = facts.disk.value
-    signs = []
-    if disk is None or not (facts.name in leader.names or not facts.serving):
+    serves_elsewhere = facts.serving and facts.name not in leader.names
+    if disk is None or serves_elsewhere:
         return []
-    if disk.acting is not None and disk.acting.members.version > head:
+
+    signs = []
+    if disk.acting is not None and disk.acting.members.version > leaders_zxid:
         committed = f"{disk.acting.members.version:#x} ({disk.acting.source})"
-        signs.append(f"its configuration was committed at zxid {committed}, but the leader is at {head:#x}")
+        signs.append(f"its configuration was committed at zxid {committed}, but the leader is at {leaders_zxid:#x}")
     history = disk.history
     if not disk.has_data:
         return signs
-    epoch = max(head >> 32, leader.epoch or 0)
-    if history.snapshots and history.snapshots[-1] > head and not _just_taken(facts, was, epoch):
-        signs.append(f"has a snapshot of zxid {history.snapshots[-1]:#x}, but the leader is at {head:#x}")
+    epoch = max(leaders_zxid >> 32, leader.epoch or 0)
+    if history.snapshots and history.snapshots[-1] > leaders_zxid and not _just_taken(facts, before, epoch):
+        signs.append(f"has a snapshot of zxid {history.snapshots[-1]:#x}, but the leader is at {leaders_zxid:#x}")
     if (history.current or 0) > epoch:
         signs.append(
             f"has followed a leader of epoch {history.current} (currentEpoch), but the leader is in epoch {epoch}"
@@ -79,17 +91,22 @@ def _beyond(facts: ServerFacts, head: int, leader: Leader, was: ServerFacts | No
     return signs
 
 
-def _just_taken(facts: ServerFacts, was: ServerFacts | None, epoch: int) -> bool:
+def _just_taken(facts: ServerFacts, before: ServerFacts | None, epoch: int) -> bool:
     """Whether the newest snapshot is new since the previous survey.
 
     The server must have served then and now, and the snapshot must be of the leader's epoch. Under
     load, it contains writes that came after the leader was asked, and each survey may meet such a
     snapshot. If it is still ahead of the leader in the next survey, it is reported then.
     """
-    if was is None or was.disk.value is None or facts.disk.value is None or not (was.serving and facts.serving):
+    if (
+        before is None
+        or before.disk.value is None
+        or facts.disk.value is None
+        or not (before.serving and facts.serving)
+    ):
         return False
     newest = facts.disk.value.history.snapshots[-1]
-    return newest not in was.disk.value.history.snapshots and newest >> 32 == epoch
+    return newest not in before.disk.value.history.snapshots and newest >> 32 == epoch
 
 
 def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, ...]:
@@ -103,52 +120,93 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
     A leader that was killed often has an end of its own. What only it had was never acknowledged to
     a client.
     """
-    head = topology.survey.by_name(leader.name)
-    if topology.live is None or head is None or not (disk := head.disk.value):
+    leaders_facts = topology.survey.by_name(leader.name)
+    if topology.live is None or leaders_facts is None or leaders_facts.disk.value is None:
         return ()
-    for down in topology.members:
-        left = down.disk.value
-        if (
-            left is None
-            or not left.has_data
-            or down.serving
-            or down.name in leader.names
-            or left.history.newest_s is None
-        ):
+    side = [facts for facts in topology.members if facts.name in leader.names]
+
+    for stopped in topology.members:
+        disk = stopped.disk.value
+        if stopped.serving or stopped.name in leader.names or disk is None or not disk.has_data:
             continue
-        anew = [f for f in topology.members if f.name in leader.names and _younger(f, left.history)]
-        end = left.history.end or 0
-        newest = left.history.newest_s
-        ids = frozenset(topology.member_id(f) for f in anew) & topology.live.voters
-        # the first log of a server that joined by a snapshot never begins before `end`
-        over = bool(disk.history.logs) and disk.history.logs[0] <= end
-        readable = [f for f in topology.members if f.name in leader.names and f.disk.value and f.disk.value.has_data]
-        if head in anew and over and all(f in anew for f in readable):
-            names = " and ".join(filter(None, topology.names_of(ids).rpartition(", ")[::2]))
-            what = f"is down, with data up to zxid {end:#x}; {names} started again without the data of {down.name}"
-            return Evidence(down.name, what), *_when(anew, newest, down.name)
-        stale = _continued_from(disk.history, end)
-        enough = topology.live.quorums.contains_quorum(ids | {topology.member_id(down)})
-        if anew and head not in anew and stale is not None and stale < end and enough:
-            what = f"is down, with data up to zxid {end:#x}; leader {leader.name} continued from {stale:#x}"
-            return Evidence(down.name, what), *_when(anew, newest, down.name)
+        if disk.history.newest_s is None:
+            continue
+        emptied = [facts for facts in side if _began_empty_after(facts, disk.history)]
+        if leaders_facts in emptied:
+            loss = _started_again(topology, leaders_facts, side, emptied, stopped)
+        else:
+            loss = _continued_before_end(topology, leaders_facts, emptied, stopped)
+        if loss:
+            what = f"is down, with data up to zxid {_end_of(stopped):#x}; {loss}"
+            return Evidence(stopped.name, what), *_ages_of_data(emptied, disk.history.newest_s, stopped.name)
     return ()
 
 
-def _when(anew: Sequence[ServerFacts], newest: float, down: str) -> Iterator[Evidence]:
-    for facts in anew:
-        history = facts.disk.value.history if facts.disk.value else History()
-        if history.oldest_s is not None:
-            after = f"{history.oldest_s - newest:.0f} s after the last write on {down}"
+def _started_again(
+    topology: Topology,
+    leader: ServerFacts,
+    side: Sequence[ServerFacts],
+    emptied: Sequence[ServerFacts],
+    stopped: ServerFacts,
+) -> str:
+    """Says that an emptied leader and all its followers began a history without `stopped`; empty if they did not."""
+    # the first log of a server that joined by a snapshot never begins before the end of that data
+    logs = _files_of(leader).logs
+    if not logs or logs[0] > _end_of(stopped):
+        return ""
+    with_data = [facts for facts in side if facts.disk.value and facts.disk.value.has_data]
+    if not all(facts in emptied for facts in with_data):
+        return ""
+    voters = sorted(topology.live_voters & set(map(topology.member_id, emptied)))
+    names = [topology.name_of(voter) for voter in voters]
+    return f"{_enumerated(names)} started again without the data of {stopped.name}"
+
+
+def _enumerated(names: Sequence[str]) -> str:
+    """Such as `zk1, zk2 and zk3`."""
+    if len(names) < 2:
+        return "".join(names)
+    return f"{', '.join(names[:-1])} and {names[-1]}"
+
+
+def _continued_before_end(
+    topology: Topology, leader: ServerFacts, emptied: Sequence[ServerFacts], stopped: ServerFacts
+) -> str:
+    """Says that the leader lacks writes which `stopped` and the emptied voters may have acknowledged; empty if not."""
+    end = _end_of(stopped)
+    continued_from = _continued_from(_files_of(leader), end)
+    if topology.live is None or not emptied or continued_from is None or continued_from >= end:
+        return ""
+    emptied_voters = topology.live_voters & set(map(topology.member_id, emptied))
+    if not topology.live.quorums.contains_quorum(emptied_voters | {topology.member_id(stopped)}):
+        return ""
+    return f"leader {leader.name} continued from {continued_from:#x}"
+
+
+def _files_of(facts: ServerFacts) -> History:
+    """What the data files of the server show; nothing if its disk was not read."""
+    return facts.disk.value.history if facts.disk.value else History()
+
+
+def _end_of(facts: ServerFacts) -> int:
+    """The last zxid on the server's disk; 0 if unknown."""
+    return _files_of(facts).end or 0
+
+
+def _ages_of_data(emptied: Sequence[ServerFacts], last_write_s: float, stopped: str) -> Iterator[Evidence]:
+    for facts in emptied:
+        oldest_s = _files_of(facts).oldest_s
+        if oldest_s is not None:
+            after = f"{oldest_s - last_write_s:.0f} s after the last write on {stopped}"
             yield Evidence(facts.name, f"was empty: its oldest data file was written {after}")
 
 
-def _younger(facts: ServerFacts, left: History) -> bool:
-    """Whether the server began with an empty disk after the last write in `left`."""
-    history = facts.disk.value.history if facts.disk.value else History()
-    if history.oldest_s is None or left.newest_s is None:
+def _began_empty_after(facts: ServerFacts, other: History) -> bool:
+    """Whether the server began with an empty disk after the last write in `other`."""
+    history = _files_of(facts)
+    if history.oldest_s is None or other.newest_s is None:
         return False
-    return history.oldest_s > left.newest_s and not _was_purged(history)
+    return history.oldest_s > other.newest_s and not _was_purged(history)
 
 
 def _was_purged(history: History) -> bool:
@@ -164,21 +222,25 @@ def _continued_from(history: History, end: int) -> int | None:
 
     Such a leader takes a snapshot at that point.
     """
-    within = [z for z in history.snapshots if z >> 32 == end >> 32]
-    logs = [z for z in history.logs if z >> 32 == end >> 32]
-    later = any(z >> 32 > end >> 32 for z in history.logs)
-    return max(within) if within and later and max(within) >= max(logs, default=0) else None
+    epoch = end >> 32
+    snapshots = [zxid for zxid in history.snapshots if zxid >> 32 == epoch]
+    logs = [zxid for zxid in history.logs if zxid >> 32 == epoch]
+    has_later_epoch = any(zxid >> 32 > epoch for zxid in history.logs)
+    if not snapshots or not has_later_epoch:
+        return None
+    last_snapshot = max(snapshots)
+    return last_snapshot if last_snapshot >= max(logs, default=0) else None
 
 
 def _lost_identity(facts: ServerFacts, before: ServerFacts) -> bool:
     """Whether a znode that is never deleted was there, and is gone or another one now."""
-    was = before.identity.value
-    if was is None or not was.lasting:
+    former = before.identity.value
+    if former is None or not former.lasting:
         return False
     now = facts.identity.value
     if now is None:
         return facts.identity.outcome is Outcome.ABSENT
-    return two_histories(facts, before) or (was.path == LEDGER and now.path != LEDGER)
+    return two_histories(facts, before) or (former.path == LEDGER and now.path != LEDGER)
 
 
 def _history(facts: ServerFacts) -> str:
@@ -191,39 +253,34 @@ def wiped_history(topology: Topology, leader: Leader) -> tuple[Evidence, ...]:
     if not _ledger_gone(topology, leader):
         return ()
     what = f"its data was wiped (it lacks the mark that is noted in dataDir), and the ledger ({LEDGER}) is gone"
-    meant = "; if you wiped it on purpose, remove .zkprov-data from its dataDir"
-    return tuple(
-        Evidence(f.name, what + meant) for f in topology.members if f.disk.value is not None and f.disk.value.wiped
-    )
+    advice = "if you wiped it on purpose, remove .zkprov-data from its dataDir"
+    wiped = [facts for facts in topology.members if facts.disk.value is not None and facts.disk.value.wiped]
+    return tuple(Evidence(facts.name, f"{what}; {advice}") for facts in wiped)
 
 
 def captured_by(topology: Topology, leader: Leader, confirmed: LastHealthy | None) -> tuple[Evidence, ...]:
     """Members that a watch saw with another history, and that now follow a leader which was no member then."""
-    if confirmed is None or topology.live is None:
+    if confirmed is None or topology.live is None or topology.survey.by_name(leader.name) is None:
         return ()
-    before = confirmed.survey
-    found = []
-    head = topology.survey.by_name(leader.name)
-    was_outside = (old := before.by_name(leader.name)) is None or not old.config.value
-    if head is None or not was_outside:
+    leader_before = confirmed.survey.by_name(leader.name)
+    if leader_before is not None and leader_before.config.value:
         return ()
+
+    evidence = []
     for facts in topology.with_standing(ServerStanding.MEMBER, ServerStanding.JOINER):
-        then = before.by_name(facts.name)
-        if facts.name in leader.names and then is not None and _lost_identity(facts, then):
-            found.append(
-                Evidence(
-                    facts.name,
-                    f"had {_history(then)}; now it has {_history(facts)}, and follows {leader.name}",
-                )
-            )
-    return tuple(found)
+        before = confirmed.survey.by_name(facts.name)
+        if facts.name in leader.names and before is not None and _lost_identity(facts, before):
+            what = f"had {_history(before)}; now it has {_history(facts)}, and follows {leader.name}"
+            evidence.append(Evidence(facts.name, what))
+    return tuple(evidence)
 
 
 def _ledger_gone(topology: Topology, leader: Leader) -> bool:
     """Whether each server of this leader that answers shows a history without zkprov's ledger."""
-    asked = [f for f in topology.survey.servers if f.name in leader.names and f.serving]
-    absent = [
-        f.identity.outcome is Outcome.ABSENT or (f.identity.value is not None and f.identity.value.path != LEDGER)
-        for f in asked
-    ]
-    return bool(absent) and all(absent)
+    serving = [facts for facts in topology.survey.servers if facts.name in leader.names and facts.serving]
+    return bool(serving) and all(map(_shows_no_ledger, serving))
+
+
+def _shows_no_ledger(facts: ServerFacts) -> bool:
+    identity = facts.identity
+    return identity.outcome is Outcome.ABSENT or (identity.value is not None and identity.value.path != LEDGER)

@@ -34,21 +34,24 @@ def brokers_on(survey: Survey, servers: Collection[str]) -> tuple[RegisteredBrok
     Right after a split, both sides have the znodes from before. Left out is a broker that is connected to no server here
     and registered elsewhere.
     """
-    here = [f for f in survey.servers if f.name in servers]
-    elsewhere = [f for f in survey.servers if f.name not in servers]
-    connected = {int(c.session, 16) for f in here for c in f.cons.value or () if c.session}
-    complete = all(f.cons.value is not None for f in here if f.serving)
-    found = dict[str, RegisteredBroker]()
+    here = [facts for facts in survey.servers if facts.name in servers]
+    elsewhere = [facts for facts in survey.servers if facts.name not in servers]
+    connections = [connection for facts in here for connection in facts.cons.value or ()]
+    sessions_here = {int(connection.session, 16) for connection in connections if connection.session}
+    knows_all_sessions = all(facts.cons.value is not None for facts in here if facts.serving)
+
+    brokers = dict[str, RegisteredBroker]()
     for chroot, number in _clusters(survey):
-        others = {path for f in elsewhere if (state := _state(f, number)) for path in state.members}
-        for state in filter(None, (_state(facts, number) for facts in here)):
+        registered_elsewhere = {path for state in _states(elsewhere, number) for path in state.members}
+        for state in _states(here, number):
             for path, addresses in state.members.items():
                 session, czxid, ctime_ms = state.registered.get(path, (0, 0, 0))
-                if complete and path in others and session % (1 << 64) not in connected:
+                is_connected_here = session % (1 << 64) in sessions_here
+                if knows_all_sessions and path in registered_elsewhere and not is_connected_here:
                     continue
                 broker = RegisteredBroker(chroot + path, next(iter(addresses), ""), czxid, ctime_ms)
-                found.setdefault(broker.path, broker)
-    return tuple(found.values())
+                brokers.setdefault(broker.path, broker)
+    return tuple(brokers.values())
 
 
 def _clusters(survey: Survey) -> Iterator[tuple[str, int]]:
@@ -58,24 +61,27 @@ def _clusters(survey: Survey) -> Iterator[tuple[str, int]]:
             yield dependent.chroot, number
 
 
-def _state(facts: ServerFacts, number: int) -> DependentState | None:
-    states = facts.dependents.value
-    return states[number] if states is not None and number < len(states) else None
+def _states(servers: Iterable[ServerFacts], number: int) -> Iterator[DependentState]:
+    """What each of the servers shows of the dependent with that place in `survey.dependents`."""
+    for facts in servers:
+        states = facts.dependents.value
+        if states is not None and number < len(states):
+            yield states[number]
 
 
 def broker_evidence(survey: Survey, sides: Iterable[Side]) -> tuple[Evidence, ...]:
     """The brokers on each side, or why they are unknown."""
-    if not any(True for _ in _clusters(survey)):
+    if not list(_clusters(survey)):
         return ()
-    found = []
+    texts = []
     for side in sides:
-        facts = [f for name in side.servers if (f := survey.by_name(name)) is not None and f.serving]
+        serving = [facts for facts in map(survey.by_name, side.servers) if facts is not None and facts.serving]
         if brokers := brokers_on(survey, side.servers):
-            found.append(f"Kafka brokers on {side.leader}'s side: {', '.join(map(str, brokers))}")
-        elif all(f.dependents.value is None for f in facts):
-            why = f": {facts[0].dependents}" if facts else ""
-            found.append(f"unknown which Kafka brokers are on {side.leader}'s side{why}")
-    return tuple(Evidence("", text) for text in found)
+            texts.append(f"Kafka brokers on {side.leader}'s side: {', '.join(map(str, brokers))}")
+        elif all(facts.dependents.value is None for facts in serving):
+            why = f": {serving[0].dependents}" if serving else ""
+            texts.append(f"unknown which Kafka brokers are on {side.leader}'s side{why}")
+    return tuple(Evidence("", text) for text in texts)
 
 
 def brokers_to_restart(topology: Topology) -> tuple[RegisteredBroker, ...]:
@@ -89,7 +95,7 @@ def brokers_to_restart(topology: Topology) -> tuple[RegisteredBroker, ...]:
     survey = topology.survey
     registered = dict[str, int]()
     for chroot, number in _clusters(survey):
-        for state in filter(None, (_state(facts, number) for facts in topology.members)):
+        for state in _states(topology.members, number):
             for path, (_, czxid, _) in state.registered.items():
                 registered[chroot + path] = max(czxid, registered.get(chroot + path, 0))
-    return tuple(b for b in ledger.moved.brokers if registered.get(b.path, 0) <= ledger.moved.zxid)
+    return tuple(broker for broker in ledger.moved.brokers if registered.get(broker.path, 0) <= ledger.moved.zxid)

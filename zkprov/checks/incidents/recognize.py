@@ -9,7 +9,7 @@ the next survey, which is compared with this one.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 
 import msgspec
@@ -17,8 +17,14 @@ import msgspec
 from zkprov.checks.cluster.server_reports import leads, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.disk_space import concerns_leader, members_with_full_disk, repair_steps, stop_command
-from zkprov.checks.gates.leaders import Leader, followed_by
+from zkprov.checks.gates.disk_space import (
+    FullDisk,
+    concerns_leader,
+    members_with_full_disk,
+    stop_command,
+    suggest_freeing_space,
+)
+from zkprov.checks.gates.leaders import Leader, followed_by, our_leaders
 from zkprov.checks.incidents.lost_history import (
     LastHealthy,
     captured_by,
@@ -29,22 +35,19 @@ from zkprov.checks.incidents.lost_history import (
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, RESTART, broker_evidence
 from zkprov.checks.incidents.sides import Side, by_data, by_groups, left_over, sides_of
 from zkprov.checks.incidents.stuck_leader import stuck_leader_evidence
-from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig
-from zkprov.checks.incidents.uncommitted_reconfig import repair_steps as pending_steps
+from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig, suggest_ending_wait
 from zkprov.checks.incidents.unjoinable import members_that_cannot_join, origin, voters_left_alone
-from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, Verdict, listed, names_in
+from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, Signs, Verdict, listed, names_in
 from zkprov.model.cluster.members import Members
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared
 from zkprov.model.text.shell import shell_command
 
-LEADERS = Gate.ONE_LEADER
-ROGUE = Gate.NO_ROGUE
-ALONE = Gate.NO_STANDALONE
-HISTORY = Gate.SAME_HISTORY
-DIGESTS = Gate.DIGESTS
-MOST = 12
+MOST_EVIDENCE = 12
 """Most lines of evidence for one incident."""
+MOST_CLIENTS = 5
+SOURCES = ("all gates", "disks: epochs, marks, zxids", "the previous survey")
 
 
 class Shape(StrEnum):
@@ -64,15 +67,16 @@ class Shape(StrEnum):
     FULL_DISK = "full-disk"
 
 
-HEAL = "zkprov heal --plan    show the sides and the repair; changes nothing"
-TREES = "zkprov check --trees    name the znodes that differ"
+HEAL = Suggestion("zkprov heal --plan", "show the sides and the repair; changes nothing")
+NAME_DIFFERENCES = Suggestion("zkprov check --trees", "name the znodes that differ")
+TREES = NAME_DIFFERENCES.line()  # TRANSITION: use NAME_DIFFERENCES
 BESIDE_US = "do not (re)start any server: it could lose its data; keep clients off the side that you will not keep"
 
 
 class Incident(msgspec.Struct, frozen=True):
     """One incident.
 
-    `next`: what to type or to look at, in order
+    `steps`: what to type or to look at, in order
     `foreign`: whether it is an unrelated ensemble where ours is expected
     `weak`: whether writes still succeed, so that there is no danger
     """
@@ -81,16 +85,21 @@ class Incident(msgspec.Struct, frozen=True):
     sentence: str
     sides: tuple[Side, ...] = ()
     evidence: tuple[Evidence, ...] = ()
-    next: tuple[str, ...] = ()
+    steps: Suggestions = ()
     foreign: bool = False
     weak: bool = False
 
     def __str__(self) -> str:
         return f"{self.shape}: {self.sentence}"
 
+    @property
+    def next(self) -> tuple[str, ...]:
+        """The steps as documents have them."""
+        return suggestion_lines(self.steps)
+
 
 class IncidentFindings(msgspec.Struct, frozen=True):
-    """The result.
+    """The incidents of one survey.
 
     `suspected`: what the next survey will decide, in words; never an incident by itself.
     """
@@ -99,194 +108,320 @@ class IncidentFindings(msgspec.Struct, frozen=True):
     suspected: tuple[Evidence, ...] = ()
 
 
+class Observations(msgspec.Struct, frozen=True):
+    """What a caller knows besides the survey.
+
+    `earlier`: the previous survey
+    `confirmed`: what a watch saw when all was well
+    `commits`: whether the leader has just opened a new session; None if it was not asked to
+    `trees`: the result of a comparison of the members' data
+    `shut_s`: for how long no survey could open a session, in seconds
+    """
+
+    earlier: Survey | None = None
+    confirmed: LastHealthy | None = None
+    commits: bool | None = None
+    trees: Compared | None = None
+    shut_s: float = 0.0
+
+
+_Dangers = Mapping[str, GateResult]
+"""Gate → its result, for the gates that have found a danger."""
+
+
 def find_incidents(
-    topology: Topology,
-    leaders: Sequence[Leader],
-    gates: Sequence[GateResult],
-    earlier: Survey | None = None,
-    confirmed: LastHealthy | None = None,
-    commits: bool | None = None,
-    trees: Compared | None = None,
-    shut_s: float = 0.0,
+    topology: Topology, leaders: Sequence[Leader], gates: Sequence[GateResult], observations: Observations
 ) -> IncidentFindings:
     """The incidents that a survey shows, after all gates have answered."""
-    unsafe = {g.gate: g for g in gates if g.unsafe and g.verdict is Verdict.FAIL}
-    sides = sides_of(topology, earlier)
-    found = list(_second_ensembles(topology, sides, unsafe))
-    ours = [x for x in leaders if not x.stranger]
-    suspected: tuple[Evidence, ...] = ()
-    if not found and len(ours) == 1 and ours[0].established:
-        found, suspected = _under_one_leader(topology, ours[0], sides, earlier, confirmed, commits, shut_s)
-    # a full disk may be why a leader commits nothing, or why there is no leader
-    if not found or found[0].shape is Shape.CANNOT_COMMIT:
-        full = list(_full_disks(topology, leaders, sides))
-        found = full if any(not i.weak for i in full) else [*found, *full]
-        doubtful = [x for x in members_with_full_disk(topology) if x.doubtful and concerns_leader(x, leaders)]
-        suspected += tuple(e for one in doubtful for e in one.evidence)
-    if not found and trees is not None and trees.differences:
-        apart = by_groups(topology, trees.alike)
-        what = f"{_groups(apart)} at {len(trees.differences)} of {trees.znodes} znodes"
-        found = [_incident(Shape.MERGED, what, apart, _of_trees(trees), HEAL)]
-    if not found and (bad := unsafe.get(DIGESTS) or unsafe.get(HISTORY)) is not None:
-        apart = by_data(topology, earlier)
-        led_by = f"one leader ({ours[0].name})" if len(ours) == 1 else "one ensemble"
-        what = f"{led_by}, but {_groups(apart)}"
-        found = [_incident(Shape.MERGED, what, apart, bad.evidence, TREES, HEAL)]
-    named = any(not i.weak for i in found)
-    return IncidentFindings((*found, *_strangers(topology, sides)), () if named else suspected)
+    dangers = {result.gate: result for result in gates if result.is_danger}
+    sides = sides_of(topology, observations.earlier)
+    ours = our_leaders(leaders)
 
-
-def _full_disks(topology: Topology, leaders: Sequence[Leader], sides: Sequence[Side]) -> Iterable[Incident]:
-    """One incident for each member without disk space, first those that stop all writes."""
-    found = []
-    for one in members_with_full_disk(topology):
-        name = one.facts.name
-        weak = not concerns_leader(one, leaders)
-        if one.doubtful and not weak:
-            continue  # it is only suspected
-        if one.ended:
-            what = f"{name} has stopped because it could not write to its disk"
-        elif leads(one.facts):
-            what = f"leader {name} cannot write to its disk, so no write succeeds"
-        elif weak:
-            what = f"{name} cannot write to its disk; the other members continue without it"
+    incidents = list(_second_ensembles(topology, sides, dangers))
+    suspected = list[Evidence]()
+    if not incidents and len(ours) == 1 and ours[0].established:
+        under_leader = _UnderOneLeader(topology, ours[0], sides, observations)
+        if incident := under_leader.first_incident():
+            incidents.append(incident)
         else:
-            what = f"{name} cannot write to its disk, and there is no leader: if it is elected, it fails again"
-        incident = _incident(Shape.FULL_DISK, what, [s for s in sides if s.leader], one.evidence, *repair_steps(one))
-        found.append(msgspec.structs.replace(incident, weak=weak))
-    return sorted(found, key=lambda i: i.weak)
+            suspected += under_leader.suspected
+
+    # a full disk may be why a leader commits nothing, or why there is no leader
+    if not incidents or incidents[0].shape is Shape.CANNOT_COMMIT:
+        full_disks = _full_disks(topology, leaders, sides)
+        incidents = full_disks if _has_danger(full_disks) else [*incidents, *full_disks]
+        suspected += _suspected_full_disks(topology, leaders)
+
+    if not incidents and (merged := _different_data(topology, ours, dangers, observations)):
+        incidents.append(merged)
+
+    return IncidentFindings(
+        incidents=(*incidents, *_unrelated_ensembles(topology, sides)),
+        suspected=() if _has_danger(incidents) else tuple(suspected),
+    )
 
 
-def _groups(sides: Iterable[Side]) -> str:
+def _has_danger(incidents: Iterable[Incident]) -> bool:
+    return any(not incident.weak for incident in incidents)
+
+
+def _full_disks(topology: Topology, leaders: Sequence[Leader], sides: Sequence[Side]) -> list[Incident]:
+    """One incident for each member without disk space, first those that stop all writes."""
+    sides_with_leader = [side for side in sides if side.leader]
+    incidents = []
+    for member in members_with_full_disk(topology):
+        stops_writes = concerns_leader(member, leaders)
+        if member.doubtful and stops_writes:
+            continue  # it is only suspected
+        sentence = _full_disk_sentence(member, stops_writes=stops_writes)
+        steps = suggest_freeing_space(member)
+        incident = _incident(Shape.FULL_DISK, sentence, sides_with_leader, member.evidence, steps)
+        incidents.append(msgspec.structs.replace(incident, weak=not stops_writes))
+    return sorted(incidents, key=lambda incident: incident.weak)
+
+
+def _full_disk_sentence(member: FullDisk, *, stops_writes: bool) -> str:
+    name = member.facts.name
+    if member.ended:
+        return f"{name} has stopped because it could not write to its disk"
+    if leads(member.facts):
+        return f"leader {name} cannot write to its disk, so no write succeeds"
+    if stops_writes:
+        return f"{name} cannot write to its disk, and there is no leader: if it is elected, it fails again"
+    return f"{name} cannot write to its disk; the other members continue without it"
+
+
+def _suspected_full_disks(topology: Topology, leaders: Sequence[Leader]) -> Iterator[Evidence]:
+    for member in members_with_full_disk(topology):
+        if member.doubtful and concerns_leader(member, leaders):
+            yield from member.evidence
+
+
+def _different_data(
+    topology: Topology, leaders: Sequence[Leader], dangers: _Dangers, observations: Observations
+) -> Incident | None:
+    """Servers of one ensemble whose data differs: by a comparison of their trees, or by their digests or histories."""
+    trees = observations.trees
+    if trees is not None and trees.differences:
+        sides = by_groups(topology, trees.alike)
+        what = f"{_versions_text(sides)} at {len(trees.differences)} of {trees.znodes} znodes"
+        return _incident(Shape.MERGED, what, sides, _differing_znodes(trees))
+
+    danger = dangers.get(Gate.DIGESTS) or dangers.get(Gate.SAME_HISTORY)
+    if danger is None:
+        return None
+    sides = by_data(topology, observations.earlier)
+    led_by = f"one leader ({leaders[0].name})" if len(leaders) == 1 else "one ensemble"
+    what = f"{led_by}, but {_versions_text(sides)}"
+    return _incident(Shape.MERGED, what, sides, danger.evidence, steps=(NAME_DIFFERENCES, HEAL))
+
+
+def _versions_text(sides: Iterable[Side]) -> str:
     """Which servers have equal data: `2 versions of the data (zk1, zk3 | zk2)`."""
-    each = [", ".join(s.servers) for s in sides]
-    return f"{len(each)} versions of the data ({' | '.join(each)})" if each[1:] else "different data on its servers"
+    groups = [", ".join(side.servers) for side in sides]
+    if len(groups) < 2:
+        return "different data on its servers"
+    return f"{len(groups)} versions of the data ({' | '.join(groups)})"
 
 
-def _of_trees(trees: Compared) -> Iterable[Evidence]:
-    for one in trees.differences[:MOST]:
+def _differing_znodes(trees: Compared) -> Iterable[Evidence]:
+    for difference in trees.differences[:MOST_EVIDENCE]:
         by_value: dict[str, list[str]] = {}
-        for name, found in one.on.items():
-            by_value.setdefault("none" if found is None else str(found), []).append(name)
-        yield Evidence(one.path, "; ".join(f"{', '.join(names)}: {value}" for value, names in by_value.items()))
+        for name, znode in difference.on.items():
+            by_value.setdefault("none" if znode is None else str(znode), []).append(name)
+        yield Evidence(difference.path, "; ".join(f"{', '.join(names)}: {value}" for value, names in by_value.items()))
 
 
-def _under_one_leader(
-    topology: Topology,
-    leader: Leader,
-    sides: Sequence[Side],
-    earlier: Survey | None,
-    confirmed: LastHealthy | None,
-    commits: bool | None,
-    shut_s: float,
-) -> tuple[list[Incident], tuple[Evidence, ...]]:
-    """What may be wrong under one established leader: the first proved incident, and what is suspected."""
-    name = leader.name
-    outside, suspected = members_that_cannot_join(topology, leader, earlier)
-    if outside:
-        what = f"{names_in(outside)} cannot join leader {name}: the epoch in acceptedEpoch is later than that of {name}"
-        return [_incident(Shape.EPOCH_LOOP, what, sides, outside, HEAL)], ()
-    if taken := captured_by(topology, leader, confirmed):
-        what = f"leader {name} has taken over {names_in(taken)}, and serves other data than this ensemble had"
-        return [_incident(Shape.CAPTURED, what, sides, taken, HEAL)], ()
-    alone, second = voters_left_alone(topology, leader, earlier)
-    if alone:
-        who = names_in(alone)
-        what = f"{who} has lost its quorum: other voters in its configuration follow leader {name}, which is not in it"
-        begun = origin(topology, leader, alone)
-        if not begun.own:
-            what += f"; either they were taken over, or a manual change of the configuration stopped before {who}"
-        steps = (HEAL,) if begun.own else (HEAL, *_roll_or_captured(who, name))
-        return [_incident(Shape.CAPTURED, what, sides, (*alone, begun.evidence), *steps)], ()
-    back, doubt = lost_transactions(topology, leader, earlier, confirmed)
-    if lost := back or wiped_history(topology, leader) or history_started_over(topology, leader):
-        what = f"data was lost: leader {name} does not have all that the ensemble had"
-        left = [f for f in topology.members if not f.serving and any(e.server == f.name for e in lost)]
-        known = {n for s in sides for n in s.servers}
-        if left:
-            what += f"; {listed(f.name for f in left)} may still have it"
-        if left and not any(f.name in known for f in left):
-            sides = (*sides, left_over(len(sides), left))
-        return [_incident(Shape.WIPED, what, sides, lost, HEAL)], ()
-    stopped, third = stuck_leader_evidence(topology, leader, earlier, commits, shut_s)
-    if stopped and (pending := pending_reconfig(topology, leader.name)) is not None:
-        evidence = (*stopped[:1], *pending.evidence, *stopped[1:])
-        what = f"leader {name} cannot commit anything: {pending}"
-        return [_incident(Shape.CANNOT_COMMIT, what, sides, evidence, *pending_steps(topology, pending))], ()
-    if stopped:
-        what = f"leader {name} has a quorum, but commits nothing: it opens no session, and no write succeeds"
-        return [_incident(Shape.CANNOT_COMMIT, what, sides, stopped, *_restart(topology, leader))], ()
-    return [], (*suspected, *second, *doubt, *third)
+class _UnderOneLeader:
+    """Looks for what may be wrong under one established leader.
+
+    `suspected`: the signs that the next survey may confirm; complete only if there is no incident
+    """
+
+    def __init__(self, topology: Topology, leader: Leader, sides: Sequence[Side], observations: Observations) -> None:
+        self._topology = topology
+        self._leader = leader
+        self._sides = sides
+        self._observations = observations
+        self.suspected: list[Evidence] = []
+
+    def first_incident(self) -> Incident | None:
+        return self._epoch_loop() or self._takeover() or self._left_alone() or self._lost_data() or self._stuck_leader()
+
+    def _proved(self, signs: Signs) -> tuple[Evidence, ...]:
+        """What the signs prove. The rest is kept as suspected."""
+        self.suspected += signs.suspected
+        return signs.proved
+
+    def _epoch_loop(self) -> Incident | None:
+        evidence = self._proved(members_that_cannot_join(self._topology, self._leader, self._observations.earlier))
+        if not evidence:
+            return None
+        name = self._leader.name
+        what = (
+            f"{names_in(evidence)} cannot join leader {name}: the epoch in acceptedEpoch is later than that of {name}"
+        )
+        return _incident(Shape.EPOCH_LOOP, what, self._sides, evidence)
+
+    def _takeover(self) -> Incident | None:
+        evidence = captured_by(self._topology, self._leader, self._observations.confirmed)
+        if not evidence:
+            return None
+        taken = names_in(evidence)
+        what = f"leader {self._leader.name} has taken over {taken}, and serves other data than this ensemble had"
+        return _incident(Shape.CAPTURED, what, self._sides, evidence)
+
+    def _left_alone(self) -> Incident | None:
+        evidence = self._proved(voters_left_alone(self._topology, self._leader, self._observations.earlier))
+        if not evidence:
+            return None
+        alone = names_in(evidence)
+        name = self._leader.name
+        what = (
+            f"{alone} has lost its quorum: other voters in its configuration follow leader {name}, which is not in it"
+        )
+        steps = [HEAL]
+        leaders_origin = origin(self._topology, self._leader, evidence)
+        if not leaders_origin.own:
+            what += f"; either they were taken over, or a manual change of the configuration stopped before {alone}"
+            steps += _tell_change_from_takeover(alone, name)
+        return _incident(Shape.CAPTURED, what, self._sides, (*evidence, leaders_origin.evidence), steps)
+
+    def _lost_data(self) -> Incident | None:
+        topology = self._topology
+        leader = self._leader
+        signs = lost_transactions(topology, leader, self._observations.earlier, self._observations.confirmed)
+        evidence = self._proved(signs) or wiped_history(topology, leader) or history_started_over(topology, leader)
+        if not evidence:
+            return None
+
+        what = f"data was lost: leader {leader.name} does not have all that the ensemble had"
+        sides = list(self._sides)
+        named = {sign.server for sign in evidence}
+        keepers = [facts for facts in topology.members if not facts.serving and facts.name in named]
+        if keepers:
+            what += f"; {listed(facts.name for facts in keepers)} may still have it"
+            if not any(facts.name in side.servers for facts in keepers for side in sides):
+                sides.append(left_over(len(sides), keepers))
+        return _incident(Shape.WIPED, what, sides, evidence)
+
+    def _stuck_leader(self) -> Incident | None:
+        topology = self._topology
+        leader = self._leader
+        known = self._observations
+        evidence = self._proved(stuck_leader_evidence(topology, leader, known.earlier, known.commits, known.shut_s))
+        if not evidence:
+            return None
+
+        pending = pending_reconfig(topology, leader.name)
+        if pending is None:
+            what = f"leader {leader.name} has a quorum, but commits nothing: it opens no session, and no write succeeds"
+            return _incident(Shape.CANNOT_COMMIT, what, self._sides, evidence, _replace_leader(topology, leader))
+        about_leader, *about_followers = evidence
+        evidence = (about_leader, *pending.evidence, *about_followers)
+        what = f"leader {leader.name} cannot commit anything: {pending}"
+        return _incident(Shape.CANNOT_COMMIT, what, self._sides, evidence, suggest_ending_wait(topology, pending))
 
 
-def incidents_gate(found: IncidentFindings, purpose: Purpose) -> GateResult:
+def incidents_gate(findings: IncidentFindings, purpose: Purpose) -> GateResult:
     """The gate: a run continues only if there is no incident and nothing is suspected.
 
     For a change, two kinds of incidents are warnings. One is an unrelated ensemble at hosts that
     are no members: R6 refuses changes on such a host. The other is an incident without danger: its
     own gate decides whether it stops a change.
     """
-    sources = ("all gates", "disks: epochs, marks, zxids", "the previous survey")
-    passing = [i for i in found.incidents if (i.foreign or i.weak) and purpose is Purpose.CHANGE]
-    warned = tuple(Evidence("", str(i)) for i in passing)
-    stopping = [i for i in found.incidents if i not in passing]
+    stopping = []
+    warnings = []
+    for incident in findings.incidents:
+        if purpose is Purpose.CHANGE and (incident.foreign or incident.weak):
+            warnings.append(Evidence("", str(incident)))
+        else:
+            stopping.append(incident)
+
     if stopping:
-        said = tuple(Evidence("", str(i)) for i in stopping)
-        summary = "; ".join(str(e) for e in said)
-        step = stopping[0].next[0] if stopping[0].next else ""
-        danger = any(not i.weak for i in stopping)
-        return GateResult(
-            Gate.NO_INCIDENT, Verdict.FAIL, summary, said, sources, unsafe=danger, remedy=step, warnings=warned
+        result = GateResult(
+            gate=Gate.NO_INCIDENT,
+            verdict=Verdict.FAIL,
+            summary="; ".join(map(str, stopping)),
+            evidence=tuple(Evidence("", str(incident)) for incident in stopping),
+            sources=SOURCES,
+            unsafe=_has_danger(stopping),
+            next=stopping[0].steps[:1],
         )
-    if found.suspected:
-        summary = "; ".join(str(e) for e in found.suspected[:3])
-        return GateResult(
-            Gate.NO_INCIDENT, Verdict.UNKNOWN, summary, found.suspected, sources, remedy=REPEAT, warnings=warned
+    elif findings.suspected:
+        result = GateResult(
+            gate=Gate.NO_INCIDENT,
+            verdict=Verdict.UNKNOWN,
+            summary="; ".join(map(str, findings.suspected[:3])),
+            evidence=findings.suspected,
+            sources=SOURCES,
+            next=(REPEAT,),
         )
-    return GateResult(Gate.NO_INCIDENT, Verdict.PASS, "no known incident", (), sources, warnings=warned)
+    else:
+        result = GateResult(Gate.NO_INCIDENT, Verdict.PASS, "no known incident", sources=SOURCES)
+    return result.with_warnings(warnings)
 
 
-def _second_ensembles(topology: Topology, sides: Sequence[Side], unsafe: dict[str, GateResult]) -> Iterable[Incident]:
+def _second_ensembles(topology: Topology, sides: Sequence[Side], dangers: _Dangers) -> Iterator[Incident]:
     """One incident for each side with a leader besides ours."""
-    led = [s for s in sides if s.leader and s.leader not in topology.beside]
-    names = (LEADERS, ROGUE, ALONE, *((HISTORY,) if len(led) > 1 else ()))
-    bad = [unsafe[name] for name in names if name in unsafe]
-    if not bad:
+    led = [side for side in sides if side.leader and side.leader not in topology.beside]
+    gates = [Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.NO_STANDALONE]
+    if len(led) > 1:
+        gates.append(Gate.SAME_HISTORY)
+    danger = _first_danger_of(gates, dangers)
+    if danger is None:
         return
-    home = next((s for s in led if _at_home(topology, s)), None)
-    others = [s for s in led if s is not home]
+
+    home = _home_side(topology, led)
+    others = [side for side in led if side is not home]
     for other in others:
         shape = _shape(topology, home, other)
-        both = (*((home,) if home else ()), other)
-        said = [Evidence("", g.summary) for g in bad[:1] if _same(other.members, topology.live)]
-        evidence = (*said, *_figures(topology, home, other))
-        incident = _incident(shape, _sentence(shape, topology, home, other), both, evidence, HEAL)
+        evidence = list(_compare_sides(topology, home, other))
+        if _is_same_config(other.members, topology.live):
+            evidence.insert(0, Evidence("", danger.summary))
+        both = _both(home, other)
+        incident = _incident(shape, _sentence(shape, topology, home, other), both, evidence)
         # the brokers of our side are only in the first incident
         yield _with_brokers(incident, topology.survey, both if other is others[0] else (other,))
+
     if not others:
-        rest = next((g for g in (unsafe.get(ALONE), unsafe.get(ROGUE), unsafe.get(LEADERS)) if g), bad[0])
-        shape = Shape.STANDALONE if rest.gate == ALONE else Shape.SECOND_LEADER
-        yield _incident(shape, rest.summary, sides, rest.evidence, HEAL)
+        danger = _first_danger_of((Gate.NO_STANDALONE, Gate.NO_ROGUE, Gate.ONE_LEADER), dangers) or danger
+        shape = Shape.STANDALONE if danger.gate == Gate.NO_STANDALONE else Shape.SECOND_LEADER
+        yield _incident(shape, danger.summary, sides, danger.evidence)
 
 
-def _strangers(topology: Topology, sides: Sequence[Side]) -> Iterable[Incident]:
+def _first_danger_of(gates: Iterable[Gate], dangers: _Dangers) -> GateResult | None:
+    return next((dangers[gate] for gate in gates if gate in dangers), None)
+
+
+def _both(home: Side | None, other: Side) -> tuple[Side, ...]:
+    return (other,) if home is None else (home, other)
+
+
+def _unrelated_ensembles(topology: Topology, sides: Sequence[Side]) -> Iterable[Incident]:
     """Unrelated ensembles at hosts of the inventory.
 
     A client that expects our ensemble there finds another one.
     """
-    home = next((s for s in sides if s.leader and _at_home(topology, s)), None)
-    found = [s for s in sides if s.leader in topology.beside]
-    for other in found:
-        shape = _shape(topology, None, other)
-        both = (*((home,) if home else ()), other)
+    home = _home_side(topology, sides)
+    unrelated = [side for side in sides if side.leader in topology.beside]
+    for other in unrelated:
+        shape = _shape(topology, home=None, other=other)
+        both = _both(home, other)
         what = _sentence(shape, topology, home, other) + "; it has other data, but is at a host of the inventory"
-        incident = _incident(shape, what, both, _figures(topology, home, other), HEAL)
+        incident = _incident(shape, what, both, _compare_sides(topology, home, other))
         yield msgspec.structs.replace(_with_brokers(incident, topology.survey, both), foreign=True)
-    if not found:
-        for facts in topology.with_standing(ServerStanding.STRANGER):
-            if facts.name in topology.beside:
-                what = f"{facts.name} belongs to an unrelated ensemble, but is at a host of the inventory"
-                yield msgspec.structs.replace(_incident(Shape.SECOND_LEADER, what, sides, (), HEAL), foreign=True)
+    if unrelated:
+        return
+
+    for facts in topology.with_standing(ServerStanding.STRANGER):
+        if facts.name in topology.beside:
+            what = f"{facts.name} belongs to an unrelated ensemble, but is at a host of the inventory"
+            yield msgspec.structs.replace(_incident(Shape.SECOND_LEADER, what, sides, evidence=()), foreign=True)
+
+
+def _home_side(topology: Topology, sides: Iterable[Side]) -> Side | None:
+    return next((side for side in sides if side.leader and _at_home(topology, side)), None)
 
 
 def _at_home(topology: Topology, side: Side) -> bool:
@@ -300,29 +435,44 @@ def _shape(topology: Topology, home: Side | None, other: Side) -> Shape:
     leader = topology.survey.by_name(other.leader)
     if leader is not None and leader.srvr.value and leader.srvr.value.mode is Mode.STANDALONE:
         return Shape.STANDALONE
-    live = topology.live
+    if home is not None and (shape := _shape_by_origin(topology, home, other)):
+        return shape
     own = other.members
-    if home is not None and live is not None and live.version and own is not None:
-        if 0 < own.version < live.version and other.identity is not None and other.identity == home.identity:
-            return Shape.RESTORED_FOUNDERS
-        seat = member_at(live, leader) if leader is not None else None
-        if seat is not None and seat.votes and not _same(own, live):
-            return Shape.PROMOTED_ROGUE
-        if not own.same_list(live) and any(_is_voter(topology, name, live) for name in other.servers):
-            return Shape.CAPTURED
-    if own is not None and len(own.voters) < 3 and not _same(own, live):
-        return Shape.LONELY if len(own.voters) < 2 else Shape.PAIR
+    if own is not None and len(own.voters) < 3 and not _is_same_config(own, topology.live):
+        return Shape.PAIR if len(own.voters) == 2 else Shape.LONELY
     return Shape.SECOND_LEADER
 
 
-def _same(one: Members | None, other: Members | None) -> bool:
+def _shape_by_origin(topology: Topology, home: Side, other: Side) -> Shape | None:
+    """The shape of a second ensemble that has the data or a voter of ours, whose configuration is dynamic."""
+    live = topology.live
+    own = other.members
+    if live is None or not live.version or own is None:
+        return None
+    if 0 < own.version < live.version and other.identity is not None and other.identity == home.identity:
+        return Shape.RESTORED_FOUNDERS
+    if own.same_list(live):
+        return None
+
+    leader = topology.survey.by_name(other.leader)
+    leaders_line = member_at(live, leader) if leader is not None else None
+    if leaders_line is not None and leaders_line.votes:
+        return Shape.PROMOTED_ROGUE
+    return Shape.CAPTURED if _our_voters_in(topology, other) else None
+
+
+def _is_same_config(one: Members | None, other: Members | None) -> bool:
     return one is not None and other is not None and one.same_list(other)
 
 
-def _is_voter(topology: Topology, name: str, live: Members) -> bool:
-    facts = topology.survey.by_name(name)
-    seat = member_at(live, facts) if facts is not None else None
-    return seat is not None and seat.votes and facts is not None and facts.id == seat.id
+def _our_voters_in(topology: Topology, side: Side) -> list[str]:
+    """The names of the side's servers that have the address and the id of a voter of the live configuration."""
+    names = []
+    for facts in filter(None, map(topology.survey.by_name, side.servers)):
+        line = member_at(topology.live, facts) if topology.live else None
+        if line is not None and line.votes and facts.id == line.id:
+            names.append(facts.name)
+    return names
 
 
 def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) -> str:
@@ -342,7 +492,7 @@ def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) 
         case Shape.RESTORED_FOUNDERS:
             what = f"{name} leads with data of this ensemble, and with an old configuration"
         case Shape.CAPTURED:
-            taken = [n for n in other.servers if topology.live is not None and _is_voter(topology, n, topology.live)]
+            taken = _our_voters_in(topology, other)
             what = f"{name} leads another ensemble, and has taken over {', '.join(taken)}"
         case _ if home is not None and home.established and other.established:
             return "two leaders, each followed by a quorum"
@@ -351,17 +501,12 @@ def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) 
     return what if home is None else f"two leaders: {what}"
 
 
-def _figures(topology: Topology, home: Side | None, other: Side) -> Iterable[Evidence]:
-    for side in (*((home,) if home else ()), other):
-        epoch = "" if side.epoch is None else f"epoch {side.epoch}, "
-        config = f"; {side.members.config_text}" if side.members is not None and side.members.servers else ""
-        yield Evidence(side.leader, f"{epoch}{followed_by(side.leader, side.servers)}{config}")
-        yield Evidence(side.leader, f"last zxid {side.zxid:#x}; history: {side.identity or 'no permanent znode'}")
-        clients = sorted({c.host for _, c, _ in side.clients})
-        if clients and side is other:
-            more = " …" if len(clients) > 5 else ""
-            count = "1 client is" if len(side.clients) == 1 else f"{len(side.clients)} clients are"
-            yield Evidence("", f"{count} connected to {side.leader}'s side: {', '.join(clients[:5])}{more}")
+def _compare_sides(topology: Topology, home: Side | None, other: Side) -> Iterator[Evidence]:
+    if home is not None:
+        yield from _describe_side(home)
+    yield from _describe_side(other)
+    if other.clients:
+        yield _describe_clients(other)
     if home is not None and other.identity is not None and other.identity == home.identity:
         yield Evidence("", f"both sides have the same {other.identity.path}, perhaps from before the split")
     for facts in topology.with_standing(ServerStanding.ROGUE):
@@ -369,41 +514,69 @@ def _figures(topology: Topology, home: Side | None, other: Side) -> Iterable[Evi
             yield Evidence(facts.name, topology.why[facts.name])
 
 
+def _describe_side(side: Side) -> Iterator[Evidence]:
+    epoch = "" if side.epoch is None else f"epoch {side.epoch}, "
+    config = f"; {side.members.config_text}" if side.members is not None and side.members.servers else ""
+    yield Evidence(side.leader, f"{epoch}{followed_by(side.leader, side.servers)}{config}")
+    history = side.identity or "no permanent znode"
+    yield Evidence(side.leader, f"last zxid {side.zxid:#x}; history: {history}")
+
+
+def _describe_clients(side: Side) -> Evidence:
+    hosts = sorted({client.address.host for client in side.clients})
+    shown = ", ".join(hosts[:MOST_CLIENTS])
+    if len(hosts) > MOST_CLIENTS:
+        shown += " …"
+    clients_are = "1 client is" if len(side.clients) == 1 else f"{len(side.clients)} clients are"
+    return Evidence("", f"{clients_are} connected to {side.leader}'s side: {shown}")
+
+
 def _incident(
-    shape: Shape, sentence: str, sides: Iterable[Side], evidence: Iterable[Evidence], *steps: str
+    shape: Shape,
+    sentence: str,
+    sides: Iterable[Side],
+    evidence: Iterable[Evidence],
+    steps: Iterable[Suggestion] = (HEAL,),
 ) -> Incident:
-    return Incident(shape, sentence, tuple(sides), tuple(evidence)[:MOST], steps)
+    return Incident(shape, sentence, sides=tuple(sides), evidence=tuple(evidence)[:MOST_EVIDENCE], steps=tuple(steps))
 
 
 def _with_brokers(incident: Incident, survey: Survey, sides: Iterable[Side]) -> Incident:
     """The incident with all Kafka brokers on these sides."""
-    found = broker_evidence(survey, sides)
-    steps = (RESTART, KEEP_PROPERTIES) if found else ()
-    return msgspec.structs.replace(incident, evidence=(*incident.evidence, *found), next=(*incident.next, *steps))
+    brokers = broker_evidence(survey, sides)
+    if not brokers:
+        return incident
+    steps = (*incident.steps, manual_step(RESTART), manual_step(KEEP_PROPERTIES))
+    return msgspec.structs.replace(incident, evidence=(*incident.evidence, *brokers), steps=steps)
 
 
-def _roll_or_captured(who: str, leader: str) -> tuple[str, ...]:
+def _tell_change_from_takeover(alone: str, leader: str) -> Suggestions:
     """What an operator must check if the leader's files do not show where its data comes from."""
     return (
-        f"it was a manual change if both sides have the same identity, and if {who} has nothing beyond "
-        f"the newest snapshot of its epoch in version-2 of {leader} and its followers",
-        f"after a manual change: write the server lines of {leader} into the zoo.cfg of {who}, and restart {who} manually",
-        "after a takeover: keep the side that has the data: zkprov heal --keep SIDE",
+        manual_step(
+            f"it was a manual change if both sides have the same identity, and if {alone} has nothing beyond "
+            f"the newest snapshot of its epoch in version-2 of {leader} and its followers"
+        ),
+        manual_step(
+            f"after a manual change: write the server lines of {leader} into the zoo.cfg of {alone}, "
+            f"and restart {alone} manually"
+        ),
+        manual_step("after a takeover: keep the side that has the data: zkprov heal --keep SIDE"),
     )
 
 
-def _restart(topology: Topology, leader: Leader) -> tuple[str, ...]:
+def _replace_leader(topology: Topology, leader: Leader) -> Suggestions:
     """How to replace a leader that commits nothing.
 
     It may be unable to resolve its own name (ZOOKEEPER-4708), or to write to its disk.
     zkprov's own restart writes to the ledger first, which is impossible now.
     """
-    facts = topology.survey.by_name(leader.name)
-    line = topology.live.get(leader.id) if topology.live is not None and leader.id is not None else None
-    look = shell_command("getent hosts {}; df -h", line.address.host) if line is not None else "getent hosts …; df -h"
+    line = topology.live_server(leader.id)
+    diagnose = shell_command("getent hosts {}; df -h", line.address.host) if line else "getent hosts …; df -h"
+    stop = stop_command(topology.survey.disk(leader.name))
     return (
-        f"{look}    on {leader.name}: its own name must resolve, and its disk must have space",
-        f"{stop_command(facts.disk.value if facts else None)}    on {leader.name}; the others then elect a new leader",
-        f"zkprov restart --only {leader.name}    start it again",
-        "zkprov check",
+        Suggestion(diagnose, f"on {leader.name}: its own name must resolve, and its disk must have space"),
+        Suggestion(stop, f"on {leader.name}; the others then elect a new leader"),
+        Suggestion(f"zkprov restart --only {leader.name}", "start it again"),
+        Suggestion("zkprov check"),
     )

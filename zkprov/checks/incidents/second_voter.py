@@ -12,6 +12,8 @@ the newer one, or the same.
 
 from __future__ import annotations
 
+import posixpath
+
 import msgspec
 
 from zkprov.checks.cluster.electorate import servers_of
@@ -20,7 +22,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.gates.rendered_config import DYNAMIC
 from zkprov.model.cluster.members import Members
-from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig
@@ -51,81 +53,101 @@ def is_second_vote(before: Members, after: Members) -> bool:
 
 def awaited_vote(topology: Topology, before: Members, after: Members, second: str) -> AwaitedVote | str:
     """The vote for which the first voter waits, or the reason why it waits for none."""
-    serving = [
-        f for f in topology.survey.servers if f.serving and topology.standing[f.name] is not ServerStanding.STRANGER
-    ]
-    if serving:
-        return f"{serving[0].name} serves"
+    for facts in topology.survey.servers:
+        if facts.serving and topology.standing[facts.name] is not ServerStanding.STRANGER:
+            return f"{facts.name} serves"
+
     joiner = topology.survey.by_name(second)
-    voter = _voter(topology, before, second)
+    voter = _first_voter(topology, before, second)
     if joiner is None or voter is None:
-        return f"{second if joiner is None else f'the voter of {before}'} was not found"
-    waits = _awaited_list(voter, before, after)
-    if isinstance(waits, str):
-        return waits
-    path = _path(joiner, before, after)
-    if not path.startswith("/"):
-        return path
-    theirs = ObservedConfig(waits, f"{second}: the configuration of {voter.name}")
-    proved = prove.prove(
-        [msgspec.structs.replace(s, lists=(*s.lists, theirs)) if s.name == second else s for s in servers_of(topology)]
-    )
-    if not proved.safe:
-        return f"cannot prove that only one quorum is possible with {after} on {second}: {proved.verdict} (R1)"
-    laid = joiner.disk.value is not None and _acts_under(joiner.disk.value, after)
-    return AwaitedVote(voter.name, second, waits, path, laid)
+        missing = second if joiner is None else f"the voter of {before}"
+        return f"{missing} was not found"
+
+    wanted = _awaited_config(voter, before, after)
+    if isinstance(wanted, str):
+        return wanted
+    file = _file_to_replace(joiner, before, after)
+    if isinstance(file, str):
+        return file
+
+    proof = _prove_with(topology, second, ObservedConfig(wanted, f"{second}: the configuration of {voter.name}"))
+    if not proof.safe:
+        return f"cannot prove that only one quorum is possible with {after} on {second}: {proof.verdict} (R1)"
+    return AwaitedVote(voter.name, second, wanted=wanted, path=file.source, laid=file.members.same_list(after))
 
 
-def _voter(topology: Topology, before: Members, second: str) -> ServerFacts | None:
-    (only,) = before.voters
-    found = [f for f in topology.survey.servers if f.name != second and (m := member_at(before, f)) and m.id == only]
-    return found[0] if len(found) == 1 else None
+def _prove_with(topology: Topology, name: str, config: ObservedConfig) -> prove.Proof:
+    """The proof of R1 if the server `name` may use `config` too."""
+    servers = [
+        msgspec.structs.replace(server, lists=(*server.lists, config)) if server.name == name else server
+        for server in servers_of(topology)
+    ]
+    return prove.prove(servers)
 
 
-def _awaited_list(voter: ServerFacts, before: Members, after: Members) -> Members | str:
+def _first_voter(topology: Topology, before: Members, second: str) -> ServerFacts | None:
+    """The only voter of `before`; None unless exactly one server of the survey is that one."""
+    (voter_id,) = before.voters
+    candidates = []
+    for facts in topology.survey.servers:
+        member = member_at(before, facts)
+        if facts.name != second and member is not None and member.id == voter_id:
+            candidates.append(facts)
+    return candidates[0] if len(candidates) == 1 else None
+
+
+def _awaited_config(voter: ServerFacts, before: Members, after: Members) -> Members | str:
     """The new configuration as the first voter has it, or the reason why it does not wait."""
     disk = voter.disk.value
     if disk is None or disk.acting is None:
-        return f"{voter.name}: its configuration could not be read ({voter.disk if disk is None else '; '.join(disk.problems)})"
+        return _why_config_is_unread(voter)
     if is_blank(disk):
         return f"{voter.name}: its disk is empty, but it had the data of the ensemble"
     if not voter.up:
         return f"{voter.name}: the server is down; start it, because it has the data"
-    if disk.acting.members.same_list(after):
-        return disk.acting.members
-    waiting = disk.next.members if disk.next is not None and disk.reconfig_enabled else None
-    newer = waiting is not None and waiting.version > disk.acting.members.version
-    if disk.acting.members.same_list(before) and waiting is not None and newer and waiting.same_list(after):
-        return waiting
-    return f"{voter.name} does not wait for a second voter: its configuration is {disk.acting.members}" + (
-        f", then {waiting}" if newer else ""
-    )
+
+    in_force = disk.acting.members
+    if in_force.same_list(after):
+        return in_force
+    why_not = f"{voter.name} does not wait for a second voter: its configuration is {in_force}"
+    if disk.reconfig_enabled and disk.next is not None and disk.next.members.version > in_force.version:
+        proposed = disk.next.members
+        if in_force.same_list(before) and proposed.same_list(after):
+            return proposed
+        why_not += f", then {proposed}"
+    return why_not
 
 
-def _path(joiner: ServerFacts, before: Members, after: Members) -> str:
-    """Path of the second voter's configuration file, or the reason why it must not be changed.
+def _why_config_is_unread(facts: ServerFacts) -> str:
+    disk = facts.disk.value
+    why = str(facts.disk) if disk is None else "; ".join(disk.problems)
+    return f"{facts.name}: its configuration could not be read ({why})"
 
-    Only a path begins with a slash.
-    """
+
+def _file_to_replace(joiner: ServerFacts, before: Members, after: Members) -> ListOnDisk | str:
+    """The second voter's configuration file, or the reason why it must not be changed."""
     disk = joiner.disk.value
-    name = joiner.name
     if disk is None or disk.acting is None:
-        return (
-            f"{name}: its configuration could not be read ({joiner.disk if disk is None else '; '.join(disk.problems)})"
-        )
-    if disk.my_id not in after.voters - before.voters:
-        return f"{name}: its id is {disk.my_id}, but the new voter has id {', '.join(map(str, after.voters - before.voters))}"
+        return _why_config_is_unread(joiner)
+    why_not = _why_not_promoted_disk(disk, before, after) or _why_not_replaceable(disk.acting, before, after)
+    return f"{joiner.name}: {why_not}" if why_not else disk.acting
+
+
+def _why_not_promoted_disk(disk: Disk, before: Members, after: Members) -> str:
+    new_voters = after.voters - before.voters
+    if disk.my_id not in new_voters:
+        ids = ", ".join(map(str, new_voters))
+        return f"its id is {disk.my_id}, but the new voter has id {ids}"
     if is_blank(disk):
-        return f"{name}: its disk is empty, but it had data when it was promoted"
+        return "its disk is empty, but it had data when it was promoted"
     if disk.next is not None and not disk.next.members.same_list(after):
-        return f"{name}: {disk.next.source} has {disk.next.members}, not {after}"
-    if not (disk.acting.members.same_list(before) or _acts_under(disk, after)):
-        return f"{name}: its configuration is {disk.acting.members}, neither {before} nor {after}"
-    path = disk.acting.source
-    if not path.startswith("/") or not path.rpartition("/")[2].startswith(DYNAMIC):
-        return f"{name}: its configuration is in {path}, not in a {DYNAMIC} of zkprov"
-    return path
+        return f"{disk.next.source} has {disk.next.members}, not {after}"
+    return ""
 
 
-def _acts_under(disk: Disk, members: Members) -> bool:
-    return disk.acting is not None and disk.acting.members.same_list(members)
+def _why_not_replaceable(file: ListOnDisk, before: Members, after: Members) -> str:
+    if not (file.members.same_list(before) or file.members.same_list(after)):
+        return f"its configuration is {file.members}, neither {before} nor {after}"
+    if not posixpath.isabs(file.source) or not posixpath.basename(file.source).startswith(DYNAMIC):
+        return f"its configuration is in {file.source}, not in a {DYNAMIC} of zkprov"
+    return ""

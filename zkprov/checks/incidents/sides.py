@@ -10,11 +10,13 @@ This module does not decide which side is kept.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests, logged_digests
+from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.cluster.server_reports import epoch_of, member_at, own_list, two_histories
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.leaders import Leader, leaders_of
@@ -25,6 +27,14 @@ from zkprov.model.survey.facts import Identity, ServerFacts, Survey
 LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 
+class SideClient(NamedTuple):
+    """A client session. `server`: the name of the server to which it is connected."""
+
+    server: str
+    address: HostPort
+    session: str
+
+
 class Side(msgspec.Struct, frozen=True):
     """Servers that act as one ensemble.
 
@@ -33,7 +43,6 @@ class Side(msgspec.Struct, frozen=True):
     `ids`: as the servers report them
     `members`: the configuration that they use
     `zxid`: the highest that one of them shows
-    `clients`: (server, address, session) of each client session
     """
 
     name: str
@@ -46,11 +55,18 @@ class Side(msgspec.Struct, frozen=True):
     epoch: int | None = None
     zxid: int = 0
     identity: Identity | None = None
-    clients: tuple[tuple[str, HostPort, str], ...] = ()
+    clients: tuple[SideClient, ...] = ()
 
     def __str__(self) -> str:
         led = f"led by {self.leader}" if self.leader else "without a leader"
         return f"side {self.name}: {', '.join(self.servers)}; {led}"
+
+
+class _Group(NamedTuple):
+    """The servers of a side that has no letter yet."""
+
+    leader: Leader | None
+    servers: list[ServerFacts]
 
 
 def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ...]:
@@ -59,19 +75,26 @@ def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[Side, .
     An unrelated leader makes a side only if it is at a host of the inventory. A server that only
     looks for votes, and has no data, makes none.
     """
-    led = [x for x in leaders_of(topology, earlier) if not x.stranger or x.name in topology.beside]
-    taken = frozenset(name for x in led for name in x.names)
-    groups: list[tuple[Leader | None, list[ServerFacts]]] = []
-    groups += [(x, [f for f in topology.survey.servers if f.name in x.names]) for x in led]
-    groups += [(None, group) for group in _leaderless(topology, taken, led)]
+    leaders = [
+        leader for leader in leaders_of(topology, earlier) if not leader.stranger or leader.name in topology.beside
+    ]
+    groups = [_Group(leader, _servers_named(topology, leader.names)) for leader in leaders]
+    groups += [_Group(None, servers) for servers in _leaderless(topology, leaders)]
+
     # first the side with most members of the live configuration, then the one with most servers
-    live = topology.live.ids if topology.live else frozenset[int]()
+    live_ids = {server.id for server in topology.live_servers}
 
-    def rank(group: tuple[Leader | None, Sequence[ServerFacts]]) -> tuple[int, int, list[str]]:
-        members = sum(topology.standing[f.name] is ServerStanding.MEMBER and f.id in live for f in group[1])
-        return -members, -len(group[1]), sorted(f.name for f in group[1])
+    def position(group: _Group) -> tuple[int, int, list[str]]:
+        members = [facts for facts in group.servers if topology.standing[facts.name] is ServerStanding.MEMBER]
+        with_live_id = sum(facts.id in live_ids for facts in members)
+        return -with_live_id, -len(group.servers), sorted(facts.name for facts in group.servers)
 
-    return tuple(_side(LETTERS[n], x, group) for n, (x, group) in enumerate(sorted(groups, key=rank)[: len(LETTERS)]))
+    groups.sort(key=position)
+    return tuple(_side(letter, group.leader, group.servers) for letter, group in zip(LETTERS, groups, strict=False))
+
+
+def _servers_named(topology: Topology, names: Container[str]) -> list[ServerFacts]:
+    return [facts for facts in topology.survey.servers if facts.name in names]
 
 
 def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ...]:
@@ -81,30 +104,29 @@ def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ..
     cannot belong to one history. There is one side if no difference is known. A server without a
     digest or identity joins the largest group.
     """
-    serving = [f for f in topology.survey.servers if f.serving and f.name not in topology.beside]
-    comparable = [f for f in serving if logged_digests(f) or f.identity.value]
-    groups: list[list[ServerFacts]] = []
-    for facts in comparable:
-        home = next((g for g in groups if not any(_differ(facts, other, earlier) for other in g)), None)
-        if home is None:
-            groups.append([facts])
-        else:
-            home.append(facts)
+
+    def has_equal_data(facts: ServerFacts, group: Sequence[ServerFacts]) -> bool:
+        return not any(_differ(facts, other, earlier) for other in group)
+
+    serving = [facts for facts in topology.survey.servers if facts.serving and facts.name not in topology.beside]
+    comparable = [facts for facts in serving if logged_digests(facts) or facts.identity.value]
+    groups = [[facts.name for facts in group] for group in group_alike(comparable, has_equal_data)]
     if len(groups) < 2:
         return sides_of(topology)
-    groups.sort(key=lambda g: (-len(g), min(f.name for f in g)))
-    groups[0] += [f for f in topology.members if f.serving and f not in comparable]
-    return by_groups(topology, [[f.name for f in group] for group in groups])
+
+    groups.sort(key=lambda names: (-len(names), min(names)))
+    groups[0] += [facts.name for facts in topology.members if facts.serving and facts not in comparable]
+    return by_groups(topology, groups)
 
 
 def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[Side, ...]:
     """The sides for groups of server names."""
     leaders = leaders_of(topology)
-    found = []
-    for letter, group in zip(LETTERS, groups, strict=False):
-        leader = next((x for x in leaders if x.name in group), None)
-        found.append(_side(letter, leader, [f for f in topology.survey.servers if f.name in group]))
-    return tuple(found)
+    sides = []
+    for letter, names in zip(LETTERS, groups, strict=False):
+        leader = next((leader for leader in leaders if leader.name in names), None)
+        sides.append(_side(letter, leader, _servers_named(topology, names)))
+    return tuple(sides)
 
 
 def _differ(one: ServerFacts, other: ServerFacts, earlier: Survey | None) -> bool:
@@ -114,26 +136,31 @@ def _differ(one: ServerFacts, other: ServerFacts, earlier: Survey | None) -> boo
     return comparison is not None and comparison.agreement is Agreement.DIFFERENT
 
 
-def _leaderless(topology: Topology, taken: frozenset[str], led: Sequence[Leader]) -> list[list[ServerFacts]]:
+def _leaderless(topology: Topology, leaders: Sequence[Leader]) -> list[list[ServerFacts]]:
     """The servers with data that follow no known leader, grouped by the configuration that each uses.
 
     Not included is a server that is a stopped member of a side with a leader: its id and address
     are in that side's configuration, and it could join. It uses that configuration or an older one.
     """
-    groups: list[tuple[Members | None, list[ServerFacts]]] = []
+    leaderless = []
     for facts in topology.survey.servers:
         disk = facts.disk.value
-        if facts.name in taken or facts.serving or not (disk is not None and disk.has_data):
+        if facts.serving or disk is None or not disk.has_data:
             continue
-        own = own_list(facts)
-        if any(_could_join(facts, x.members, x.epoch) for x in led):
-            continue
-        home = next((g for m, g in groups if (m is own or (m and own and m.same_list(own)))), None)
-        if home is None:
-            groups.append((own, [facts]))
-        else:
-            home.append(facts)
-    return [group for _, group in groups]
+        if not any(
+            facts.name in leader.names or _could_join(facts, leader.members, leader.epoch) for leader in leaders
+        ):
+            leaderless.append(facts)
+    return group_alike(leaderless, _has_config_of)
+
+
+def _has_config_of(facts: ServerFacts, group: Sequence[ServerFacts]) -> bool:
+    """Servers whose configurations are unknown are one group too."""
+    own = own_list(facts)
+    theirs = own_list(group[0])
+    if own is None or theirs is None:
+        return own is theirs
+    return theirs.same_list(own)
 
 
 def possible_sides(facts: ServerFacts, sides: Sequence[Side]) -> tuple[Side, ...]:
@@ -170,22 +197,27 @@ def left_over(number: int, servers: Iterable[ServerFacts]) -> Side:
 
 
 def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> Side:
-    found = sorted(servers, key=lambda f: (f.id is None, f.id or 0, f.name))
-    head = next((f for f in found if leader is not None and f.name == leader.name), found[0])
-    identities = [f.identity.value for f in (head, *found) if f.identity.value]
-    zxids = [f.srvr.value.zxid for f in found if f.srvr.value] + [
-        f.zabstate.value.zxid for f in found if f.zabstate.value
-    ]
+    by_id = sorted(servers, key=lambda facts: (facts.id is None, facts.id or 0, facts.name))
+    leader_name = leader.name if leader else ""
+    first = next((facts for facts in by_id if facts.name == leader_name), by_id[0])
+    identities = [facts.identity.value for facts in (first, *by_id) if facts.identity.value]
+    zxids = [answer.zxid for facts in by_id for answer in (facts.srvr.value, facts.zabstate.value) if answer]
+    epochs = [epoch for epoch in map(epoch_of, by_id) if epoch is not None]
+    leaders_config = leader.members if leader else None
     return Side(
         name=name,
-        servers=tuple(f.name for f in found),
-        ids=frozenset(f.id for f in found if f.id is not None),
-        leader=leader.name if leader else "",
+        servers=tuple(facts.name for facts in by_id),
+        ids=frozenset(facts.id for facts in by_id if facts.id is not None),
+        leader=leader_name,
         leader_id=leader.id if leader else None,
-        established=leader.established if leader else False,
-        members=(leader.members if leader else None) or own_list(head),
-        epoch=leader.epoch if leader else max((e for f in found if (e := epoch_of(f)) is not None), default=None),
+        established=leader is not None and leader.established,
+        members=leaders_config or own_list(first),
+        epoch=leader.epoch if leader else max(epochs, default=None),
         zxid=max(zxids, default=0),
         identity=identities[0] if identities else None,
-        clients=tuple((f.name, c.address, c.session) for f in found for c in f.cons.value or ()),
+        clients=tuple(client for facts in by_id for client in _clients_of(facts)),
     )
+
+
+def _clients_of(facts: ServerFacts) -> list[SideClient]:
+    return [SideClient(facts.name, connection.address, connection.session) for connection in facts.cons.value or ()]

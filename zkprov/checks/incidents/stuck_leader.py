@@ -9,7 +9,7 @@ from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Evidence, Signs
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 
 SHUT_S = 5.0
 
@@ -17,9 +17,9 @@ SHUT_S = 5.0
 def stuck_leader_evidence(
     topology: Topology, leader: Leader, earlier: Survey | None, commits: bool | None, shut_s: float
 ) -> Signs:
-    """Evidence (proved, suspected) that the leader cannot commit.
+    """Signs that the leader cannot commit.
 
-    `commits`: as in `check_health`
+    `commits`: as in `Observations`
     `shut_s`: for how long every survey has suspected this, in seconds
 
     It is proved by surveys in a row over `SHUT_S` seconds in which the same leader, at the same
@@ -28,45 +28,51 @@ def stuck_leader_evidence(
     """
     facts = topology.survey.by_name(leader.name)
     if commits or facts is None or facts.srvr.value is None:
-        return (), ()
+        return Signs()
     if commits is None and not _opens_no_session(topology.survey, leader):
-        return (), ()
-    what = f"leads, answers srvr, but opens no session ({facts.config.detail or 'no answer in time'}); zxid {facts.srvr.value.zxid:#x}"
-    found = [Evidence(facts.name, what)]
-    found += [
-        Evidence(other.name, f"follows it, and opens no session either ({other.config})")
-        for other in topology.survey.servers
-        if other.name in leader.names and other is not facts and other.config.value is None
-    ]
-    before = earlier.by_name(leader.name) if earlier else None
+        return Signs()
+
+    why = facts.config.detail or "no answer in time"
+    what = f"leads, answers srvr, but opens no session ({why}); zxid {facts.srvr.value.zxid:#x}"
+    about_leader = Evidence(facts.name, what)
+
     # if other answers are late too, this machine or the leader's is slow
-    prompt = Outcome.TIMEOUT not in (facts.mntr.outcome, facts.conf.outcome, facts.zabstate.outcome)
-    same = (
-        prompt
-        and _quorum_answers(topology)
-        and shut_s >= SHUT_S
-        and earlier is not None
-        and before is not None
-        and before.srvr.value is not None
-        and leads(before)
-        and epoch_of(before) == epoch_of(facts)
-        and before.srvr.value.zxid == facts.srvr.value.zxid
+    answers_promptly = Outcome.TIMEOUT not in (facts.mntr.outcome, facts.conf.outcome, facts.zabstate.outcome)
+    was_stuck_before = (
+        earlier is not None
+        and _has_not_moved(earlier.by_name(leader.name), facts)
         and (commits is False or _opens_no_session(earlier, leader))
     )
-    return (tuple(found), ()) if same else ((), tuple(found[:1]))
+    if not (was_stuck_before and shut_s >= SHUT_S and answers_promptly and _quorum_answers(topology)):
+        return Signs(suspected=(about_leader,))
+
+    followers = [other for other in topology.survey.servers if other.name in leader.names and other is not facts]
+    about_followers = [
+        Evidence(follower.name, f"follows it, and opens no session either ({follower.config})")
+        for follower in followers
+        if follower.config.value is None
+    ]
+    return Signs(proved=(about_leader, *about_followers))
+
+
+def _has_not_moved(before: ServerFacts | None, now: ServerFacts) -> bool:
+    """Whether the server led before too, in the same epoch and at the same zxid."""
+    if before is None or before.srvr.value is None or now.srvr.value is None:
+        return False
+    return leads(before) and epoch_of(before) == epoch_of(now) and before.srvr.value.zxid == now.srvr.value.zxid
 
 
 def _quorum_answers(topology: Topology) -> bool:
     """Whether a quorum answers at all. Until syncLimit has passed, a leader waits for frozen followers, and is not to blame."""
     if (live := topology.live) is None:
         return True
-    known = {i: facts.srvr.outcome for i in live.ids if (facts := topology.member(i))}
-    silent = {i for i, outcome in known.items() if outcome in (Outcome.TIMEOUT, Outcome.REFUSED)}
+    outcomes = {server_id: facts.srvr.outcome for server_id in live.ids if (facts := topology.member(server_id))}
+    silent = {server_id for server_id, outcome in outcomes.items() if outcome in (Outcome.TIMEOUT, Outcome.REFUSED)}
     return live.quorums.contains_quorum(live.ids - silent)
 
 
 def _opens_no_session(survey: Survey, leader: Leader) -> bool:
     """Whether no server of this leader that answers `srvr` has opened a session, each because of a timeout."""
-    asked = [f for f in survey.servers if f.name in leader.names and f.srvr.value is not None]
-    late = all({f.config.outcome, f.identity.outcome} == {Outcome.TIMEOUT} for f in asked)
-    return late and any(f.name == leader.name for f in asked)
+    answering = [facts for facts in survey.servers if facts.name in leader.names and facts.srvr.value is not None]
+    all_timed_out = all({facts.config.outcome, facts.identity.outcome} == {Outcome.TIMEOUT} for facts in answering)
+    return all_timed_out and any(facts.name == leader.name for facts in answering)

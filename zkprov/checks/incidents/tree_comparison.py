@@ -6,11 +6,12 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.znode_stats import Compared, Difference, Reading, Znode
 
-GATE = Gate.TREES
 SOURCES = ("stats of the znodes, read on each member",)
 CERTAIN = 3
 """So many equal readings in a row prove a difference.
@@ -42,7 +43,8 @@ class Suspect(msgspec.Struct, frozen=True):
 
     @property
     def difference(self) -> Difference:
-        return Difference(self.path, {name: z if isinstance(z, Znode) else None for name, z in self.on.items()})
+        znodes = {name: reading if isinstance(reading, Znode) else None for name, reading in self.on.items()}
+        return Difference(self.path, znodes)
 
 
 def _compared(reading: Reading) -> Reading:
@@ -55,23 +57,31 @@ def equal_trees(compared: Compared) -> GateResult:
     If nothing was compared, or a member that serves has failed, the state of the ensemble is unknown.
     """
     evidence = tuple(Evidence("", problem) for problem in compared.problems)
-    summary = "; ".join((_result(compared), *compared.problems))
+    summary = "; ".join((_summary(compared), *compared.problems))
     if compared.differences:
-        return GateResult(GATE, Verdict.FAIL, summary, evidence, SOURCES, unsafe=True)
+        return GateResult(Gate.TREES, Verdict.FAIL, summary, evidence=evidence, sources=SOURCES, unsafe=True)
     if compared.znodes and not compared.problems:
-        return GateResult(GATE, Verdict.PASS, summary, (), SOURCES)
-    required = not compared.znodes or bool(compared.failed)
-    remedy = "zkprov check --trees    again, when all members answer" if compared.failed else ""
-    return GateResult(GATE, Verdict.UNKNOWN, summary, evidence, SOURCES, required, remedy=remedy)
+        return GateResult(Gate.TREES, Verdict.PASS, summary, sources=SOURCES)
+    repeat = Suggestion("zkprov check --trees", "again, when all members answer")
+    return GateResult(
+        gate=Gate.TREES,
+        verdict=Verdict.UNKNOWN,
+        summary=summary,
+        evidence=evidence,
+        sources=SOURCES,
+        required=not compared.znodes or bool(compared.failed),
+        next=(repeat,) if compared.failed else (),
+    )
 
 
-def _result(compared: Compared) -> str:
+def _summary(compared: Compared) -> str:
     servers = ", ".join(compared.servers)
     if len(compared.servers) < 2:
-        return "nothing was compared: " + (f"only {servers} could be read" if servers else "no member could be read")
+        readable = f"only {servers}" if servers else "no member"
+        return f"nothing was compared: {readable} could be read"
     if not compared.znodes:
         return f"nothing was compared: no member has a readable znode {compared.root}"
-    znodes = f"{compared.znodes:,} znode" + ("" if compared.znodes == 1 else "s")
+    znodes = "1 znode" if compared.znodes == 1 else f"{compared.znodes:,} znodes"
     part = znodes if compared.root == "/" else f"{znodes} of {compared.root}"
     if compared.differences:
         return f"{servers} differ at {len(compared.differences):,} of {part}"
@@ -82,14 +92,10 @@ def _result(compared: Compared) -> str:
 
 def servers_by_equal_trees(servers: Sequence[str], differences: Sequence[Difference]) -> tuple[tuple[str, ...], ...]:
     """The servers grouped by equal trees, the largest group first."""
-    groups: list[list[str]] = []
-    for name in servers:
-        home = next(
-            (g for g in groups if all(_compared(d.on.get(name)) == _compared(d.on.get(g[0])) for d in differences)),
-            None,
-        )
-        if home is None:
-            groups.append([name])
-        else:
-            home.append(name)
-    return tuple(tuple(g) for g in sorted(groups, key=lambda g: (-len(g), g)))
+
+    def readings_of(name: str) -> list[Reading]:
+        return [_compared(difference.on.get(name)) for difference in differences]
+
+    groups = group_alike(servers, lambda name, group: readings_of(name) == readings_of(group[0]))
+    groups.sort(key=lambda group: (-len(group), group))
+    return tuple(map(tuple, groups))

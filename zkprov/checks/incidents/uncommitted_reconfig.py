@@ -31,6 +31,8 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.disk_space import stop_command
 from zkprov.checks.verdict import Evidence
 from zkprov.model.cluster.members import Members
+from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 
@@ -75,13 +77,16 @@ class PendingReconfig(msgspec.Struct, frozen=True):
         return next(iter(self.promoted.values()), "") if self.elects else ""
 
     def __str__(self) -> str:
-        short = f"acknowledged only by {self._named(self.acknowledge) or 'no voter'}, which is no quorum of it"
-        looks = f"; still looking for a leader: {self._named(self.look)}" if self.look else ""
-        lacks = f"; down, or not seen: {self._named(self.missing)}" if self.missing else ""
-        return f"{self.after.config_text} waits to be committed, {short}{looks}{lacks}"
+        acknowledging = self._names_of(self.acknowledge) or "no voter"
+        text = f"{self.after.config_text} waits to be committed, acknowledged only by {acknowledging}, which is no quorum of it"
+        if self.look:
+            text += f"; still looking for a leader: {self._names_of(self.look)}"
+        if self.missing:
+            text += f"; down, or not seen: {self._names_of(self.missing)}"
+        return text
 
-    def _named(self, ids: Iterable[int]) -> str:
-        return ", ".join(self.names.get(i, f"server {i}") for i in sorted(ids))
+    def _names_of(self, ids: Iterable[int]) -> str:
+        return ", ".join(self.names.get(server_id, f"server {server_id}") for server_id in sorted(ids))
 
 
 def pending_reconfig(topology: Topology, name: str) -> PendingReconfig | None:
@@ -97,56 +102,81 @@ def pending_reconfig(topology: Topology, name: str) -> PendingReconfig | None:
     if waiting is None or not leader.disk.value.reconfig_enabled or waiting.members.version <= before.version:
         return None
     after = waiting.members
-    seen = {i: facts for i in before.voters if (facts := topology.member(i)) is not None}
-    acknowledge = frozenset(i for i, f in seen.items() if f.serving)
-    if after.quorums.contains_quorum(acknowledge):
+
+    voters = _members_by_id(topology, before.voters)
+    acknowledging = frozenset(voter_id for voter_id, facts in voters.items() if facts.serving)
+    if after.quorums.contains_quorum(acknowledging):
         return None
-    look = frozenset(i for i, f in seen.items() if i not in acknowledge and f.up and _has(f, after))
-    missing = before.voters - {i for i, f in seen.items() if f.up}
-    evidence = [
-        Evidence(f.name, f"{_activity(i, acknowledge, look)}; {f.disk.value.next.source} has {after}")
-        for i, f in sorted(seen.items())
-        if f.disk.value is not None and f.disk.value.next is not None and _has(f, after)
-    ]
-    promoted = {
-        i: f.name for i in after.voters & before.observers if (f := topology.member(i)) is not None and f.serving
-    }
-    names = {i: f.name for i, f in seen.items()}
-    return PendingReconfig(name, before, after, acknowledge, look, missing, promoted, tuple(evidence), names)
+    running = {voter_id for voter_id, facts in voters.items() if facts.up}
+    looking = frozenset(voter_id for voter_id in running - acknowledging if _next_file(voters[voter_id], after))
+
+    evidence = []
+    for voter_id, facts in sorted(voters.items()):
+        if file := _next_file(facts, after):
+            activity = _activity(voter_id, acknowledging, looking)
+            evidence.append(Evidence(facts.name, f"{activity}; {file.source} has {after}"))
+
+    promoted = _members_by_id(topology, after.voters & before.observers)
+    return PendingReconfig(
+        leader=name,
+        before=before,
+        after=after,
+        acknowledge=acknowledging,
+        look=looking,
+        missing=before.voters - running,
+        promoted={server_id: facts.name for server_id, facts in promoted.items() if facts.serving},
+        evidence=tuple(evidence),
+        names={voter_id: facts.name for voter_id, facts in voters.items()},
+    )
 
 
-def _has(facts: ServerFacts, after: Members) -> bool:
+def _members_by_id(topology: Topology, ids: Iterable[int]) -> dict[int, ServerFacts]:
+    """Those of these members that the survey has."""
+    return {server_id: facts for server_id in ids if (facts := topology.member(server_id)) is not None}
+
+
+def _next_file(facts: ServerFacts, proposed: Members) -> ListOnDisk | None:
+    """The server's `.next`, if that has the proposed configuration."""
     disk = facts.disk.value
-    return disk is not None and disk.next is not None and disk.next.members.same_config(after)
+    if disk is None or disk.next is None or not disk.next.members.same_config(proposed):
+        return None
+    return disk.next
 
 
-def _activity(server_id: int, acknowledge: frozenset[int], look: frozenset[int]) -> str:
-    if server_id in acknowledge:
+def _activity(server_id: int, acknowledging: frozenset[int], looking: frozenset[int]) -> str:
+    if server_id in acknowledging:
         return "acknowledges the new configuration"
-    return "looks for a leader with both configurations" if server_id in look else "does not run"
+    return "looks for a leader with both configurations" if server_id in looking else "does not run"
+
+
+def suggest_ending_wait(topology: Topology, pending: PendingReconfig) -> Suggestions:
+    """How to repair it: steps in order, as an operator types them."""
+    if name := pending.to_restart:
+        purpose = f"try this first: if a run of zkprov requested this, it restarts {name} and continues"
+        return (
+            Suggestion("zkprov resume", purpose),
+            _restart_manually(name, topology.survey.disk(name)),
+            Suggestion("zkprov check"),
+        )
+    if pending.missing:
+        names = ", ".join(pending.names.get(server_id, str(server_id)) for server_id in sorted(pending.missing))
+        start = f"start {names} with the data that is there"
+        return (
+            manual_step(f"{start}; a server without the new configuration gets it from the leader"),
+            Suggestion("zkprov status", "show what else to do, if that did not help"),
+        )
+    return (Suggestion("zkprov check", "repeat it when all voters run"),)
 
 
 def repair_steps(topology: Topology, pending: PendingReconfig) -> tuple[str, ...]:
-    """How to repair it: steps in order, as an operator types them."""
-    if name := pending.to_restart:
-        return (
-            f"zkprov resume    try this first: if a run of zkprov requested this, it restarts {name} and continues",
-            restart_manually(name, topology.survey.by_name(name)),
-            "zkprov check",
-        )
-    if pending.missing:
-        names = ", ".join(f.name if (f := topology.member(i)) else str(i) for i in sorted(pending.missing))
-        return (
-            f"start {names} with the data that is there; a server without the new configuration gets it from the leader",
-            "zkprov status    show what else to do, if that did not help",
-        )
-    return ("zkprov check    repeat it when all voters run",)
+    # TRANSITION: use suggest_ending_wait
+    return suggestion_lines(suggest_ending_wait(topology, pending))
 
 
-def restart_manually(name: str, facts: ServerFacts | None) -> str:
+def _restart_manually(name: str, disk: Disk | None) -> Suggestion:
     """How an operator restarts a server without zkprov."""
-    disk = facts.disk.value if facts is not None else None
     if disk is not None and disk.own_unit:
         restart = shell_command("systemctl restart {}", disk.own_unit)
-        return f"{restart}    on {name}, if there is no such run; all servers then elect a leader"
-    return f"{stop_command(disk)}    on {name}, if there is no such run; then start it again (in a lab: zkprov lab up)"
+        return Suggestion(restart, f"on {name}, if there is no such run; all servers then elect a leader")
+    purpose = f"on {name}, if there is no such run; then start it again (in a lab: zkprov lab up)"
+    return Suggestion(stop_command(disk), purpose)

@@ -5,7 +5,7 @@ A server refuses a leader whose epoch is lower than the one that it has accepted
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 
 import msgspec
 
@@ -18,66 +18,94 @@ from zkprov.model.survey.facts import ServerFacts, Survey
 
 
 def members_that_cannot_join(topology: Topology, leader: Leader, earlier: Survey | None) -> Signs:
-    """Evidence (proved, suspected) of members that cannot join `leader`, which is established.
+    """Signs of members that cannot join `leader`, which is established.
 
     A server that has accepted an epoch belonged to a quorum that was about to follow its leader,
     and follows no older one. So an established leader of an older epoch has another history. But a
     disk is read a moment after the leader is asked, and there may be an election in between. So it
     is proved only if the leader still has the older epoch in the next survey.
     """
-    found: list[Evidence] = []
-    doubted: list[Evidence] = []
     if leader.epoch is None:
-        return (), ()
-    for facts in topology.survey.servers:
-        disk = facts.disk.value
-        if disk is None or not disk.has_data or facts.serving or not (facts.up or disk.active):
-            continue
-        if facts.name in leader.names or not _is_ours(topology, facts):
-            continue
-        accepted = disk.history.accepted
-        if accepted is None or accepted <= leader.epoch:
+        return Signs()
+    proved = []
+    suspected = []
+    for facts in filter(_waits_with_data, topology.survey.servers):
+        accepted = _accepted_epoch(facts)
+        if accepted <= leader.epoch or facts.name in leader.names or not _is_ours(topology, facts):
             continue
         phase = f", phase {facts.zabstate.value.phase}" if facts.zabstate.value else ""
-        what = f"runs, but does not serve{phase}: it has accepted epoch {accepted} (acceptedEpoch), but the leader is in {leader.epoch}"
-        before = earlier.by_name(facts.name) if earlier else None
-        accepted_epoch = before.disk.value.history.accepted if before and before.disk.value else None
-        stood = (
-            before is not None and not before.serving and accepted_epoch is not None and accepted_epoch > leader.epoch
-        )
-        (found if stood and _led_before(leader, earlier) else doubted).append(Evidence(facts.name, what))
-    return tuple(found), tuple(doubted)
+        epochs = f"it has accepted epoch {accepted} (acceptedEpoch), but the leader is in {leader.epoch}"
+        evidence = Evidence(facts.name, f"runs, but does not serve{phase}: {epochs}")
+
+        before = _not_serving_before(facts, leader, earlier)
+        if before is not None and _accepted_epoch(before) > leader.epoch:
+            proved.append(evidence)
+        else:
+            suspected.append(evidence)
+    return Signs(tuple(proved), tuple(suspected))
+
+
+def _waits_with_data(facts: ServerFacts) -> bool:
+    """Whether the server runs with data, but does not serve."""
+    disk = facts.disk.value
+    return disk is not None and disk.has_data and not facts.serving and (facts.up or bool(disk.active))
+
+
+def _accepted_epoch(facts: ServerFacts) -> int:
+    """The epoch in the server's acceptedEpoch; −1 if unknown."""
+    disk = facts.disk.value
+    return -1 if disk is None or disk.history.accepted is None else disk.history.accepted
+
+
+def _not_serving_before(facts: ServerFacts, leader: Leader, earlier: Survey | None) -> ServerFacts | None:
+    """The server in the earlier survey, if it did not serve then either, while the same leader led."""
+    if earlier is None:
+        return None
+    leader_before = earlier.by_name(leader.name)
+    before = earlier.by_name(facts.name)
+    if leader_before is None or not leads(leader_before) or before is None or before.serving:
+        return None
+    return before
 
 
 def voters_left_alone(topology: Topology, leader: Leader, earlier: Survey | None) -> Signs:
-    """(proved, suspected): a server with data that the other voters in its configuration have left.
+    """Signs of a server with data that the other voters in its configuration have left.
 
     They follow another leader. That leader is not in its configuration. If this configuration is
     older than the leader's, the server is just a member that was down, and does not count.
     """
-    theirs = leader.members
-    if theirs is None or leader.id is None:
-        return (), ()
-    found: list[Evidence] = []
-    doubted: list[Evidence] = []
-    for facts in topology.survey.servers:
-        disk = facts.disk.value
-        runs = facts.up or (disk is not None and bool(disk.active))
-        if disk is None or disk.acting is None or not disk.has_data or facts.serving or not runs:
+    proved = []
+    suspected = []
+    for facts in filter(_waits_with_data, topology.survey.servers):
+        own = facts.disk.value.acting if facts.disk.value else None
+        if own is None:
             continue
-        own = disk.acting.members
-        seat = member_at(theirs, facts)
-        stays = seat is not None and seat.id == facts.id and facts.id in own.voters
-        if not stays or own.same_list(theirs) or own.version < theirs.version or leader.id in own.ids:
+        lost_voters = _voters_lost_to(leader, facts, own.members)
+        if not lost_voters or own.members.quorums.contains_quorum(own.members.voters - lost_voters):
             continue
-        taken = frozenset(i for i in own.voters & leader.followers if _same_place(own, theirs, i))
-        if not taken or own.quorums.contains_quorum(own.voters - taken):
-            continue
-        what = f"has data, but does not serve; of its members {own} ({disk.acting.source}), {topology.names_of(taken)} follow {leader.name}"
-        before = earlier.by_name(facts.name) if earlier else None
-        stood = before is not None and not before.serving and before.disk.value is not None
-        (found if stood and _led_before(leader, earlier) else doubted).append(Evidence(facts.name, what))
-    return tuple(found), tuple(doubted)
+        left = f"of its members {own.members} ({own.source}), {topology.names_of(lost_voters)} follow {leader.name}"
+        evidence = Evidence(facts.name, f"has data, but does not serve; {left}")
+
+        before = _not_serving_before(facts, leader, earlier)
+        if before is not None and before.disk.value is not None:
+            proved.append(evidence)
+        else:
+            suspected.append(evidence)
+    return Signs(tuple(proved), tuple(suspected))
+
+
+def _voters_lost_to(leader: Leader, facts: ServerFacts, own: Members) -> frozenset[int]:
+    """The voters of the server's configuration `own` that follow a leader which is not in it."""
+    leaders_config = leader.members
+    if leaders_config is None or leader.id is None or leader.id in own.ids:
+        return frozenset()
+    if own.same_list(leaders_config) or own.version < leaders_config.version:
+        return frozenset()
+    line = member_at(leaders_config, facts)
+    is_in_both = line is not None and line.id == facts.id and facts.id in own.voters
+    if not is_in_both:
+        return frozenset()
+    return frozenset(voter for voter in own.voters & leader.followers if _same_place(own, leaders_config, voter))
 
 
 class Origin(msgspec.Struct, frozen=True):
@@ -104,25 +132,33 @@ def origin(topology: Topology, leader: Leader, alone: Sequence[Evidence]) -> Ori
     that the servers in `alone` went through. Otherwise the leader may be one of their own first
     servers, removed earlier.
     """
-    name = leader.name
+
+    def undecided(why: str) -> Origin:
+        return Origin(own=False, evidence=Evidence(leader.name, why))
+
     disk = topology.survey.disk(leader.name)
     if disk is None or not disk.history.snapshots or not disk.history.logs:
-        return Origin(False, Evidence(name, "unknown where its data comes from: its files could not be read"))
-    snapshots = disk.history.snapshots
-    first = disk.history.logs[0]
-    before = [z for z in snapshots if 0 < z < first]
-    if before:
-        what = f"joined with a snapshot of zxid {before[0]:#x}, before its first log ({first:#x}), so its data comes from another server"
-        return Origin(False, Evidence(name, f"{what}, perhaps from these"))
-    names = {e.server for e in alone}
-    histories = [f.disk.value.history for f in topology.survey.servers if f.name in names and f.disk.value]
-    past = max((e for h in histories for e in (h.current, h.accepted) if e is not None), default=None)
-    if snapshots[0] == 0 and past is not None and first >> 32 > past:
-        what = (
-            f"started empty, so it lacks older data: before its first log ({first:#x}) it has only an empty snapshot.0"
-        )
-        return Origin(True, Evidence(name, f"{what}, and nothing of epoch {past}"))
-    return Origin(False, Evidence(name, f"its files do not show where its data comes from (first log: {first:#x})"))
+        return undecided("unknown where its data comes from: its files could not be read")
+
+    first_log = disk.history.logs[0]
+    before_first_log = f"before its first log ({first_log:#x})"
+    received = [zxid for zxid in disk.history.snapshots if 0 < zxid < first_log]
+    if received:
+        joined = f"joined with a snapshot of zxid {received[0]:#x}, {before_first_log}"
+        return undecided(f"{joined}, so its data comes from another server, perhaps from these")
+
+    last_epoch = _last_epoch_of(topology.survey, {evidence.server for evidence in alone})
+    if disk.history.snapshots[0] == 0 and last_epoch is not None and first_log >> 32 > last_epoch:
+        files = f"{before_first_log} it has only an empty snapshot.0, and nothing of epoch {last_epoch}"
+        return Origin(own=True, evidence=Evidence(leader.name, f"started empty, so it lacks older data: {files}"))
+    return undecided(f"its files do not show where its data comes from (first log: {first_log:#x})")
+
+
+def _last_epoch_of(survey: Survey, names: Set[str]) -> int | None:
+    """The latest epoch that one of these servers has accepted or followed; None if unknown."""
+    histories = [facts.disk.value.history for facts in survey.servers if facts.name in names and facts.disk.value]
+    epochs = [epoch for history in histories for epoch in (history.current, history.accepted) if epoch is not None]
+    return max(epochs, default=None)
 
 
 def _same_place(one: Members, other: Members, server_id: int) -> bool:
@@ -131,11 +167,6 @@ def _same_place(one: Members, other: Members, server_id: int) -> bool:
     return here is not None and there is not None and here.same_place(there)
 
 
-def _led_before(leader: Leader, earlier: Survey | None) -> bool:
-    before = earlier.by_name(leader.name) if earlier else None
-    return before is not None and leads(before)
-
-
 def _is_ours(topology: Topology, facts: ServerFacts) -> bool:
     """Whether the server has the id of a member, or is at a host of the inventory."""
-    return topology.member_id(facts) in (topology.live.ids if topology.live else ()) or "inventory" in facts.known_as
+    return topology.live_server(topology.member_id(facts)) is not None or "inventory" in facts.known_as

@@ -25,19 +25,28 @@ def leads_to(chain: Sequence[Certificate], trusted: Sequence[Certificate], now_s
 
     `now_s`: seconds since 1970. Without it, no certificate has expired.
     """
-    anchors = {t.sha256 for t in trusted}
-    issuers = {t.subject for t in trusted}
-    if chain and chain[0].sha256 in anchors and chain[0].issuer in issuers:
+    if chain and _is_trusted_itself(chain[0], trusted):
         return True
+
     reached = list(chain[:1])
-    seen = set[str]()
+    visited = set[str]()
     for _ in range(MAX_CHAIN):
-        if any(_signed(c, t) for c in reached for t in trusted):
+        if any(_signed(certificate, anchor) for certificate in reached for anchor in trusted):
             return True
-        seen |= {c.sha256 for c in reached}
-        further = (o for o in chain if o.sha256 not in seen and any(_signed(c, o) for c in reached))
-        reached = [o for o in further if _is_ca(o) and (now_s is None or o.not_before <= now_s <= o.not_after)]
+        visited |= {certificate.sha256 for certificate in reached}
+        unvisited = [certificate for certificate in chain if certificate.sha256 not in visited]
+        issuers = [issuer for issuer in unvisited if any(_signed(certificate, issuer) for certificate in reached)]
+        reached = [issuer for issuer in issuers if _may_sign(issuer, now_s)]
     return False
+
+
+def _is_trusted_itself(certificate: Certificate, trusted: Sequence[Certificate]) -> bool:
+    is_in_store = any(anchor.sha256 == certificate.sha256 for anchor in trusted)
+    return is_in_store and any(anchor.subject == certificate.issuer for anchor in trusted)
+
+
+def _may_sign(issuer: Certificate, now_s: float | None) -> bool:
+    return _is_ca(issuer) and (now_s is None or issuer.not_before <= now_s <= issuer.not_after)
 
 
 def _signed(certificate: Certificate, by: Certificate) -> bool:

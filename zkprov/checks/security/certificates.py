@@ -6,6 +6,7 @@ would then never get in.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence, Set
 from datetime import UTC, datetime
 from itertools import permutations
@@ -17,16 +18,17 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.security.certificate_chain import leads_to
 from zkprov.checks.security.findings import (
     Finding,
+    SecurityGate,
     ServerSecurity,
     addresses_of,
     changes_mode,
     client_access_findings,
-    findings_result,
+    connections_text,
     labels,
     secured_members,
     tls_mode_findings,
 )
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result, listed
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, listed
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import (
@@ -41,13 +43,18 @@ from zkprov.model.host.certificates import (
 )
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import manual_step
 from zkprov.model.text.shell import shell_command
 
-GATE = Gate.CERTIFICATES
 NO_TLS = "no TLS"
-TO_KNOW = "give zkprov read access to zoo.cfg of every member, and to the key and trust stores named there"
-SOURCES = ("zoo.cfg on disk", "the running server's command line", "key and trust stores on each host")
-_IDLE = ("sslQuorum", "secureClientPort", "portUnification")
+_GATE = SecurityGate(
+    Gate.CERTIFICATES,
+    sources=("zoo.cfg on disk", "the running server's command line", "key and trust stores on each host"),
+    how_to_read=manual_step(
+        "give zkprov read access to zoo.cfg of every member, and to the key and trust stores named there"
+    ),
+)
+_ONLY_IN_ZOO_CFG = ("sslQuorum", "secureClientPort", "portUnification")
 SOON_S = 30 * 86400
 """How long before its end a certificate causes a warning."""
 KINDS = (".pem", ".jks", ".p12", ".bcfks")
@@ -86,7 +93,7 @@ def founders_certificates(hosts: Sequence[tuple[InventoryHost, Stores]], now_s: 
 
 def _planned_server(host: InventoryHost, server: Server | None, stores: Stores) -> ServerSecurity:
     addresses = addresses_of(server) if server else (host.address,)
-    idle = {k: v for k, v in flags_of(host.jvm_flags).idle.items() if k not in tls_settings(host)}
+    idle = {key: value for key, value in flags_of(host.jvm_flags).idle.items() if key not in tls_settings(host)}
     release = Release.read(host.release or "")
     return ServerSecurity(host.name, addresses, tls_settings(host), stores, release, new=True, idle=idle)
 
@@ -94,21 +101,28 @@ def _planned_server(host: InventoryHost, server: Server | None, stores: Stores) 
 def _gate_result(
     servers: Sequence[ServerSecurity], unread: Sequence[Evidence], now_s: float, *, required: bool = True
 ) -> GateResult:
-    idle = list(_ignored_flags(servers))
-    if not any(s.quorum or s.clients for s in servers):
+    ignored_flags = list(_ignored_flags(servers))
+    if not any(server.quorum or server.clients for server in servers):
         # this says nothing about servers whose disks were not read
-        said = "; ".join([NO_TLS, *(str(f.evidence) for f in idle[:3]), *_unknown_flags(servers)])
-        plain = gate_result(GATE, [], unread, said, SOURCES, required=required, to_know=TO_KNOW)
-        return msgspec.structs.replace(plain, warnings=tuple(f.evidence for f in idle))
+        warnings = [finding.evidence for finding in ignored_flags]
+        passed = "; ".join([NO_TLS, *map(str, warnings[:3]), *_unknown_flags(servers)])
+        return _GATE.result([], unread, passed=passed, required=required).with_warnings(warnings)
+
     # during a change to TLS, each of them must be able to use it, although some do not begin with it yet
-    more = {"sslQuorum": "true"} if changes_mode(servers) else {}
-    ready = [msgspec.structs.replace(s, settings={**s.settings, **more}) for s in servers]
-    found = [*tls_mode_findings(servers)]
-    if not any(f.fails for f in found):
-        found += [*client_access_findings(servers), *_server_findings(ready, now_s), *_trusts(ready, now_s)]
-    which = " and ".join(w for w, on in (("quorum", ready[0].quorum), ("client", ready[0].clients)) if on)
-    passed = f"{which} TLS on {len(servers)} servers"
-    return findings_result(GATE, [*found, *idle], unread, passed, SOURCES, required=required, to_know=TO_KNOW)
+    as_needed = [_with_quorum_tls(server) for server in servers] if changes_mode(servers) else servers
+    findings = list(tls_mode_findings(servers))
+    if not any(finding.fails for finding in findings):
+        findings += client_access_findings(servers)
+        findings += _store_findings(as_needed, now_s)
+        findings += _mutual_trust_findings(as_needed, now_s)
+
+    connections = connections_text(quorum=as_needed[0].quorum, clients=as_needed[0].clients)
+    passed = f"{connections} TLS on {len(servers)} servers"
+    return _GATE.result([*findings, *ignored_flags], unread, passed=passed, required=required)
+
+
+def _with_quorum_tls(server: ServerSecurity) -> ServerSecurity:
+    return msgspec.structs.replace(server, settings={**server.settings, "sslQuorum": "true"})
 
 
 def _ignored_flags(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
@@ -117,46 +131,72 @@ def _ignored_flags(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
     The operator probably believes that TLS is on.
     """
     for server in servers:
-        for key in (k for k in _IDLE if k in server.idle and server.idle[k].lower() != "false"):
+        for key in _ONLY_IN_ZOO_CFG:
+            if server.idle.get(key, "false").lower() == "false":
+                continue
             what = f"-Dzookeeper.{key}={server.idle[key]} has no effect: ZooKeeper reads {key} only from zoo.cfg"
             yield Finding(server.label, what, f"write {key} into zoo.cfg of {server.label}", fails=False)
 
 
 def _unknown_flags(servers: Sequence[ServerSecurity]) -> list[str]:
     """A note about servers with unknown flags, because a flag could open another port with TLS."""
-    unseen = [s for s in servers if s.unseen]
+    unseen = [server for server in servers if server.unseen]
     return [f"according to zoo.cfg only, because {unseen[0].unseen} on {labels(unseen)}"] if unseen else []
 
 
-def _server_findings(servers: Sequence[ServerSecurity], now_s: float) -> Iterator[Finding]:
+def _store_findings(servers: Sequence[ServerSecurity], now_s: float) -> Iterator[Finding]:
+    """Checks the key stores and the trust stores of each server."""
     for server in servers:
-        others = [s for s in servers if s is not server] or [server]
-        asked = RequiredNames(
-            server.addresses if any(s.wants_names for s in others) else None,
-            server.new or any(s.compares_names for s in others),
-        )
-        quorum = server.stores.quorum_keys
-        clients = server.stores.client_keys
+        stores = server.stores
         if server.quorum:
-            yield from _keys(server, quorum, "quorum_keys", now_s, asked)
-            yield from _trust(server, server.stores.quorum_trust, "quorum_trust")
-        # report a file for both purposes once; no configuration says by which names clients reach
-        # the server
-        if server.clients and not (server.quorum and quorum and clients and clients.path == quorum.path):
-            yield from _keys(server, clients, "client_keys", now_s, RequiredNames((), server.new))
-        trust = server.stores.quorum_trust
-        clients_trust = server.stores.client_trust
-        if server.clients and not (server.quorum and trust and clients_trust and clients_trust.path == trust.path):
-            yield from _trust(server, clients_trust, "client_trust")
+            yield from _check_key_store(
+                server, stores.quorum_keys, "quorum_keys", now_s, _names_for_peers(server, servers)
+            )
+            yield from _check_trust_store(server, stores.quorum_trust, "quorum_trust")
+        if not server.clients:
+            continue
+        # a file for both purposes is reported once
+        if not (server.quorum and _is_same_file(stores.client_keys, stores.quorum_keys)):
+            # no configuration says by which names clients reach the server
+            any_name = RequiredNames(addresses=(), strictly=server.new)
+            yield from _check_key_store(server, stores.client_keys, "client_keys", now_s, any_name)
+        if not (server.quorum and _is_same_file(stores.client_trust, stores.quorum_trust)):
+            yield from _check_trust_store(server, stores.client_trust, "client_trust")
 
 
-def _keys(
-    server: ServerSecurity, store: KeyStore | None, field: str, now_s: float, asked: RequiredNames
+def _names_for_peers(server: ServerSecurity, servers: Sequence[ServerSecurity]) -> RequiredNames:
+    """What the other servers require of this one's certificate."""
+    peers = [other for other in servers if other is not server] or [server]
+    return RequiredNames(
+        addresses=server.addresses if any(peer.wants_names for peer in peers) else None,
+        strictly=server.new or any(peer.compares_names for peer in peers),
+    )
+
+
+def _is_same_file(one: KeyStore | TrustStore | None, other: KeyStore | TrustStore | None) -> bool:
+    return one is not None and other is not None and one.path == other.path
+
+
+def _check_key_store(
+    server: ServerSecurity, store: KeyStore | None, field: str, now_s: float, required: RequiredNames
 ) -> Iterator[Finding]:
-    if (closed := _why_unreadable(server, store, field)) is not None:
-        yield closed
-    if closed is not None or store is None:
+    if unreadable := _why_unreadable(server, store, field):
+        yield unreadable
+    if unreadable or store is None:
         return
+
+    yield from _check_private_key(server, store)
+    if store.damage:
+        yield Finding(server.label, f"{store.path}: {store.damage}", "replace it by a complete PEM file")
+    if store.leaf is not None:
+        yield from _check_dates(server, store.leaf, store.path, now_s)
+        yield from _check_names(server, store.leaf, store.path, required)
+    elif not store.damage:
+        remedy = "add the certificate, followed by that of its CA"
+        yield Finding(server.label, f"{store.path} has no certificate", remedy)
+
+
+def _check_private_key(server: ServerSecurity, store: KeyStore) -> Iterator[Finding]:
     convert = "replace the key by the output of: " + shell_command("openssl pkcs8 -topk8 -nocrypt -in {}", store.path)
     match store.form:
         case KeyForm.NONE if not store.damage:
@@ -173,19 +213,9 @@ def _keys(
             why = "the key is encrypted" if store.form is KeyForm.ENCRYPTED else store.unmatched or "no OpenSSL there"
             what = f"unknown whether key and certificate in {store.path} belong together: {why}"
             yield Finding(server.label, what, fails=False)
-    if store.damage:
-        yield Finding(server.label, f"{store.path}: {store.damage}", "replace it by a complete PEM file")
-    if store.leaf is None:
-        if not store.damage:
-            yield Finding(
-                server.label, f"{store.path} has no certificate", "add the certificate, followed by that of its CA"
-            )
-        return
-    yield from _dates(server, store.leaf, store.path, now_s)
-    yield from _names_covered(server, store.leaf, store.path, asked)
 
 
-def _dates(server: ServerSecurity, leaf: Certificate, path: str, now_s: float) -> Iterator[Finding]:
+def _check_dates(server: ServerSecurity, leaf: Certificate, path: str, now_s: float) -> Iterator[Finding]:
     named = _certificate_label(leaf, path)
     renew = f"renew the certificate of {server.label}"
     if now_s > leaf.not_after:
@@ -198,34 +228,34 @@ def _dates(server: ServerSecurity, leaf: Certificate, path: str, now_s: float) -
         yield Finding(server.label, f"{named} expires on {day(leaf.not_after)}, in {left} days", renew, fails=False)
 
 
-def _names_covered(server: ServerSecurity, leaf: Certificate, path: str, asked: RequiredNames) -> Iterator[Finding]:
+def _check_names(server: ServerSecurity, leaf: Certificate, path: str, required: RequiredNames) -> Iterator[Finding]:
     """Check whether the certificate covers the server's addresses.
 
     A joiner's certificate must have the address in its server line. A member already takes part,
     and others may know it by a name that its address resolves to, or by no name at all.
     """
-    if asked.addresses is None:
+    if required.addresses is None:
         return
-    missing = [a for a in asked.addresses if not leaf.covers(a)]
+    missing = [address for address in required.addresses if not leaf.covers(address)]
     remedy = f"create a certificate with {', '.join(missing or server.addresses)} among its subject alternative names"
     if not leaf.sans:
         what = f"{_certificate_label(leaf, path)} has no subject alternative name (SAN)"
-        yield Finding(server.label, what, remedy, fails=asked.strictly)
+        yield Finding(server.label, what, remedy, fails=required.strictly)
     elif missing:
         what = f"{_certificate_label(leaf, path)} does not cover {', '.join(missing)}, by which other servers reach it"
         # outside FIPS mode, ZooKeeper tries the address first, then the name that it resolves to
-        resolved = any(leaf.names if ip_in(a) else leaf.addresses for a in missing)
+        may_match_by_lookup = any(leaf.names if ip_in(address) else leaf.addresses for address in missing)
         what = f"{what}; its SANs are {listed(leaf.sans)}"
-        yield Finding(server.label, what, remedy, fails=asked.strictly and (server.new or not resolved))
+        yield Finding(server.label, what, remedy, fails=required.strictly and (server.new or not may_match_by_lookup))
 
 
 def _certificate_label(leaf: Certificate, path: str) -> str:
     return f"its certificate ({leaf.subject or 'no subject'}, {path})"
 
 
-def _trust(server: ServerSecurity, store: TrustStore | None, field: str) -> Iterator[Finding]:
-    if (closed := _why_unreadable(server, store, field)) is not None:
-        yield closed
+def _check_trust_store(server: ServerSecurity, store: TrustStore | None, field: str) -> Iterator[Finding]:
+    if (unreadable := _why_unreadable(server, store, field)) is not None:
+        yield unreadable
     elif store is None:
         return
     elif store.damage:
@@ -236,15 +266,8 @@ def _trust(server: ServerSecurity, store: TrustStore | None, field: str) -> Iter
 
 def _why_unreadable(server: ServerSecurity, store: KeyStore | TrustStore | None, field: str) -> Finding | None:
     """Why ZooKeeper or zkprov could not read the store; None if its content can be checked."""
-    if store is None and server.new:
-        variable = "zkprov_key_store" if field.endswith("_keys") else "zkprov_trust_store"
-        what = f"TLS is enabled, but {variable} is not set"
-        return Finding(server.label, what, f"set {variable} of {server.label} to a PEM file on that host")
     if store is None:
-        # they may be system properties, which only the server's command line shows
-        where = f"its zoo.cfg names no {LOCATIONS[field]}, and {server.unseen}" if server.unseen else ""
-        what = where or f"neither its zoo.cfg nor its flags name a {LOCATIONS[field]}"
-        return Finding(server.label, f"{what}; it was not checked", fails=False)
+        return _unnamed_store(server, field)
     if store.missing:
         remedy = "create it, readable for the user that runs ZooKeeper"
         return Finding(server.label, f"{store.path} does not exist", remedy)
@@ -260,45 +283,70 @@ def _why_unreadable(server: ServerSecurity, store: KeyStore | TrustStore | None,
     return None
 
 
-def _trusts(servers: Sequence[ServerSecurity], now_s: float) -> Iterator[Finding]:
+def _unnamed_store(server: ServerSecurity, field: str) -> Finding:
+    """The finding for a store whose location is not set, or unknown."""
+    if server.new:
+        variable = "zkprov_key_store" if field.endswith("_keys") else "zkprov_trust_store"
+        what = f"TLS is enabled, but {variable} is not set"
+        return Finding(server.label, what, f"set {variable} of {server.label} to a PEM file on that host")
+    if server.unseen:
+        # it may be a system property, which only the server's command line shows
+        what = f"its zoo.cfg names no {LOCATIONS[field]}, and {server.unseen}"
+    else:
+        what = f"neither its zoo.cfg nor its flags name a {LOCATIONS[field]}"
+    return Finding(server.label, f"{what}; it was not checked", fails=False)
+
+
+def _mutual_trust_findings(servers: Sequence[ServerSecurity], now_s: float) -> Iterator[Finding]:
     """Check trust between servers. Each shows its certificate to the other, whichever connects.
 
     Reports the joiner, otherwise the servers with the most conflicts.
     """
     if not servers[0].quorum:
         return
-    pairs = {
-        (shows.label, asks.label)
-        for shows, asks in permutations(servers, 2)
-        if (keys := shows.stores.quorum_keys) and (trust := asks.stores.quorum_trust)
-        if keys.chain and trust.certificates and not leads_to(keys.chain, trust.certificates, now_s)
+    refusals = {
+        (showing.label, checking.label)
+        for showing, checking in permutations(servers, 2)
+        if _is_refused(showing.stores.quorum_keys, checking.stores.quorum_trust, now_s)
     }
-    while pairs:
-        counts = {s.label: sum(s.label in p for p in pairs) for s in servers}
-        odd = max((s for s in servers if counts[s.label]), key=lambda s: (s.new, counts[s.label]))
-        yield from _foreign(odd, servers, pairs)
-        pairs = {p for p in pairs if odd.label not in p}
+    while refusals:
+        conflicts = Counter(label for pair in refusals for label in set(pair))
+        in_conflict = [server for server in servers if conflicts[server.label]]
+        odd = max(in_conflict, key=lambda server: (server.new, conflicts[server.label]))
+        yield from _describe_refusals(odd, servers, refusals)
+        refusals = {pair for pair in refusals if odd.label not in pair}
 
 
-def _foreign(
-    server: ServerSecurity, servers: Sequence[ServerSecurity], pairs: Set[tuple[str, str]]
+def _is_refused(keys: KeyStore | None, trust: TrustStore | None, now_s: float) -> bool:
+    """Whether both stores were read, and the trust store does not trust the certificate."""
+    if keys is None or trust is None or not keys.chain or not trust.certificates:
+        return False
+    return not leads_to(keys.chain, trust.certificates, now_s)
+
+
+def _describe_refusals(
+    server: ServerSecurity, servers: Sequence[ServerSecurity], refusals: Set[tuple[str, str]]
 ) -> Iterator[Finding]:
-    refuse = [s for s in servers if (server.label, s.label) in pairs]
-    refused = [s for s in servers if (s.label, server.label) in pairs]
+    """`refusals`: the label of a server that shows its certificate, and that of a server that refuses it."""
+    refusing = [other for other in servers if (server.label, other.label) in refusals]
     keys = server.stores.quorum_keys
-    trust = server.stores.quorum_trust
-    if refuse and keys and keys.leaf:
-        stores = [s.stores.quorum_trust for s in refuse]
-        late = all(t and leads_to(keys.chain, t.certificates) for t in stores)
-        why = "a CA's certificate in its chain has expired" if late else "none of the CAs that they trust signed it"
-        what = (
-            f"its certificate, signed by {keys.leaf.issuer or 'no issuer'}, is not trusted by {labels(refuse)}: {why}"
-        )
+    if refusing and keys and keys.leaf:
+        trust_stores = [other.stores.quorum_trust for other in refusing]
+        is_only_expired = all(store and leads_to(keys.chain, store.certificates) for store in trust_stores)
+        why = "none of the CAs that they trust signed it"
+        if is_only_expired:
+            why = "a CA's certificate in its chain has expired"
+        issuer = keys.leaf.issuer or "no issuer"
+        what = f"its certificate, signed by {issuer}, is not trusted by {labels(refusing)}: {why}"
         yield Finding(server.label, what, f"give {server.label} a certificate of the CA that the members trust")
+
+    refused = [other for other in servers if (other.label, server.label) in refusals]
+    trust = server.stores.quorum_trust
     if refused and trust:
-        of = ", ".join(dict.fromkeys(s.stores.quorum_keys.chain[-1].issuer for s in refused if s.stores.quorum_keys))
-        what = f"{trust.path} does not trust the certificates of {labels(refused)} (signed by {of})"
-        yield Finding(server.label, what, f"add the certificate of {of} to {trust.path} on {server.label}")
+        key_stores = filter(None, (other.stores.quorum_keys for other in refused))
+        issuers = ", ".join(dict.fromkeys(store.chain[-1].issuer for store in key_stores))
+        what = f"{trust.path} does not trust the certificates of {labels(refused)} (signed by {issuers})"
+        yield Finding(server.label, what, f"add the certificate of {issuers} to {trust.path} on {server.label}")
 
 
 def day(at_s: float) -> str:

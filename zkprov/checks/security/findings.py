@@ -8,11 +8,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from typing import NamedTuple, TypeVar
 
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.membership import members_to_check, why_unknown
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.members_to_check import (
+    members_to_check,
+    why_disk_unknown,
+)
 from zkprov.checks.verdict import Evidence, GateResult, gate_result, in_short, listed
 from zkprov.model.cluster.server import WILDCARDS, Server
 from zkprov.model.host.certificates import GUARDS, Stores, client_tls, quorum_tls
@@ -20,6 +25,18 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import in_fips_mode
 from zkprov.model.security.tls_mode import SUPER_DN
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import ServerFacts
+
+Value = TypeVar("Value")
+
+ROLLING_RESTART = "then restart them one at a time, the leader last"
+_VARIABLES = {
+    SUPER_DN: "zkprov_super_dn",
+    "enforce.auth.enabled": "zkprov_enforce_auth",
+    "enforce.auth.schemes": "zkprov_enforce_auth",
+}
+"""Setting → the variable of the inventory that sets it, if it has one of its own."""
 
 
 class ServerSecurity(msgspec.Struct, frozen=True):
@@ -84,34 +101,52 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 def labels(servers: Sequence[ServerSecurity]) -> str:
-    return listed(s.label for s in servers)
+    return listed(server.label for server in servers)
 
 
-def findings_result(
-    gate: str,
-    found: Sequence[Finding],
-    unread: Sequence[Evidence],
-    passed: str,
-    sources: tuple[str, ...],
-    *,
-    required: bool,
-    to_know: str,
-) -> GateResult:
-    """Like `gate_result`, by findings. A pass also says the warnings."""
-    failed = [f for f in found if f.fails]
-    unknown = [f for f in found if f.fails is None]
-    warned = tuple(f.evidence for f in found if f.fails is False)
-    result = gate_result(
-        gate,
-        [f.evidence for f in failed],
-        [*(f.evidence for f in unknown), *unread],
-        "; ".join(filter(None, (passed, in_short(warned)))),
-        sources,
-        required=required,
-        remedy=next((f.remedy for f in failed if f.remedy), ""),
-        to_know=next((f.remedy for f in unknown if f.remedy), to_know),
-    )
-    return msgspec.structs.replace(result, warnings=warned)
+class SecurityGate(NamedTuple):
+    """What is the same in every result of the gate `certificates`, or of the gate `sasl`.
+
+    `how_to_read`: what to do about members whose disks were not read
+    """
+
+    gate: Gate
+    sources: tuple[str, ...]
+    how_to_read: Suggestion
+
+    def result(
+        self, findings: Sequence[Finding], unread: Sequence[Evidence], *, passed: str, required: bool
+    ) -> GateResult:
+        """Like `gate_result`, by findings. The summary of a pass also has the warnings."""
+        failures = [finding for finding in findings if finding.fails]
+        doubts = [finding for finding in findings if finding.fails is None]
+        warnings = [finding.evidence for finding in findings if finding.fails is False]
+        result = gate_result(
+            self.gate,
+            failed=[finding.evidence for finding in failures],
+            unknown=[*(finding.evidence for finding in doubts), *unread],
+            passed=f"{passed}; {in_short(warnings)}" if warnings else passed,
+            sources=self.sources,
+            required=required,
+            if_failed=_first_remedy(failures),
+            if_unknown=_first_remedy(doubts) or self.how_to_read,
+        )
+        return result.with_warnings(warnings)
+
+
+def _first_remedy(findings: Sequence[Finding]) -> Suggestions:
+    remedies = [manual_step(finding.remedy) for finding in findings if finding.remedy]
+    return tuple(remedies[:1])
+
+
+def connections_text(*, quorum: bool, clients: bool) -> str:
+    """Which connections are secured: `quorum`, `client`, or `quorum and client`."""
+    kinds = []
+    if quorum:
+        kinds.append("quorum")
+    if clients:
+        kinds.append("client")
+    return " and ".join(kinds)
 
 
 def secured_members(
@@ -123,34 +158,30 @@ def secured_members(
     for server, facts in members_to_check(topology):
         if server.id == without:
             continue
-        disk = facts.disk.value if facts else None
-        if (facts is None or disk is None) and server.id in excused:
-            continue
-        if facts is None or disk is None:
-            unread.append(why_unknown(server, facts, *((facts.disk,) if facts else ())))
-        else:
-            release = Release.read(facts.srvr.value.release) if facts.srvr.value else None
-            addresses = addresses_of(server)
-            idle = disk.flags.idle if disk.flags else {}
-            servers.append(
-                ServerSecurity(
-                    facts.name,
-                    addresses,
-                    disk.effective,
-                    disk.stores,
-                    release,
-                    id=server.id,
-                    idle={k: v for k, v in idle.items() if k not in disk.settings},
-                    unseen=_unseen(disk),
-                    outdated=disk.active is not False
-                    and disk.written_since is not False
-                    and not disk.written_by_server,
-                )
-            )
+        if facts is not None and facts.disk.value is not None:
+            servers.append(_security_of(server, facts, facts.disk.value))
+        elif server.id not in excused:
+            unread.append(why_disk_unknown(server, facts))
     return servers, unread
 
 
-def _unseen(disk: Disk) -> str:
+def _security_of(server: Server, facts: ServerFacts, disk: Disk) -> ServerSecurity:
+    idle = disk.flags.idle if disk.flags else {}
+    may_be_written_since_start = disk.written_since is not False and not disk.written_by_server
+    return ServerSecurity(
+        label=facts.name,
+        addresses=addresses_of(server),
+        settings=disk.effective,
+        stores=disk.stores,
+        release=Release.read(facts.srvr.value.release) if facts.srvr.value else None,
+        id=server.id,
+        idle={key: value for key, value in idle.items() if key not in disk.settings},
+        unseen=_why_flags_unknown(disk),
+        outdated=disk.active is not False and may_be_written_since_start,
+    )
+
+
+def _why_flags_unknown(disk: Disk) -> str:
     if disk.flags is not None:
         return disk.flags.unseen
     # a server that does not run gets its flags from its unit, and has none yet
@@ -159,39 +190,58 @@ def _unseen(disk: Disk) -> str:
 
 def addresses_of(server: Server) -> tuple[str, ...]:
     """The names and addresses by which others reach the server."""
-    return tuple(dict.fromkeys(a.host for a in server.addresses if a.host not in WILDCARDS))
+    return tuple(dict.fromkeys(address.host for address in server.addresses if address.host not in WILDCARDS))
 
 
 def tls_mode_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
     """Servers that differ in their use of TLS. Reports the joiner, otherwise the smaller group."""
-    kinds = (
-        ("connections between servers use", "sslQuorum", [s.quorum for s in servers]),
-        ("clients connect with", "secureClientPort", [s.clients for s in servers]),
-    )
-    for what, setting, has in kinds:
-        on = [s for s, tls in zip(servers, has, strict=True) if tls]
-        off = [s for s, tls in zip(servers, has, strict=True) if not tls]
-        if not on or not off:
-            continue
-        if setting == "sslQuorum" and changes_mode(servers):
-            mixed = f"connections between servers use TLS on {labels(on)}, but not on {labels(off)}; all accept both"
-            yield Finding(labels(servers), mixed, fails=False)
-            continue
-        news = all(s.new for s in on), all(s.new for s in off)
-        odd, others = (on, off) if (news[0] if news[0] != news[1] else len(on) < len(off)) else (off, on)
-        remedy = f"set {setting} equally in zoo.cfg of all members; then restart them one at a time, the leader last"
-        if odd[0].new:
-            remedy = f"set zkprov_posture of {odd[0].label} as the others have it"
-        own, theirs = ("TLS", "no TLS") if odd is on else ("no TLS", "TLS")
-        for server in odd:
-            said = f"{what} {own}, but {theirs} on {labels(others)} ({setting})"
-            # members get or lose the port for clients one after the other
-            yield Finding(server.label, said, remedy, fails=server.new or setting == "sslQuorum")
+    if changes_mode(servers):
+        with_tls = labels([server for server in servers if server.quorum])
+        without_tls = labels([server for server in servers if not server.quorum])
+        mixed = f"connections between servers use TLS on {with_tls}, but not on {without_tls}; all accept both"
+        yield Finding(labels(servers), mixed, fails=False)
+    else:
+        yield from _mixed_tls(servers, "sslQuorum", "connections between servers use", lambda server: server.quorum)
+    yield from _mixed_tls(servers, "secureClientPort", "clients connect with", lambda server: server.clients)
+
+
+def _mixed_tls(
+    servers: Sequence[ServerSecurity], setting: str, subject: str, has_tls: Callable[[ServerSecurity], bool]
+) -> Iterator[Finding]:
+    """`subject`: begins the text of a finding."""
+    with_tls = [server for server in servers if has_tls(server)]
+    without_tls = [server for server in servers if not has_tls(server)]
+    if not with_tls or not without_tls:
+        return
+    if _is_odd_group(with_tls, without_tls):
+        odd = with_tls
+        what = f"{subject} TLS, but no TLS on {labels(without_tls)} ({setting})"
+    else:
+        odd = without_tls
+        what = f"{subject} no TLS, but TLS on {labels(with_tls)} ({setting})"
+
+    remedy = f"set zkprov_posture of {odd[0].label} as the others have it" if odd[0].new else _set_on_all(setting)
+    for server in odd:
+        # members get or lose the port for clients one after the other
+        yield Finding(server.label, what, remedy, fails=server.new or setting == "sslQuorum")
+
+
+def _is_odd_group(group: Sequence[ServerSecurity], others: Sequence[ServerSecurity]) -> bool:
+    """Whether to report `group`: it alone consists of joiners, or else it is the smaller one."""
+    is_new = all(server.new for server in group)
+    if is_new != all(server.new for server in others):
+        return is_new
+    return len(group) < len(others)
+
+
+def _set_on_all(setting: str) -> str:
+    return f"set {setting} equally in zoo.cfg of all members; {ROLLING_RESTART}"
 
 
 def changes_mode(servers: Sequence[ServerSecurity]) -> bool:
     """Whether servers with and without TLS can connect to each other, as in a rolling change to TLS or back."""
-    return len({s.quorum for s in servers}) > 1 and all(s.accepts_both for s in servers)
+    is_mixed = len({server.quorum for server in servers}) > 1
+    return is_mixed and all(server.accepts_both for server in servers)
 
 
 def access_findings(
@@ -205,16 +255,23 @@ def access_findings(
     Members that differ only get a warning: they already take part, and a rolling restart may be in
     progress.
     """
-    members = [s for s in servers if not s.new] or servers
+    members = [server for server in servers if not server.new] or servers
     for setting in settings:
-        usual = Counter(value(s, setting) for s in members).most_common(1)[0][0]
-        others = [s for s in members if value(s, setting) == usual]
+        usual = most_common(value(member, setting) for member in members)
+        with_usual = [member for member in members if value(member, setting) == usual]
         for server in servers:
             own = value(server, setting)
-            if own == usual or (server.new and any(own == value(m, setting) for m in members if m is not server)):
+            is_like_a_member = any(own == value(member, setting) for member in members if member is not server)
+            if own == usual or (server.new and is_like_a_member):
                 continue
-            what = f"{setting} is {own or 'unset'}, but {usual or 'unset'} on {labels(others)}"
+            what = f"{setting} is {own or 'unset'}, but {usual or 'unset'} on {labels(with_usual)}"
             yield Finding(server.label, what, remedy(server, setting), fails=server.new)
+
+
+def most_common(values: Iterable[Value]) -> Value:
+    """Of equally common values, the first."""
+    counts = Counter(values)
+    return max(counts, key=counts.__getitem__)
 
 
 def client_access_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
@@ -222,16 +279,12 @@ def client_access_findings(servers: Sequence[ServerSecurity]) -> Iterator[Findin
 
 
 def _effective_value(server: ServerSecurity, setting: str) -> str:
-    found = server.settings.get(setting, "").strip()
-    return found if setting == SUPER_DN else (found.lower() or GUARDS[setting])
+    value = server.settings.get(setting, "").strip()
+    return value if setting == SUPER_DN else (value.lower() or GUARDS[setting])
 
 
 def _remedy(server: ServerSecurity, setting: str) -> str:
-    variable = {
-        SUPER_DN: "zkprov_super_dn",
-        "enforce.auth.enabled": "zkprov_enforce_auth",
-        "enforce.auth.schemes": "zkprov_enforce_auth",
-    }.get(setting, f"{setting} in zkprov_settings")
-    if server.new:
-        return f"set {variable} for the whole group as the members have it"
-    return f"set {setting} equally in zoo.cfg of all members; then restart them one at a time, the leader last"
+    if not server.new:
+        return _set_on_all(setting)
+    variable = _VARIABLES.get(setting, f"{setting} in zkprov_settings")
+    return f"set {variable} for the whole group as the members have it"

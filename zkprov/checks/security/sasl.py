@@ -6,20 +6,23 @@ joiner stays out or is accepted by only some of the members.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence, Set
+from typing import NamedTuple
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.security.findings import (
+    ROLLING_RESTART,
     Finding,
+    SecurityGate,
     ServerSecurity,
     access_findings,
-    findings_result,
+    connections_text,
     labels,
+    most_common,
     secured_members,
 )
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.checks.verdict import Evidence, GateResult, Purpose
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import Stores
@@ -37,13 +40,15 @@ from zkprov.model.security.sasl import (
     is_true,
     quorum_sasl,
 )
+from zkprov.model.suggestion import manual_step
 
-GATE = Gate.SASL
 NO_SASL = "no SASL"
-SOURCES = ("zoo.cfg on disk", "the running server's command line")
-TO_KNOW = "give zkprov read access to zoo.cfg of every member"
-SMALL_OBSERVER = next(c for c in CONCERNS if 4886 in c.issues)
-_ROLL = "then restart them one at a time, the leader last"
+SMALL_OBSERVER = next(concern for concern in CONCERNS if 4886 in concern.issues)
+_GATE = SecurityGate(
+    Gate.SASL,
+    sources=("zoo.cfg on disk", "the running server's command line"),
+    how_to_read=manual_step("give zkprov read access to zoo.cfg of every member"),
+)
 
 
 def sasl(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -55,107 +60,145 @@ def sasl(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) 
 def joiner_sasl(topology: Topology, host: InventoryHost, server: Server, excused: Set[int] = frozenset()) -> GateResult:
     """Checks the members and the joiner together. The joiner's settings come from the inventory."""
     servers, unread = secured_members(topology, excused, without=server.id)
+    newest_release = max((member.release for member in servers if member.release), default=None)
     joiner = ServerSecurity(
-        host.name,
-        (),
-        flags_of(host.jvm_flags).settings | host.posture_settings | host.settings,
-        Stores(),
-        Release.read(host.release or "") or max((s.release for s in servers if s.release), default=None),
+        label=host.name,
+        addresses=(),
+        settings=flags_of(host.jvm_flags).settings | host.posture_settings | host.settings,
+        stores=Stores(),
+        release=Release.read(host.release or "") or newest_release,
         new=True,
         id=server.id,
     )
-    found = [*_small_id(joiner, servers), *_observers(topology, [*servers, joiner])]
-    return _gate_result([*servers, joiner], unread, found)
+    about_ids = [*_small_id(joiner, servers), *_observers(topology, [*servers, joiner])]
+    return _gate_result([*servers, joiner], unread, about_ids)
 
 
 def _gate_result(
     servers: Sequence[ServerSecurity],
     unread: Sequence[Evidence],
-    more: Sequence[Finding] = (),
+    about_ids: Sequence[Finding],
     *,
     required: bool = True,
 ) -> GateResult:
-    quorum = any(quorum_sasl(s.settings) for s in servers)
-    clients = any(client_sasl(s.settings) for s in servers)
+    """`about_ids`: findings that count only with SASL between servers."""
+    quorum = any(quorum_sasl(server.settings) for server in servers)
+    clients = any(client_sasl(server.settings) for server in servers)
     if not quorum and not clients:
         # the gate `certificates` reports disks that were not read
-        return gate_result(GATE, [], [], NO_SASL, SOURCES, required=required)
+        return _GATE.result(findings=[], unread=[], passed=NO_SASL, required=required)
+
     # FIPS mode comes first: if it is on, no other check matters
-    found = [*_fips(servers)]
-    if not any(f.fails for f in found):
-        found += [*_pairs(servers), *_provider(servers)]
-        found += [*access_findings(servers, GUARDS, _guard_value, _guard_remedy), *(more if quorum else ())]
-    which = " and ".join(w for w, on in (("quorum", quorum), ("client", clients)) if on)
-    passed = f"{which} SASL on {len(servers)} servers"
-    return findings_result(GATE, found, unread, passed, SOURCES, required=required, to_know=TO_KNOW)
+    findings = list(_fips_findings(servers))
+    if not any(finding.fails for finding in findings):
+        findings += _quorum_mode_findings(servers)
+        findings += _client_sasl_findings(servers)
+        findings += access_findings(servers, GUARDS, _guard_value, _guard_remedy)
+        if quorum:
+            findings += about_ids
+
+    passed = f"{connections_text(quorum=quorum, clients=clients)} SASL on {len(servers)} servers"
+    return _GATE.result(findings, unread, passed=passed, required=required)
 
 
-def _fips(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
+def _fips_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
     """Check FIPS mode, in which DIGEST-MD5 does not work.
 
     Members alone only get a warning: they may use Kerberos, and only a restart would show the
     fault.
     """
-    comes = any(s.new and quorum_sasl(s.settings) for s in servers)
-    differ = {in_fips_mode(s.settings, s.release) for s in servers} == {True, False}
-    for server in servers:
-        if not in_fips_mode(server.settings, server.release) or not (comes or differ):
-            continue
+    joiner_needs_sasl = any(server.new and quorum_sasl(server.settings) for server in servers)
+    with_fips = [server for server in servers if in_fips_mode(server.settings, server.release)]
+    if len(with_fips) == len(servers) and not joiner_needs_sasl:
+        return
+    for server in with_fips:
         why = f"is {server.settings[FIPS]}" if FIPS in server.settings else "is not set, which means true"
         what = f"{FIPS} {why}, so SASL with DIGEST-MD5 does not work"
-        remedy = f"set {FIPS}=false in zoo.cfg of {server.label}" + ("" if server.new else f"; {_ROLL}")
-        yield Finding(server.label, what, remedy, fails=comes)
+        remedy = f"set {FIPS}=false in zoo.cfg of {server.label}"
+        if not server.new:
+            remedy += f"; {ROLLING_RESTART}"
+        yield Finding(server.label, what, remedy, fails=joiner_needs_sasl)
 
 
-def _hears(one: ServerSecurity, other: ServerSecurity) -> bool:
-    """Whether `other` accepts `one` when that connects to it."""
-    says = is_true(one.settings, LEARNER) and quorum_sasl(one.settings)
-    asked = quorum_sasl(other.settings)
-    return asked if says else not (asked and is_true(other.settings, SERVER))
+class _QuorumMode(NamedTuple):
+    """A server's three settings for SASL between servers."""
+
+    enabled: bool
+    required_as_learner: bool
+    required_as_server: bool
+
+    def __str__(self) -> str:
+        if not self.enabled:
+            return "disabled"
+        if self.required_as_learner and self.required_as_server:
+            return "enabled"
+        if self.required_as_learner:
+            return "enabled, but not required by servers"
+        if self.required_as_server:
+            return "enabled, but not required by learners"
+        return "enabled, but not required by any server"
 
 
-def _pairs(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
+def _quorum_mode_of(server: ServerSecurity) -> _QuorumMode:
+    return _QuorumMode(
+        enabled=is_true(server.settings, ENABLED),
+        required_as_learner=is_true(server.settings, LEARNER),
+        required_as_server=is_true(server.settings, SERVER),
+    )
+
+
+def _is_accepted(connecting: ServerSecurity, accepting: ServerSecurity) -> bool:
+    authenticates = quorum_sasl(connecting.settings) and is_true(connecting.settings, LEARNER)
+    if authenticates:
+        return quorum_sasl(accepting.settings)
+    requires_sasl = quorum_sasl(accepting.settings) and is_true(accepting.settings, SERVER)
+    return not requires_sasl
+
+
+def _quorum_mode_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
     """Servers that would not accept each other. Reports the joiner, otherwise the smaller group."""
-    kinds = [tuple(is_true(s.settings, k) for k in (ENABLED, LEARNER, SERVER)) for s in servers]
-    members = [k for k, s in zip(kinds, servers, strict=True) if not s.new] or kinds
-    usual = Counter(members).most_common(1)[0][0]
-    others = [s for s, k in zip(servers, kinds, strict=True) if k == usual and not s.new]
-    for server, kind in zip(servers, kinds, strict=True):
-        if kind == usual:
+    members = [server for server in servers if not server.new]
+    usual = most_common(map(_quorum_mode_of, members or servers))
+    with_usual = [member for member in members if _quorum_mode_of(member) == usual]
+    for server in servers:
+        mode = _quorum_mode_of(server)
+        if mode == usual:
             continue
-        deaf = [o for o in servers if o is not server and not (_hears(server, o) and _hears(o, server))]
-        what = f"quorum SASL is {_sasl_mode_text(kind)}, but {_sasl_mode_text(usual)} on {labels(others)} ({ENABLED})"
-        remedy = _set_equally(server, "zkprov_quorum_sasl", f" ({_sasl_mode_text(usual)})")
-        yield Finding(server.label, what, remedy, fails=bool(deaf))
+        peers = [other for other in servers if other is not server]
+        can_connect = all(_is_accepted(server, peer) and _is_accepted(peer, server) for peer in peers)
+        what = f"quorum SASL is {mode}, but {usual} on {labels(with_usual)} ({ENABLED})"
+        remedy = _set_equally(server, "zkprov_quorum_sasl", f" ({usual})")
+        yield Finding(server.label, what, remedy, fails=not can_connect)
 
 
-def _sasl_mode_text(kind: tuple[bool, ...]) -> str:
-    enabled, learner, server = kind
-    if not enabled:
-        return "disabled"
-    if learner and server:
-        return "enabled"
-    return f"enabled, but not required by {'servers' if learner else 'learners' if server else 'any server'}"
-
-
-def _provider(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
-    on = [s for s in servers if client_sasl(s.settings)]
-    off = [s for s in servers if not client_sasl(s.settings)]
-    if not on or not off:
+def _client_sasl_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
+    """Servers that differ in SASL for clients. Reports the group with the joiner, otherwise the smaller one."""
+    with_sasl = [server for server in servers if client_sasl(server.settings)]
+    without_sasl = [server for server in servers if not client_sasl(server.settings)]
+    if not with_sasl or not without_sasl:
         return
-    news = any(s.new for s in on)
-    odd, others = (on, off) if news or (len(on) < len(off) and not any(s.new for s in off)) else (off, on)
+
+    is_smaller = len(with_sasl) < len(without_sasl)
+    is_sasl_odd = _has_joiner(with_sasl) or (is_smaller and not _has_joiner(without_sasl))
+    if is_sasl_odd:
+        odd = with_sasl
+        what = f"clients can authenticate with SASL, but cannot on {labels(without_sasl)} (authProvider.*)"
+    else:
+        odd = without_sasl
+        what = f"clients cannot authenticate with SASL, but can on {labels(with_sasl)} (authProvider.*)"
     for server in odd:
-        own, theirs = ("can", "cannot") if odd is on else ("cannot", "can")
-        what = f"clients {own} authenticate with SASL, but {theirs} on {labels(others)} (authProvider.*)"
         yield Finding(server.label, what, _set_equally(server, "zkprov_client_sasl"), fails=server.new)
+
+
+def _has_joiner(servers: Sequence[ServerSecurity]) -> bool:
+    return any(server.new for server in servers)
 
 
 def _set_equally(server: ServerSecurity, variable: str, value: str = "") -> str:
     """`value`: what the members have, after a blank."""
     if server.new:
         return f"set {variable} for the whole group as the members have it{value}"
-    return f"set this equally on all members; {_ROLL}"
+    return f"set this equally on all members; {ROLLING_RESTART}"
 
 
 def _guard_value(server: ServerSecurity, setting: str) -> str:
@@ -173,11 +216,17 @@ def _small_id(joiner: ServerSecurity, members: Sequence[ServerSecurity]) -> Iter
     Of two servers, the one with the larger id makes the connection. A member authenticates only to
     servers in its configuration, so the joiner would refuse it.
     """
-    larger = [m for m in members if joiner.id is not None and m.id is not None and m.id > joiner.id]
+    larger = _with_larger_id(members, joiner)
     if larger and is_true(joiner.settings, SERVER):
         what = f"its id {joiner.id} is smaller than that of {labels(larger)}, so with quorum SASL it would refuse them"
-        least = max(m.id or 0 for m in larger) + 1
+        least = max(member.id or 0 for member in larger) + 1
         yield Finding(joiner.label, what, f"set zkprov_id of {joiner.label} to {least} or more, or remove it")
+
+
+def _with_larger_id(servers: Sequence[ServerSecurity], than: ServerSecurity) -> list[ServerSecurity]:
+    if than.id is None:
+        return []
+    return [server for server in servers if server.id is not None and server.id > than.id]
 
 
 def _observers(topology: Topology, servers: Sequence[ServerSecurity]) -> list[Finding]:
@@ -187,15 +236,12 @@ def _observers(topology: Topology, servers: Sequence[ServerSecurity]) -> list[Fi
     """
     if topology.live is None:
         return []
-    found = []
-    for observer in sorted(topology.live.observers):
-        own = next((s for s in servers if s.id == observer and not s.new), None)
-        larger = [
-            s
-            for s in servers
-            if s.id is not None and s.id > observer and s.release and SMALL_OBSERVER.concerns(s.release)
-        ]
-        if own is not None and larger and is_true(own.settings, SERVER):
+    members = {server.id: server for server in servers if not server.new}
+    affected = [server for server in servers if server.release and SMALL_OBSERVER.concerns(server.release)]
+    findings = []
+    for observer in filter(None, map(members.get, sorted(topology.live.observers))):
+        larger = _with_larger_id(affected, observer)
+        if larger and is_true(observer.settings, SERVER):
             what = f"is an observer with a smaller id than {labels(larger)}: {SMALL_OBSERVER}"
-            found.append(Finding(own.label, what, fails=False))
-    return found
+            findings.append(Finding(observer.label, what, fails=False))
+    return findings

@@ -9,16 +9,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-import msgspec
-
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result, listed
 from zkprov.model.config.jaas import NAME, QUORUM_LEARNER, QUORUM_SERVER, SERVER, USER, sections_of
 from zkprov.model.errors import BadInput
 from zkprov.model.host.installed import Installed
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Fact
 
-GATE = Gate.SASL_PASSWORDS
 Options = Mapping[str, Mapping[str, str]]
 """Section → its options, with sealed values."""
 
@@ -30,29 +28,31 @@ def sasl_passwords(joiner: str, to_come: str, there: Mapping[str, Fact[Installed
     causes a warning: it may have its own way to use SASL.
     """
     ours = _options(to_come) or {}
-    odd: dict[str, list[str]] = defaultdict(list)
-    warned = []
+    hosts_by_difference: dict[str, list[str]] = defaultdict(list)
+    warnings = []
     alike = 0
     for host, fact in there.items():
         text = fact.value.files.get(NAME) if fact.value else None
         theirs = _options(text) if text is not None else None
         if theirs is None or QUORUM_SERVER not in theirs:
-            warned.append(Evidence(host, f"unknown whether it has the same passwords: {_why_unread(fact)}"))
-        elif found := [*_strangers(ours, theirs)]:
-            for what in found:
-                odd[what].append(host)
+            warnings.append(Evidence(host, f"unknown whether it has the same passwords: {_why_unread(fact)}"))
+        elif differences := list(_login_differences(ours, theirs)):
+            for what in differences:
+                hosts_by_difference[what].append(host)
         else:
             alike += 1
-            warned += _clients(host, ours, theirs)
+            warnings += _client_differences(host, ours, theirs)
     result = gate_result(
-        GATE,
-        [Evidence(joiner, f"{what} {', '.join(hosts)}") for what, hosts in odd.items()],
-        [],
-        f"{joiner} and {alike} members accept each other's passwords",
-        (f"{NAME} on each host",),
-        remedy="set zkprov_quorum_sasl_user and its password (zkprov_quorum_sasl_password, its file or variable) as the members have them",
+        Gate.SASL_PASSWORDS,
+        failed=[Evidence(joiner, f"{what} {', '.join(hosts)}") for what, hosts in hosts_by_difference.items()],
+        unknown=[],
+        passed=f"{joiner} and {alike} members accept each other's passwords",
+        sources=(f"{NAME} on each host",),
+        if_failed=manual_step(
+            "set zkprov_quorum_sasl_user and its password (zkprov_quorum_sasl_password, its file or variable) as the members have them"
+        ),
     )
-    return msgspec.structs.replace(result, warnings=tuple(warned))
+    return result.with_warnings(warnings)
 
 
 def _options(text: str) -> Options | None:
@@ -60,7 +60,10 @@ def _options(text: str) -> Options | None:
         sections = sections_of(text)
     except BadInput:
         return None
-    return {name: {k: v for e in entries for k, v in e.options.items()} for name, entries in sections.items()}
+    return {
+        name: {key: value for entry in entries for key, value in entry.options.items()}
+        for name, entries in sections.items()
+    }
 
 
 def _why_unread(fact: Fact[Installed]) -> str:
@@ -69,7 +72,7 @@ def _why_unread(fact: Fact[Installed]) -> str:
     return fact.value.unread.get(NAME) or f"there is no {NAME} of zkprov next to its zoo.cfg"
 
 
-def _strangers(ours: Options, theirs: Options) -> Iterator[str]:
+def _login_differences(ours: Options, theirs: Options) -> Iterator[str]:
     """The differences between two servers. Each shows its name and password to the other, whichever connects.
 
     Each text ends where the names of the other servers follow.
@@ -93,10 +96,14 @@ def _learner_login(options: Options) -> tuple[str, str]:
     return learner.get("username", ""), learner.get("password", "")
 
 
-def _clients(host: str, ours: Options, theirs: Options) -> Iterator[Evidence]:
-    mine = ours.get(SERVER, {})
-    its = theirs.get(SERVER, {})
-    differ = sorted(k.removeprefix(USER) for k in mine.keys() | its.keys() if mine.get(k) != its.get(k))
+def _client_differences(host: str, ours: Options, theirs: Options) -> Iterator[Evidence]:
+    our_users = ours.get(SERVER, {})
+    their_users = theirs.get(SERVER, {})
+    differ = sorted(
+        key.removeprefix(USER)
+        for key in our_users.keys() | their_users.keys()
+        if our_users.get(key) != their_users.get(key)
+    )
     if differ:
         what = f"has other SASL users or passwords for clients: {listed(differ)}"
         yield Evidence(host, f"{what}; to compare: zkprov plan configure")

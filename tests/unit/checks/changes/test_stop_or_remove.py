@@ -13,7 +13,9 @@ from tests.support.surveys import ZXID, FakeSurvey, disk_of, ensemble, healthy, 
 from zkprov.checks.changes.stop_or_remove import (
     Leave,
     Leaver,
+    Reason,
     in_removal_order,
+    last_voter,
     member_named,
     ok_to_remove,
     ok_to_stop,
@@ -195,3 +197,10 @@ def test_said_to_people_and_programs() -> None:
         assert leave_lines("kafka-zk", act, answer)[-1] == f"next  {said}"
     document = leave_document("kafka-zk", "stop", found)
     assert not document.ok and document.reasons[0].rule == "R4" and document.staying == [3]
+
+
+def test_the_kind_of_a_reason_does_not_depend_on_its_text_and_is_not_in_documents() -> None:
+    reason = last_voter("zk1")
+    assert reason.is_last_voter and not reason.is_danger
+    assert not Reason(reason.rule, reason.what).is_last_voter
+    assert msgspec.json.encode(reason) == b'{"rule":"R4","what":"zk1 is the last voter","evidence":[]}'

@@ -19,7 +19,8 @@ from tests.support.surveys import (
     outage,
     serving,
 )
-from zkprov.checks.cluster.topology import ServerStanding, live_list
+from zkprov.checks.cluster.live_config import live_list
+from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.gates.membership import no_rogue
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict

@@ -10,11 +10,11 @@ from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 
 def test_the_lines_of_a_gate_have_its_evidence_once() -> None:
     figures = [Evidence("zk1", "silent"), Evidence("zk2", "silent")]
-    gate = gate_result("answers", figures, [], "all answer", ())
+    gate = gate_result(Gate.MEMBERS_ANSWER, figures, [], passed="all answer", sources=())
     assert gate.lines == ("zk1: silent", "zk2: silent")
     again = msgspec.structs.replace(gate, summary=f"{gate.summary}: not well for 20 s")
     assert again.lines == ("zk1: silent; zk2: silent: not well for 20 s", "zk1: silent", "zk2: silent")
-    assert GateResult("restart", Verdict.FAIL, "zk1: it ended").lines == ("zk1: it ended",)
+    assert GateResult(Gate.RESTART, Verdict.FAIL, "zk1: it ended").lines == ("zk1: it ended",)
 
 
 def test_the_name_of_a_result_begins_with_its_rule() -> None:
@@ -28,3 +28,9 @@ def test_the_remedy_is_the_text_of_the_suggestions() -> None:
     assert result.remedy == "zkprov check    repeat it\nask"
     assert result.with_next("zkprov status").next == (STATUS,)
     assert result.with_next(()).remedy == ""
+
+
+def test_a_remedy_with_two_blanks_keeps_them() -> None:
+    (suggestion,) = failed_gate(Gate.FILES, "they differ", remedy="zkprov abort  ends the run").next
+    assert suggestion == Suggestion("zkprov abort", "ends the run")
+    assert suggestion.line() == "zkprov abort  ends the run"

@@ -14,7 +14,7 @@ from tests.support.gates import (
 from tests.support.surveys import (
     healthy,
 )
-from zkprov.checks.gates import membership as gates
+from zkprov.checks.gates.ledger import ledger_read, ledger_rights
 from zkprov.checks.verdict import Verdict
 from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
@@ -26,14 +26,14 @@ class TestLedgerRights:
 
     def test_closed_or_none(self) -> None:
         for made in (healthy(3), healthy(3).ledger((1, 2, 3))):
-            gate = gates.ledger_rights(made.topology, True)
+            gate = ledger_rights(made.topology, True)
             assert gate.verdict is PASS and not gate.warnings
 
     def test_open(self) -> None:
         made = healthy(3).ledger((1, 2, 3), open=("/zkprov", "/zkprov/lock"))
-        gate = gates.ledger_rights(made.topology, True)
+        gate = ledger_rights(made.topology, True)
         assert not gate.stops and "any client can write /zkprov, /zkprov/lock" in str(gate.warnings[0])
-        alone = gates.ledger_rights(made.topology, False)
+        alone = ledger_rights(made.topology, False)
         assert not alone.warnings and "no credentials here" in alone.summary, "nobody can mend that"
 
     def test_unknown_is_not_fine(self) -> None:
@@ -42,15 +42,15 @@ class TestLedgerRights:
         for i in (1, 2, 3):
             silent = silent.having(i, ledger=Outcome.DENIED)
         for made in (unread, silent):
-            assert gates.ledger_rights(made.topology).verdict is Verdict.UNKNOWN
+            assert ledger_rights(made.topology).verdict is Verdict.UNKNOWN
 
 
 class TestLedger:
     def test_none(self) -> None:
-        assert of(gates.ledger_read, healthy(3)).summary == "no ledger yet, so no voter is a newcomer"
+        assert of(ledger_read, healthy(3)).summary == "no ledger yet, so no voter is a newcomer"
 
     def test_read(self) -> None:
-        assert of(gates.ledger_read, healthy(3).ledger((1, 2, 3))).summary == "read"
+        assert of(ledger_read, healthy(3).ledger((1, 2, 3))).summary == "read"
 
     @pytest.mark.parametrize("how", [Outcome.TIMEOUT, Outcome.JUNK, Outcome.DENIED, Outcome.NOT_ASKED])
     def test_unread(self, how: Outcome) -> None:
@@ -58,8 +58,8 @@ class TestLedger:
         made = healthy(3)
         for i in (1, 2, 3):
             made = made.having(i, ledger=how)
-        assert of(gates.ledger_read, made).stops
-        assert of(gates.ledger_read, made.having(1, ledger=LedgerEntries(uuid="6f1d"))).verdict is PASS
+        assert of(ledger_read, made).stops
+        assert of(ledger_read, made.having(1, ledger=LedgerEntries(uuid="6f1d"))).verdict is PASS
 
     def test_without_its_first_entry(self) -> None:
         made = healthy(3)
@@ -71,28 +71,27 @@ class TestLedger:
                 ),
             )
         assert (
-            "/zkprov/ensemble: not a ledger entry" not in of(gates.ledger_read, made).summary
-            or of(gates.ledger_read, made).stops
+            "/zkprov/ensemble: not a ledger entry" not in of(ledger_read, made).summary or of(ledger_read, made).stops
         )
-        assert of(gates.ledger_read, made).stops
+        assert of(ledger_read, made).stops
 
     def test_another_client_owns_it(self) -> None:
         detail = "/zkprov/ensemble: not allowed to read it"
         made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
-        assert "zkprov unpause" in of(gates.ledger_read, made).remedy
+        assert "zkprov unpause" in of(ledger_read, made).remedy
 
     def test_invalid_entry_stops_changes_and_names_the_way_out(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/retired/6",))
         made = healthy(3).having(
             1, ledger=Fact("/zkprov", Outcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
         )
-        gate = of(gates.ledger_read, made)
+        gate = of(ledger_read, made)
         assert gate.stops and gate.remedy.startswith("zkprov retired clear 6  ")
 
     def test_check_warns_of_an_invalid_entry(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/members/6",), open=())
         made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, entries))
-        (warning,) = gates.ledger_rights(made.health().topology).warnings
+        (warning,) = ledger_rights(made.health().topology).warnings
         assert "deleteall /zkprov/members/6" in str(warning)
 
     @pytest.mark.parametrize(("invalid", "verb"), [((), "create"), (("/zkprov/ensemble",), "set")])
@@ -101,7 +100,7 @@ class TestLedger:
         made = healthy(3)
         for member in (1, 2, 3):
             made = made.having(member, ledger=Fact("/zkprov", Outcome.OK, entries))
-        gate = of(gates.ledger_read, made)
+        gate = of(ledger_read, made)
         command, path, data = shlex.split(gate.remedy.partition("zkCli.sh: ")[2])
         assert gate.stops
         assert (command, path) == (verb, "/zkprov/ensemble")
@@ -114,4 +113,4 @@ class TestLedger:
                 "/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail="/zkprov/retired/6: not a ledger entry"
             ),
         )
-        assert told(of(gates.ledger_read, made)) == "zk1: /zkprov/retired/6: not a ledger entry"
+        assert told(of(ledger_read, made)) == "zk1: /zkprov/retired/6: not a ledger entry"

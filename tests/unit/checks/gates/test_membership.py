@@ -34,6 +34,7 @@ from zkprov.checks.gates import configuration as configuration_gates
 from zkprov.checks.gates import data_consistency
 from zkprov.checks.gates import membership as gates
 from zkprov.checks.gates.digests import digests_equal
+from zkprov.checks.gates.ledger import ledger_read
 from zkprov.checks.verdict import Purpose
 from zkprov.model.survey.facts import IN_WORDS, Mode, Outcome, Srvr, ZabState
 
@@ -49,7 +50,7 @@ EVERY: dict[str, Gate] = {
     "release": gates.release_allowed,
     "no rogue": gates.no_rogue,
     "dynamic": configuration_gates.dynamic,
-    "ledger": gates.ledger_read,
+    "ledger": ledger_read,
 }
 NEEDS_EACH_MEMBER = ["members answer", "same config", "voting", "synced", "same history", "release", "dynamic"]
 

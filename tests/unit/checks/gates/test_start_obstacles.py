@@ -75,7 +75,7 @@ def test_an_obstacle_blocks_only_the_stop_of_its_server() -> None:
     made = ensemble(obstacles=NO_JAVA, outdated_drop_in=True)
     gate = made.health().gate("next start")
     assert [str(w) for w in gate.warnings] == ["zk2: would not start again: /jdk/bin/java does not exist"]
-    assert gate.remedy == ADOPT and not made.health(Purpose.CHANGE).gate("next start").stops
+    assert gate.next == (ADOPT,) and not made.health(Purpose.CHANGE).gate("next start").stops
     assert isinstance(checked(made, restart(made, 1)), Plan)
     refusal = checked(made, restart(made, 1, 2))
     assert (refusal.headline, refusal.exit_code) == ("zk2 would not start again.", 4)

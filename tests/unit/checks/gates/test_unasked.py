@@ -5,7 +5,8 @@ import asyncio
 from msgspec.structs import replace
 
 from tests.support.surveys import healthy
-from zkprov.checks.cluster.topology import ASK_ALL, how_to_ask_all, topology_of
+from zkprov.checks.cluster.absent_members import ASK_ALL, suggest_asking_all
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Outcome
 from zkprov.observe.discovery import Discovery
@@ -27,8 +28,8 @@ def with_unasked(clients):
 def test_the_remedy_has_the_names():
     without_names = {3: HostPort("10.0.0.3", 2181), 4: None}
     topology = with_unasked({2: HostPort("zk2", 2181), **without_names})
-    assert how_to_ask_all(topology) == f"this machine cannot resolve zk2; {ASK_ALL}"
-    assert how_to_ask_all(with_unasked(without_names)) == ASK_ALL
+    assert suggest_asking_all(topology).line() == f"this machine cannot resolve zk2; {ASK_ALL}"
+    assert suggest_asking_all(with_unasked(without_names)).line() == ASK_ALL
 
 
 class DialerWithoutDns:

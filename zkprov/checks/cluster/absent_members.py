@@ -1,0 +1,85 @@
+"""What to do about members that do not serve, or that could not be asked."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Set
+
+from zkprov.checks.cluster.server_reports import expected_elsewhere
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.server_settings import may_lead_unseen
+
+ASK_ALL = (
+    "name the client port of each member, at an address that works from this machine: "
+    "--connect ADDRESS:PORT,ADDRESS:PORT,…, or zkprov_address in the inventory"
+)
+"""What to do if members could not be asked."""
+
+_FactsById = Mapping[int, ServerFacts | None]
+"""None for a member that the survey does not have."""
+
+
+def suggest_asking_all(topology: Topology) -> Suggestion:
+    """What to do about members that were not asked. One with a known client port has a name that does not resolve."""
+    hosts = dict.fromkeys(facts.client.host for facts in topology.unasked if facts.client)
+    unresolved = [host for host in hosts if not _is_address(host)]
+    if unresolved:
+        return manual_step(f"this machine cannot resolve {', '.join(unresolved)}; {ASK_ALL}")
+    return manual_step(ASK_ALL)
+
+
+def _is_address(host: str) -> bool:
+    return ":" in host or host.replace(".", "").isdigit()
+
+
+def suggest_bringing_back(topology: Topology, excused: Set[int] = frozenset()) -> Suggestion:
+    """What to do about members that do not serve: start those that are down, otherwise read their logs."""
+    expected = {server.id: topology.member(server.id) for server in topology.live_servers if server.id not in excused}
+    not_serving = {server_id: facts for server_id, facts in expected.items() if not (facts and facts.serving)}
+    down = {server_id: facts for server_id, facts in not_serving.items() if not (facts and facts.up)}
+    live = topology.live
+
+    if live is None or not down:
+        return manual_step(_advice_for_running(topology, not_serving))
+    if live.quorums.contains_quorum(live.voters - not_serving.keys()):
+        return manual_step(_advice_with_quorum(topology, down))
+    return manual_step(_advice_without_quorum(topology, down))
+
+
+def _advice_for_running(topology: Topology, not_serving: _FactsById) -> str:
+    if len(not_serving) == 1:
+        (facts,) = not_serving.values()
+        if facts is not None and may_lead_unseen(facts):
+            return (
+                f"{facts.name} may be the leader: with leaderServes=no, only its AdminServer shows that; "
+                "enable the AdminServer on all members, and set zkprov_admin_port"
+            )
+    return f"read the server log on {topology.names_of(not_serving)}: the server runs, but does not serve"
+
+
+def _advice_with_quorum(topology: Topology, down: _FactsById) -> str:
+    advice = f"bring {topology.names_of(down)} back"
+    moved = [facts.name for facts in down.values() if facts is not None and expected_elsewhere(facts)]
+    if moved:
+        return f"{advice}; if its host has a new address: zkprov set-address {moved[0]}"
+    if _timed_out(down) == down.keys():
+        subject = "it" if len(down) == 1 else "they"
+        return f"{advice}: {subject} may hang or be cut off"
+    return advice
+
+
+def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:
+    hung = _timed_out(down)
+    stopped = down.keys() - hung
+    steps = []
+    if stopped:
+        steps.append(f"start ZooKeeper on the hosts of {topology.names_of(stopped)}, with the disks that they had")
+    if hung:
+        processes = "its process" if len(hung) == 1 else "their processes"
+        steps.append(f"{topology.names_of(hung)} may hang or be cut off: look at {processes}")
+    return "; ".join(steps)
+
+
+def _timed_out(members: _FactsById) -> set[int]:
+    return {server_id for server_id, facts in members.items() if facts and facts.srvr.outcome is Outcome.TIMEOUT}

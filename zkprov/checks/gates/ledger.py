@@ -1,0 +1,109 @@
+"""The gates `ledger` and `ledger rights`: whether zkprov can read its ledger, and whether other clients can write it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zkprov.checks.cluster.newcomers import invalid_entries, members_ledgers
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.model.errors import Remedy
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import NO_RIGHT, Fact, Outcome, ServerFacts
+from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear
+
+UNREAD = Evidence("", "the ledger (/zkprov) could not be read on any member")
+TAKE_RIGHTS_BACK = manual_step(
+    "another client has taken the rights to /zkprov; to take them back: ZKPROV_SUPER_PASSWORD=… zkprov unpause"
+)
+SHOWN_ENTRIES = 3
+"""How many invalid entries of the ledger get a warning. A client can write any number."""
+
+
+def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
+    """Whether the ledger could be read completely, or there is none.
+
+    zkprov does not guess which newcomers and retired ids it contains (R2, R5).
+    """
+    holders = [facts for facts in topology.members if facts.ledger.value is not None and facts.ledger.value.uuid]
+    if holders:
+        unknown = [Evidence(facts.name, facts.ledger.detail) for facts in holders if facts.ledger.detail]
+    else:
+        unknown = _doubts_about_absence(topology.members)
+    return gate_result(
+        Gate.LEDGER,
+        failed=[],
+        unknown=unknown,
+        passed="read" if holders else "no ledger yet, so no voter is a newcomer",
+        sources=("/zkprov",),
+        if_unknown=_how_to_read(topology, has_first_entry=bool(holders)),
+    )
+
+
+def _doubts_about_absence(members: Sequence[ServerFacts]) -> list[Evidence]:
+    """Why there may be a ledger, although no member has shown one."""
+    able_to_answer = [facts for facts in members if facts.serving and not facts.accepts_no_clients]
+    doubts = [Evidence(facts.name, str(facts.ledger)) for facts in able_to_answer if not _is_empty(facts.ledger)]
+    if doubts or any(_is_empty(facts.ledger) for facts in members):
+        return doubts
+    return [UNREAD]
+
+
+def _is_empty(ledger: Fact[LedgerEntries]) -> bool:
+    """Whether the ledger is absent, or has no entry. A lock or a pause may exist before the first one."""
+    if ledger.outcome is Outcome.ABSENT:
+        return True
+    entries = ledger.value
+    return entries is not None and not (entries.uuid or entries.members or entries.retired or ledger.detail)
+
+
+def _how_to_read(topology: Topology, *, has_first_entry: bool) -> Remedy:
+    ledgers = [facts.ledger for facts in topology.members]
+    if any(ledger.outcome is Outcome.DENIED or NO_RIGHT in ledger.detail for ledger in ledgers):
+        return TAKE_RIGHTS_BACK
+    if invalid := invalid_entries(topology):
+        return how_to_clear(invalid[0])
+    if not has_first_entry and any(map(_lacks_first_entry, ledgers)):
+        return manual_step(HOW_TO_CREATE_FIRST_ENTRY)
+    return Suggestion("zkprov check", "repeat it; if a newer zkprov has written the ledger, use that one")
+
+
+def _lacks_first_entry(ledger: Fact[LedgerEntries]) -> bool:
+    """Whether the whole ledger was read, and has entries, but not the first one."""
+    entries = ledger.value
+    return entries is not None and not ledger.detail and not entries.uuid and bool(entries.members or entries.retired)
+
+
+def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateResult:
+    """Whether only identities with rights can write the ledger.
+
+    If any client can, this stops nothing: the next change corrects it, if zkprov has `credentials`.
+    Invalid entries are warnings here, so that an operator learns of them before a change is refused.
+    """
+    ledgers = members_ledgers(topology)
+    open_paths = sorted({path for ledger in ledgers for path in ledger.open or ()})
+    warnings = [
+        Evidence("", f"{path} is invalid, and stops changes; {how_to_clear(path)}")
+        for path in invalid_entries(topology)[:SHOWN_ENTRIES]
+    ]
+
+    unknown = []
+    passed = "only identities with rights can write /zkprov"
+    if not ledgers:
+        passed = "no ledger yet"
+        if not any(facts.ledger.outcome is Outcome.ABSENT for facts in topology.members):
+            unknown.append(UNREAD)
+    elif all(ledger.open is None for ledger in ledgers):
+        unknown.append(Evidence("", "the ACLs of /zkprov could not be read"))
+    elif open_paths:
+        passed = f"any client can write {', '.join(open_paths)}"
+        if credentials is False:
+            passed += ": zkprov has no credentials here, so no ACL can prevent it"
+        else:
+            warnings.append(Evidence("", f"{passed}; the next change by zkprov corrects that"))
+
+    result = gate_result(
+        Gate.LEDGER_RIGHTS, failed=[], unknown=unknown, passed=passed, sources=("ACLs of /zkprov",), required=False
+    )
+    return result.with_warnings(warnings)

@@ -1,4 +1,4 @@
-"""Real CAs, keys and certificates, made by `cryptography`: what an operator would have laid on each host."""
+"""Real CAs, keys and certificates, made by `cryptography`, as an operator would install them on each host."""
 
 from __future__ import annotations
 

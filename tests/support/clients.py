@@ -1,4 +1,4 @@
-"""Looks at clients, made up for tests."""
+"""Fake readings of the clients."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Asks one gate about a made survey."""
+"""Asks one gate about a fake survey."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Members and a joiner with TLS, whose stores real CAs made; and what the gate says of them."""
+"""Members and a joiner with TLS stores from real CAs, and the gate's result for them."""
 
 from __future__ import annotations
 

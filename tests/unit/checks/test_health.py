@@ -66,17 +66,17 @@ class TestCondition:
             (healthy(3).telling(*SESSIONS_ONLY), Condition.SAFE),
         ],
     )
-    def test_to_look(self, made: FakeSurvey, condition: Condition) -> None:
+    def test_a_status_needs_few_facts_to_be_safe(self, made: FakeSurvey, condition: Condition) -> None:
         assert made.health().condition is condition
         assert bool(made.health().headline) is (condition is not Condition.SAFE)
 
     @pytest.mark.parametrize("ways", [CLIENT_PORT_ONLY, SESSIONS_ONLY])
-    def test_to_change_more_is_asked(self, ways: tuple[str, ...]) -> None:
+    def test_a_change_needs_more_facts_than_a_status(self, ways: tuple[str, ...]) -> None:
         health = healthy(3).telling(*ways).health(CHANGE)
         assert health.condition is Condition.UNKNOWN
         assert first_stop(health.gates) is not None
 
-    def test_excused_servers(self) -> None:
+    def test_excused_servers_do_not_stop_a_change(self) -> None:
         health = healthy(3).down(1).health(CHANGE, excused={1})
         assert {g.gate for g in health.gates if g.stops} <= {"spare", "release", "dynamic", "one quorum"}
 
@@ -101,7 +101,7 @@ class TestStandalone:
         assert (result.verdict, result.unsafe) == (FAIL, True)
         assert "zk1: runs as a standalone server" in told(result)
 
-    def test_by_mntr(self) -> None:
+    def test_the_mode_in_mntr_is_enough_to_fail(self) -> None:
         made = healthy(3).having(1, srvr=Outcome.CLOSED, mntr={"zk_server_state": "standalone"})
         assert of(gates.no_standalone, made).verdict is FAIL
 
@@ -112,7 +112,7 @@ class TestStandalone:
         health = made.health()
         assert health.condition is Condition.UNKNOWN
 
-    def test_two_that_each_serve_alone(self) -> None:
+    def test_two_standalone_servers_are_unsafe(self) -> None:
         other = msgspec.structs.replace(self.alone, name="zk2", client=HostPort("10.0.0.2", 2181))
         assert FakeSurvey((self.alone, other), members((1, 2))).health().condition is Condition.UNSAFE
 
@@ -131,7 +131,7 @@ class TestJoiner:
         )
         return joiner_follows(made.also(joiner).topology, "zk4", 4)
 
-    def test_follows(self) -> None:
+    def test_a_joiner_that_follows_passes(self) -> None:
         assert self.joining().verdict is PASS
         assert self.joining(**dict.fromkeys(("zabstate", "leader", "conf", "mntr"), Outcome.NOT_ASKED)).verdict is PASS
 
@@ -150,7 +150,7 @@ class TestJoiner:
             (dict.fromkeys(("srvr", "config", "identity"), Outcome.TIMEOUT), "does not serve (no answer in time)"),
         ],
     )
-    def test_fails(self, more: dict[str, Any], said: str) -> None:
+    def test_each_fault_of_a_joiner_fails(self, more: dict[str, Any], said: str) -> None:
         result = self.joining(**more)
         assert result.verdict is FAIL
         assert said in result.summary
@@ -166,19 +166,19 @@ class TestJoiner:
             ),
         ],
     )
-    def test_unknown(self, more: dict[str, Any], said: str) -> None:
+    def test_each_missing_fact_of_a_joiner_is_unknown(self, more: dict[str, Any], said: str) -> None:
         result = self.joining(**more)
         assert result.verdict is UNKNOWN
         assert said in result.summary
 
-    def test_no_leader_or_two(self) -> None:
+    def test_it_is_unknown_with_no_leader_or_two(self) -> None:
         made = healthy(3).also(serving(4, healthy(3).live, 3))
         assert joiner_follows(made.down(3).topology, "zk4", 4).verdict is UNKNOWN
         assert joiner_follows(woken(made).topology, "zk4", 4).verdict is UNKNOWN
         assert joiner_follows(made.topology, "zk8", 8).verdict is UNKNOWN
 
 
-def test_weighed() -> None:
+def test_a_result_puts_failure_before_unknown_before_pass() -> None:
     many = [Evidence(str(i), "x") for i in range(5)]
     assert (
         gate_result(Gate.SPARE, many, many, passed="p", sources=(), unsafe=True).summary

@@ -1,4 +1,4 @@
-"""What an inventory says otherwise of servers that others set up than they show themselves: told, each with its variable."""
+"""Where the inventory contradicts servers that were set up without zkprov. Each report names its variable."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether servers may be stopped or removed: each rule in a case in which it says no, and the count against one that is made by hand."""
+"""Whether servers may be stopped or removed: a refusal for each rule, and a comparison with a simple count."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def why(found: Leave) -> str:
 
 class TestStop:
     @given(st.data())
-    def test_as_counted_by_hand(self, data: st.DataObject) -> None:
+    def test_a_stop_is_allowed_exactly_if_a_majority_stays(self, data: st.DataObject) -> None:
         """More than half of the voters must be up and stay; observers count for nothing."""
         voters = list(range(1, data.draw(st.integers(1, 7)) + 1))
         observers = list(range(11, 11 + data.draw(st.integers(0, 2))))
@@ -63,7 +63,7 @@ class TestStop:
         won = sum(len(m - gone) >= 2 for m in groups.values())
         assert stop(ensemble(live, 9), *gone).ok is (won >= 2)
 
-    def test_what_it_says_of_each(self) -> None:
+    def test_the_answer_describes_each_server(self) -> None:
         made = healthy(5, observers=(6,)).down(2).spare("zk9")
         found = ok_to_stop(made.health(), ["zk2", "zk5", "zk6", "zk9"])
         assert found.leavers == (
@@ -103,11 +103,11 @@ class TestStop:
         ],
         ids=["two leaders", "no leader", "nobody answers"],
     )
-    def test_where_nothing_may_be_stopped(self, made: FakeSurvey, rule: str, words: str) -> None:
+    def test_no_stop_is_allowed_in_these_states(self, made: FakeSurvey, rule: str, words: str) -> None:
         found = stop(made, 1)
         assert found.reasons[0].rule == rule and words in found.reasons[0].what
 
-    def test_a_member_that_nobody_could_ask(self) -> None:
+    def test_a_member_that_was_not_asked_is_named_by_its_id(self) -> None:
         made = healthy(3).without(2)
         assert ok_to_stop(made.health(), ["2"]).leavers == (Leaver("2", 2, "voter", up=False),)
         assert not ok_to_stop(made.health(), ["zk1"]).ok
@@ -135,7 +135,7 @@ class TestRemove:
         found = remove(made, 1, 2)
         assert "R2" in why(found) and "newcomers: {4,5}" in why(found)
 
-    def test_the_last_voter_stays(self) -> None:
+    def test_the_last_voter_cannot_be_removed(self) -> None:
         assert "zk1 is the last voter (R4)" in why(remove(ensemble(members((1,)), 1), 1))
 
     def test_observers_go_first_and_the_leader_last(self) -> None:
@@ -156,7 +156,7 @@ class TestRemove:
         assert [r.rule for r in found.reasons] == ["R1"] and "7" in why(found) and "unknown" in why(found)
         assert stop(made, 3).ok
 
-    def test_danger_before_all(self) -> None:
+    def test_a_danger_is_the_first_reason(self) -> None:
         assert remove(outage(), 1).reasons[0].rule == "R1"
 
 
@@ -171,7 +171,7 @@ def test_a_server_that_serves_elsewhere_is_not_down() -> None:
     assert member_named(seen.topology, "zk3") == Leaver("zk3", 3, "leader", up=True)
 
 
-def test_said_to_people_and_programs() -> None:
+def test_the_answer_is_shown_as_text_and_as_a_document() -> None:
     found = stop(healthy(3), 1, 2)
     lines = leave_lines("kafka-zk", "stop", found)
     assert lines == [

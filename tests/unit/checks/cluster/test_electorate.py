@@ -1,4 +1,4 @@
-"""Who may vote while empty: `db.autocreate=false` bars it from 3.6 on, and a server that is stopped does not tell its release."""
+"""Which empty servers may vote: `db.autocreate=false` prevents it from 3.6, and a stopped server reports no release."""
 
 from __future__ import annotations
 

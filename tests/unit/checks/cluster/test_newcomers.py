@@ -1,4 +1,4 @@
-"""R2: who is a newcomer, by the ledger, the ensemble's clock and the mark on the disk; and the rule for one list."""
+"""R2: which voters are newcomers, by the ledger, the ensemble's clock and the mark on the disk; and the rule itself."""
 
 from __future__ import annotations
 
@@ -46,10 +46,10 @@ def test_what_is_not_in_the_ledger_takes_a_quorum_to_tell() -> None:
 
 
 class TestWho:
-    def test_nobody_when_first_met(self) -> None:
+    def test_an_ensemble_without_a_ledger_has_no_newcomers(self) -> None:
         assert ids(healthy(3)) == []
 
-    def test_by_age(self) -> None:
+    def test_a_voter_is_a_newcomer_until_its_period_ends(self) -> None:
         made = healthy(5).ledger((1, 2, 3), young={4: 899.0, 5: 900.0})
         assert ids(made) == [4]
         (four,) = newcomers_in(made.topology)
@@ -75,16 +75,16 @@ class TestWho:
         history = History(logs=(first_file,) if first_file else (), snapshots=(0x700000000,))
         assert ids(made.having(4, disk=disk_of(4, made.live, history=history))) == new
 
-    def test_observers_are_none(self) -> None:
+    def test_observers_are_no_newcomers(self) -> None:
         assert ids(healthy(3, observers=(4,)).ledger((1, 2, 3))) == []
 
     @pytest.mark.parametrize("disk_id", ["another", ""])
-    def test_a_wiped_disk(self, disk_id: str) -> None:
+    def test_a_wiped_disk_makes_a_newcomer(self, disk_id: str) -> None:
         """A wipe takes the mark away as well."""
         made = healthy(3).ledger((1, 2, 3))
         assert ids(made.having(2, disk=disk_of(2, made.live, disk_id=disk_id))) == [2]
 
-    def test_a_disk_that_was_not_read(self) -> None:
+    def test_an_unread_disk_makes_no_newcomer(self) -> None:
         assert ids(healthy(3).ledger((1, 2, 3)).having(2, disk=Outcome.NOT_ASKED)) == []
         assert not is_another_disk(LedgerMember(0, ""), "disk-2")  # it had no mark when it was met
 
@@ -92,7 +92,7 @@ class TestWho:
         made = healthy(3).ledger((1, 2, 3))
         assert ids(made.down(2, disk=True)) == ids(made.reading(2, zxid=0x800000000)) == []
 
-    def test_another_season(self) -> None:
+    def test_the_period_of_a_run_replaces_that_of_the_entry(self) -> None:
         made = healthy(4).ledger((1, 2, 3), young={4: 130.0})
         assert ids(made, 120.0) == []
         assert ids(made, 3600.0) == [4]
@@ -102,7 +102,7 @@ class TestWho:
         )
         assert newcomers(members((1, 2, 3, 4)), quick) == ()
 
-    def test_the_default_cuts_nothing_short(self) -> None:
+    def test_the_default_period_never_shortens_a_longer_one(self) -> None:
         """4 was added with a season of an hour; a run that says nothing of it waits for that, one with a reason need not."""
         entry = LedgerMember(NOW_MS - 1_000_000, "disk-4", 1, season_s=3600.0)
         long = LedgerEntries(
@@ -111,7 +111,7 @@ class TestWho:
         assert [n.id for n in newcomers(members((1, 2, 3, 4)), long, SEASON_S)] == [4]
         assert newcomers(members((1, 2, 3, 4)), long, 120.0) == ()
 
-    def test_a_clock_that_went_back(self) -> None:
+    def test_a_clock_that_went_back_gives_age_zero(self) -> None:
         """Its entry is of the future: it is as young as can be, not as old."""
         (four,) = newcomers_in(healthy(4).ledger((1, 2, 3), young={4: -500.0}).topology)
         assert four.age_s == 0.0
@@ -124,12 +124,12 @@ class TestWho:
 
 
 class TestLedger:
-    def test_the_latest_of_the_members(self) -> None:
+    def test_the_newest_ledger_of_the_members_counts(self) -> None:
         made = healthy(3).ledger((1, 2, 3))
         later = LedgerEntries("6f1d", {}, now_ms=NOW_MS + 1)
         assert ledger_of(made.having(2, ledger=later).survey) == later
 
-    def test_never_a_strangers(self) -> None:
+    def test_the_ledger_of_an_unrelated_server_never_counts(self) -> None:
         """A stranger's ledger, of a later clock, says that all are seasoned: our voters are not."""
         made = healthy(3).ledger((1,), young={2: 1.0, 3: 1.0})
         foreign = Members.of(*(server(i, host=f"10.7.0.{i}") for i in (1, 2, 3)), version=0x100000000)
@@ -142,7 +142,7 @@ class TestLedger:
 
 
 @given(st.sets(st.integers(1, 9), min_size=1), st.sets(st.integers(1, 9)))
-def test_the_rule_for_one_list(voters: set[int], young: set[int]) -> None:
+def test_the_rule_is_violated_exactly_if_newcomers_are_a_majority(voters: set[int], young: set[int]) -> None:
     violated = newcomers_rule(members(voters), young)
     assert (violated is not None) == (len(voters & young) > len(voters) / 2)
     if violated:

@@ -1,4 +1,4 @@
-"""Who is who: the live list, its members, joiners, rogues and strangers, told apart without a false alarm."""
+"""The live configuration, and which servers are members, joiners, rogues or unrelated, without false alarms."""
 
 from __future__ import annotations
 
@@ -46,14 +46,14 @@ def outsider(live: Members, leader: int = 3, **more: object) -> ServerFacts:
 
 
 class TestLiveList:
-    def test_of_servers_that_disagree(self) -> None:
+    def test_one_configuration_is_chosen_if_servers_disagree(self) -> None:
         """A follower that is a moment behind, or before, does not change what the leader's list is."""
         made = healthy(3)
         newer = made.live.at_version(VERSION + 9)
         assert live_list(made.having(1, config=newer).survey) == made.live
         assert live_list(made.having(3, config=newer).survey) == newer
 
-    def test_of_two_ensembles_zkprovs_own(self) -> None:
+    def test_of_two_ensembles_the_one_with_the_ledger_is_live(self) -> None:
         assert live_list(outage().survey) == members((1, 2, 3), version=0)
 
     def test_of_two_ensembles_without_a_ledger_the_older_history(self) -> None:
@@ -74,22 +74,22 @@ class TestLiveList:
         assert [s.name for s in made.topology.members] == ["zk1", "zk2", "zk3"]
         assert standing(made, 9) is STRANGER
 
-    def test_of_an_ensemble_at_rest(self) -> None:
+    def test_a_stopped_ensemble_has_the_newest_configuration_on_disk(self) -> None:
         made = healthy(3).down(1, 2, 3, disk=True)
         older = disk_of(2, made.live.at_version(VERSION - 1))
         assert live_list(made.having(2, disk=older).survey) == made.live
 
-    def test_of_nothing(self) -> None:
+    def test_without_any_answer_all_servers_are_down(self) -> None:
         assert live_list(healthy(3).down(1, 2, 3).survey) is None
         assert set(healthy(3).down(1, 2, 3).topology.standing.values()) == {DOWN}
 
 
 class TestMembers:
-    def test_by_endpoint(self) -> None:
+    def test_members_are_found_by_their_endpoints(self) -> None:
         made = healthy(3)
         assert [made.topology.member_id(f) for f in made.topology.members] == [1, 2, 3]
 
-    def test_by_another_name_for_the_host(self) -> None:
+    def test_a_member_is_found_under_another_host_name(self) -> None:
         made = healthy(3)
         renamed = msgspec.structs.replace(made.servers[0], client=HostPort("zk1.example", 2181))
         topology = made._with((renamed, *made.servers[1:])).topology
@@ -107,7 +107,7 @@ class TestMembers:
         )
         assert made.also(other).topology.standing["old1"] is STRANGER
 
-    def test_a_restored_copy_that_leads(self) -> None:
+    def test_a_restored_copy_that_leads_is_a_rogue(self) -> None:
         """A disk of 1 put back on another host: it is not 1, which follows."""
         live = members((1, 2, 3))
         copy = msgspec.structs.replace(serving(1, live, 1), name="zk9", client=HostPort("10.0.0.9", 2181))
@@ -120,7 +120,7 @@ class TestMembers:
         made = healthy(3).having(1, config=members((4, 5)), leader=LeaderView(True, 1, "")).reading(1, mode=Mode.LEADER)
         assert standing(made, 1) is ROGUE
 
-    def test_another_id_at_a_members_address(self) -> None:
+    def test_another_id_at_a_members_address_is_a_rogue(self) -> None:
         other = msgspec.structs.replace(serving(5, members((4, 5)), 4), name="zk2", client=HostPort("10.0.0.2", 2181))
         made = healthy(3).without(2).also(other)
         assert standing(made, 2) is ROGUE
@@ -131,7 +131,7 @@ class TestMembers:
 
 
 class TestJoiners:
-    def test_one_that_follows(self) -> None:
+    def test_a_server_that_follows_our_leader_is_a_joiner(self) -> None:
         made = healthy(3)
         assert standing(made.also(outsider(made.live))) is JOINER
         assert no_rogue(made.also(outsider(made.live)).topology, Purpose.CHANGE).verdict is Verdict.PASS
@@ -140,7 +140,7 @@ class TestJoiners:
         made = healthy(3)
         assert standing(made.also(outsider(made.live)).telling("srvr", "config", "identity")) is JOINER
 
-    def test_a_moment_behind_its_leaders_list(self) -> None:
+    def test_a_follower_with_an_older_configuration_is_a_joiner(self) -> None:
         """Memory of one and the other is not read at one instant: that is no rogue, and no danger."""
         made = healthy(3)
         late = outsider(made.live.at_version(VERSION - 8).without(2))
@@ -160,7 +160,7 @@ class TestJoiners:
         assert standing(made) is JOINER
         assert no_rogue(made.topology, Purpose.CHANGE).verdict is Verdict.UNKNOWN
 
-    def test_a_removed_server_that_still_follows(self) -> None:
+    def test_a_removed_server_that_still_follows_is_a_joiner(self) -> None:
         made = healthy(4, leader=3)
         shorter = made.live.without(4).at_version(VERSION + 1)
         for i in (1, 2, 3, 4):
@@ -174,7 +174,7 @@ class TestJoiners:
         joiner = facts("zk4", HostPort("10.0.0.4", 2181), **words, disk=disk_of(4, seven))
         assert standing(healthy(3).also(joiner)) is DOWN
 
-    def test_one_of_another_history(self) -> None:
+    def test_a_follower_with_another_history_is_a_rogue(self) -> None:
         """The same list and version say nothing: both first ensembles have 100000000."""
         made = healthy(3)
         assert standing(made.also(outsider(made.live, identity=OTHERS))) is ROGUE
@@ -189,14 +189,16 @@ class TestAMoment:
         own = disk_of(4, members((1, 2, 3), (4,), version=0), has_data=False)
         return healthy(3).also(outsider(healthy(3).live)).having(4, **UNREAD, conf=Outcome.CLOSED, disk=own)
 
-    def test_a_joiner_whose_session_timed_out(self, silent: FakeSurvey) -> None:
+    def test_a_joiner_whose_session_timed_out_is_unknown(self, silent: FakeSurvey) -> None:
         gate = no_rogue(silent.topology, Purpose.CHANGE)
         assert (standing(silent), gate.verdict, gate.unsafe) == (JOINER, Verdict.UNKNOWN, False)
         assert "config: no answer in time" in gate.summary
         assert silent.health(Purpose.CHANGE).condition is Condition.UNKNOWN
 
     @pytest.mark.parametrize("more", [{"leader": Outcome.NOT_ASKED}, {"leader": LeaderView(False, -1, "")}])
-    def test_whom_it_follows_not_told_either(self, silent: FakeSurvey, more: dict[str, object]) -> None:
+    def test_a_joiner_that_reports_no_leader_either_is_unknown(
+        self, silent: FakeSurvey, more: dict[str, object]
+    ) -> None:
         assert no_rogue(silent.having(4, **more).topology, Purpose.CHANGE).verdict is Verdict.UNKNOWN
 
     def test_a_removed_server_whose_session_timed_out(self) -> None:
@@ -209,7 +211,7 @@ class TestAMoment:
         )
 
     @pytest.mark.parametrize("disk", [Outcome.NOT_ASKED, Outcome.DENIED])
-    def test_nothing_but_its_mode_was_read(self, silent: FakeSurvey, disk: Outcome) -> None:
+    def test_a_server_that_reports_only_its_mode_is_unknown(self, silent: FakeSurvey, disk: Outcome) -> None:
         made = silent.having(4, leader=Outcome.NOT_ASKED, disk=disk)
         assert no_rogue(made.topology, Purpose.CHANGE).verdict is Verdict.UNKNOWN
 
@@ -271,7 +273,7 @@ class TestALeaderThatWasJustRemoved:
     NEW = OLD.without(4).at_version(VERSION + 1)
 
     @pytest.mark.parametrize("own", [OLD, NEW, None], ids=["before", "after", "unread"])
-    def test_may_believe_for_a_moment(self, own: Members | None) -> None:
+    def test_it_may_claim_to_lead_for_a_moment(self, own: Members | None) -> None:
         made = handed_over(own)
         assert made.topology.live == self.NEW
         for doubted_s, expected in ((0.0, Condition.UNKNOWN), (11.0, Condition.UNKNOWN), (12.1, Condition.UNSAFE)):
@@ -281,7 +283,7 @@ class TestALeaderThatWasJustRemoved:
         assert "removed" in gate.summary
 
     @pytest.mark.parametrize("own", [OLD, NEW], ids=["before", "after"])
-    def test_while_nobody_leads_yet(self, own: Members) -> None:
+    def test_it_is_no_danger_while_no_other_server_leads(self, own: Members) -> None:
         assert handed_over(own, new_leader=False).health(Purpose.CHANGE).condition is not Condition.UNSAFE
 
     def test_it_notices_before_its_followers_do(self) -> None:
@@ -321,18 +323,18 @@ class TestALeaderThatWasJustRemoved:
 
 
 class TestRogues:
-    def test_our_identity_and_another_list(self) -> None:
+    def test_our_identity_with_another_configuration_is_a_rogue(self) -> None:
         assert standing(healthy(3).also(outsider(members((4, 5, 6)), 6))) is ROGUE
 
-    def test_our_identity_and_no_word_open(self) -> None:
+    def test_our_identity_is_enough_if_four_letter_words_are_closed(self) -> None:
         made = healthy(3).also(outsider(members((4, 5, 6)), 6)).telling("config", "identity")
         assert standing(made) is ROGUE
 
-    def test_our_identity_alone_in_standalone(self) -> None:
+    def test_a_standalone_server_with_our_identity_is_a_rogue(self) -> None:
         alone = facts("zk4", HostPort("10.0.0.4", 2181), srvr=Srvr(Mode.STANDALONE, ZXID, "3.9.5", 0, 9), identity=OURS)
         assert standing(healthy(3).also(alone)) is ROGUE
 
-    def test_our_addresses_in_its_list(self) -> None:
+    def test_our_addresses_in_its_configuration_make_a_rogue(self) -> None:
         seven = members(range(1, 8), version=0)
         assert standing(healthy(3).also(outsider(seven, 7, identity=Outcome.ABSENT))) is ROGUE
 
@@ -341,12 +343,12 @@ class TestRogues:
         made = healthy(3).also(outsider(seven, 7, identity=Outcome.ABSENT)).having(4, config=None, conf=None)
         assert standing(made) is ROGUE
 
-    def test_following_the_same_id_elsewhere(self) -> None:
+    def test_a_follower_of_the_same_id_elsewhere_is_unrelated(self) -> None:
         """Its leader is a 3 as well, and not ours."""
         other = members((3, 4, 5), version=0, host="10.7.0.3")
         assert standing(healthy(3).also(outsider(other, 3, identity=OTHERS))) is STRANGER
 
-    def test_nothing_of_ours(self) -> None:
+    def test_a_server_with_nothing_of_ours_is_unrelated(self) -> None:
         assert standing(healthy(3).also(outsider(members((4, 5, 6)), 6, identity=OTHERS))) is STRANGER
         gate = no_rogue(healthy(3).also(outsider(members((4, 5, 6)), 6, identity=OTHERS)).topology, Purpose.LOOK)
         assert gate.verdict is Verdict.PASS

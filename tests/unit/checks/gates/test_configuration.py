@@ -34,14 +34,14 @@ from zkprov.model.survey.facts import Outcome
 class TestSameConfig:
     other = members((1, 2, 3, 4), version=VERSION - 1)
 
-    def test_memory_differs(self) -> None:
+    def test_another_configuration_in_memory_fails(self) -> None:
         result = of(configuration_gates.same_config, healthy(3).having(2, config=self.other))
         assert result.verdict is FAIL
         assert "zk2: has config 700000011 {1,2,3,4} in memory; the ensemble has config 700000012 {1,2,3}" in told(
             result
         )
 
-    def test_the_version_differs(self) -> None:
+    def test_another_version_fails(self) -> None:
         assert (
             of(
                 configuration_gates.same_config, healthy(3).having(2, config=members((1, 2, 3), version=VERSION - 1))
@@ -49,10 +49,10 @@ class TestSameConfig:
             is FAIL
         )
 
-    def test_a_role_differs(self) -> None:
+    def test_another_role_fails(self) -> None:
         assert of(configuration_gates.same_config, healthy(3).having(2, config=members((1, 2), (3,)))).verdict is FAIL
 
-    def test_an_address_differs(self) -> None:
+    def test_another_address_fails(self) -> None:
         made = healthy(3)
         server = msgspec.structs.replace(made.live.servers[0], addresses=members((9,)).servers[0].addresses)
         moved = made.having(2, config=made.live.with_server(server))
@@ -78,7 +78,7 @@ class TestSameConfig:
         other = made.having(2, disk=disk_of(2, made.live.without(3), settings={}, written_since=since))
         assert of(configuration_gates.same_config, other).verdict is FAIL
 
-    def test_reconfig_was_switched_off_again(self) -> None:
+    def test_a_member_with_reconfig_switched_off_again_fails(self) -> None:
         """The leader says 0 then, whatever its file says."""
         made = survey_of(("static 3",))
         made = made.having(2, disk=disk_of(2, made.live.at_version(VERSION)))
@@ -87,13 +87,13 @@ class TestSameConfig:
         other = made.having(2, disk=disk_of(2, made.live.without(3)))
         assert "write the correct server lines" in of(configuration_gates.same_config, other).remedy
 
-    def test_disk_differs(self) -> None:
+    def test_another_configuration_on_disk_fails(self) -> None:
         made = healthy(3).having(2, disk=disk_of(2, self.other))
         result = of(configuration_gates.same_config, made)
         assert result.verdict is FAIL
         assert "/etc/zookeeper/zoo.cfg.dynamic.700000011 has config 700000011 {1,2,3,4}" in told(result)
 
-    def test_disk_spells_it_in_another_way(self) -> None:
+    def test_another_spelling_on_disk_passes(self) -> None:
         made = healthy(3)
         short = Members(
             tuple(
@@ -105,14 +105,14 @@ class TestSameConfig:
         )
         assert of(configuration_gates.same_config, made.having(2, disk=disk_of(2, short))).verdict is PASS
 
-    def test_a_next_waits(self) -> None:
+    def test_only_a_newer_next_file_is_reported(self) -> None:
         made = healthy(3)
         waiting = made.having(2, disk=disk_of(2, made.live, self.other.at_version(VERSION + 1)))
         assert "is not committed yet" in told(of(configuration_gates.same_config, waiting, LOOK))
         old = made.having(2, disk=disk_of(2, made.live, self.other))
         assert of(configuration_gates.same_config, old).verdict is PASS
 
-    def test_disk_unread(self) -> None:
+    def test_an_unread_disk_stops_only_a_change(self) -> None:
         made = healthy(3).having(2, disk=Outcome.NOT_ASKED)
         look = of(configuration_gates.same_config, made, LOOK)
         assert (look.verdict, look.summary) == (
@@ -122,48 +122,48 @@ class TestSameConfig:
         change = of(configuration_gates.same_config, made, CHANGE)
         assert (change.verdict, change.stops) == (UNKNOWN, True)
 
-    def test_disk_with_a_problem(self) -> None:
+    def test_a_disk_with_a_problem_is_unknown(self) -> None:
         result = of(configuration_gates.same_config, broken_disk(problems=("zoo.cfg:3: what is this",)))
         assert (result.verdict, told(result)) == (UNKNOWN, "zk2: zoo.cfg:3: what is this")
 
-    def test_no_list_on_disk(self) -> None:
+    def test_a_disk_without_a_configuration_is_reported(self) -> None:
         made = healthy(3)
         disk = msgspec.structs.replace(disk_of(2, made.live), acting=None, problems=("/etc/kafka: not a file",))
         result = of(configuration_gates.same_config, made.having(2, disk=disk))
         assert "no configuration on its disk: /etc/kafka: not a file" in told(result)
 
     @pytest.mark.parametrize(("my_id", "said"), [(None, "missing"), (7, "7")])
-    def test_another_id_on_disk(self, my_id: int | None, said: str) -> None:
+    def test_another_id_on_disk_is_reported(self, my_id: int | None, said: str) -> None:
         made = healthy(3)
         disk = msgspec.structs.replace(disk_of(2, made.live), my_id=my_id)
         assert f"its myid is {said}; its id in the configuration is 2" in told(
             of(configuration_gates.same_config, made.having(2, disk=disk))
         )
 
-    def test_memory_unread(self) -> None:
+    def test_an_unread_configuration_in_memory_is_unknown(self) -> None:
         made = healthy(3).having(2, config=Outcome.DENIED)
         assert of(configuration_gates.same_config, made, LOOK).verdict is UNKNOWN
         assert not of(configuration_gates.same_config, made, LOOK).stops
         assert of(configuration_gates.same_config, made, CHANGE).stops
 
-    def test_excused(self) -> None:
+    def test_an_excused_member_is_not_checked(self) -> None:
         assert of(configuration_gates.same_config, healthy(3).having(2, config=self.other), excused={2}).verdict is PASS
 
 
 class TestDynamic:
-    def test_static(self) -> None:
+    def test_a_static_configuration_fails(self) -> None:
         result = of(configuration_gates.dynamic, ensemble(members((1, 2, 3), version=0), 3))
         assert result.verdict is FAIL
         assert "the configuration is static" in told(result)
 
-    def test_hierarchical(self) -> None:
+    def test_a_configuration_with_groups_passes(self) -> None:
         live = msgspec.structs.replace(members((1, 2, 3)), groups=((1, (1, 2, 3)),))
         assert of(configuration_gates.dynamic, ensemble(live, 3)).verdict is PASS
 
-    def test_not_enabled_on_one_disk(self) -> None:
+    def test_it_fails_if_one_disk_has_reconfig_disabled(self) -> None:
         result = of(configuration_gates.dynamic, broken_disk(settings=SETTINGS | {"reconfigEnabled": "false"}))
         assert told(result) == "zk2: reconfigEnabled is not true in its zoo.cfg"
         assert of(configuration_gates.dynamic, broken_disk(settings={})).verdict is FAIL
 
-    def test_not_seen_on_one_disk(self) -> None:
+    def test_an_unread_disk_stops_a_change(self) -> None:
         assert of(configuration_gates.dynamic, healthy(3).having(2, disk=Outcome.NOT_ASKED)).stops

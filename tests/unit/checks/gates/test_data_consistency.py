@@ -73,7 +73,7 @@ class TestSynced:
         earlier = msgspec.structs.replace(before.survey, began=now.survey.began - 1.5)
         assert of(data_consistency.synced, now, earlier=earlier).verdict is PASS
 
-    def test_catching_up(self) -> None:
+    def test_a_follower_that_catches_up_passes(self) -> None:
         earlier = healthy(3).reading(3, zxid=ZXID - 700)
         assert (
             of(data_consistency.synced, healthy(3).reading(2, zxid=ZXID - 656), earlier=earlier.survey).verdict is PASS
@@ -82,15 +82,15 @@ class TestSynced:
     @pytest.mark.parametrize(
         ("zxid", "said"), [(0x700001000, "4096 transactions behind"), (0x700003000, "4096 transactions ahead")]
     )
-    def test_far_away(self, zxid: int, said: str) -> None:
+    def test_a_follower_far_from_the_leader_is_reported(self, zxid: int, said: str) -> None:
         made = healthy(3, zxid=0x700002000).reading(2, zxid=zxid)
         assert said in told(of(data_consistency.synced, made))
 
-    def test_another_epoch(self) -> None:
+    def test_a_follower_in_another_epoch_is_reported(self) -> None:
         result = of(data_consistency.synced, healthy(3).reading(2, zxid=0x600000900))
         assert told(result) == "zk2: is in epoch 6, but leader zk3 is in epoch 7"
 
-    def test_a_young_epoch(self) -> None:
+    def test_an_epoch_without_transactions_is_no_failure(self) -> None:
         """A follower shows the new epoch in its zxid only with the first transaction; zabstate shows it before."""
         made = healthy(3, zxid=0x700000010).reading(3, zxid=0x800000000)
         assert of(data_consistency.synced, made).verdict is UNKNOWN
@@ -98,26 +98,26 @@ class TestSynced:
             made = made.having(i, zabstate=ZabState(i, True, 8, 0x700000010, "BROADCAST"))
         assert of(data_consistency.synced, made).verdict is PASS
 
-    def test_no_leader_to_compare_with(self) -> None:
+    def test_a_missing_leader_stops_a_change(self) -> None:
         result = of(data_consistency.synced, healthy(3).down(3))
         assert result.stops
         assert "the leader's zxid is unknown" in told(result)
 
-    def test_two_leaders(self) -> None:
+    def test_it_is_unknown_with_two_leaders(self) -> None:
         assert of(data_consistency.synced, woken()).verdict is UNKNOWN
 
-    def test_excused(self) -> None:
+    def test_an_excused_member_is_not_checked(self) -> None:
         assert of(data_consistency.synced, healthy(3).down(2), excused={2}).verdict is PASS
 
 
 class TestSameHistory:
-    def test_another_creation(self) -> None:
+    def test_another_creation_of_the_znode_fails(self) -> None:
         result = of(data_consistency.same_history, healthy(3).having(2, identity=OTHERS), LOOK)
         assert (result.verdict, result.unsafe) == (FAIL, True)
         assert "zk1, zk3: /zkprov/ensemble, created " in told(result)
         assert "zk2: /zkprov/ensemble" in told(result)
 
-    def test_a_joiner_of_another_history(self) -> None:
+    def test_a_joiner_with_another_history_does_not_pass(self) -> None:
         """Told from its own followers' word, whatever else it says."""
         made = healthy(3)
         joiner = serving(4, made.live, 3, identity=Identity("/cluster/id", 9, 9))
@@ -164,14 +164,14 @@ class TestSameHistory:
         made = healthy(3, identity=Identity("/app", ZXID, 9)).having(2, identity=Identity("/app", 0x100000001, 5))
         assert of(data_consistency.same_history, made, LOOK).unsafe
 
-    def test_two_creations_at_one_zxid_do(self) -> None:
+    def test_two_creations_at_one_zxid_prove_two_histories(self) -> None:
         made = healthy(3, identity=Identity("/app", 0x100000001, 9)).having(
             2, identity=Identity("/app", 0x100000001, 5)
         )
         assert of(data_consistency.same_history, made.having(2, srvr=Outcome.CLOSED), LOOK).unsafe
 
     @pytest.mark.parametrize("path", ["/zkprov/ensemble", "/cluster/id"])
-    def test_one_that_nobody_deletes_does(self, path: str) -> None:
+    def test_two_creations_of_a_lasting_znode_prove_two_histories(self, path: str) -> None:
         made = healthy(3, identity=Identity(path, 0x700000400, 9)).having(2, identity=Identity(path, 0x100000001, 5))
         assert of(data_consistency.same_history, made.reading(2, zxid=0x100000005), LOOK).unsafe
 
@@ -181,17 +181,17 @@ class TestSameHistory:
             made = made.having(i, identity=Identity("/bbb", 0x100000001, 5))
         assert of(data_consistency.same_history, made).verdict is UNKNOWN
 
-    def test_an_empty_tree(self) -> None:
+    def test_an_empty_tree_passes(self) -> None:
         made = healthy(3)
         for i in (1, 2, 3):
             made = made.having(i, identity=Outcome.ABSENT)
         result = of(data_consistency.same_history, made)
         assert (result.verdict, result.summary) == (PASS, "no server has a permanent znode yet")
 
-    def test_unread(self) -> None:
+    def test_an_unread_identity_is_unknown(self) -> None:
         made = healthy(3).having(2, identity=Outcome.DENIED)
         assert of(data_consistency.same_history, made, LOOK).verdict is UNKNOWN
         assert of(data_consistency.same_history, made, CHANGE).stops
 
-    def test_excused(self) -> None:
+    def test_an_excused_member_is_not_checked(self) -> None:
         assert of(data_consistency.same_history, healthy(3).having(2, identity=OTHERS), excused={2}).verdict is PASS

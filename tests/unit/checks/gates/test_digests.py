@@ -152,7 +152,7 @@ class TestWithoutAdminServer:
 
 
 class TestDigests:
-    def test_they_differ(self) -> None:
+    def test_different_digests_fail(self) -> None:
         made = healthy(3).having(2, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}), new_mismatches=1)
         result = of(digests_equal, made, LOOK)
         assert (result.verdict, result.unsafe) == (FAIL, True)
@@ -162,7 +162,7 @@ class TestDigests:
         made = healthy(4).having(1, hash=Digests({ZXID - 33: 0xBAD, ZXID: 1}), new_mismatches=1)
         assert told(of(digests_equal, made, LOOK)).count("differs") == 1
 
-    def test_a_mismatch_was_counted(self) -> None:
+    def test_a_counted_mismatch_is_unknown(self) -> None:
         made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "4"}, hash=None)
         result = of(digests_equal, made, LOOK)
         assert (result.verdict, result.stops) == (UNKNOWN, True)
@@ -301,19 +301,19 @@ class TestDigests:
         shut = dict.fromkeys(("zabstate", "leader", "voting_view", "hash"), Outcome.TIMEOUT)
         assert of(digests_equal, healthy(3).having(2, **shut)).verdict is PASS
 
-    def test_no_common_zxid(self) -> None:
+    def test_it_is_unknown_without_a_common_zxid(self) -> None:
         made = healthy(2).having(2, hash=Digests({5: 5}))
         result = of(digests_equal, made)
         assert (result.verdict, result.stops) == (UNKNOWN, False)
 
-    def test_none(self) -> None:
+    def test_it_is_unknown_without_any_digest(self) -> None:
         result = of(digests_equal, healthy(3).telling(*CLIENT_PORT_ONLY))
         assert (result.verdict, result.stops) == (UNKNOWN, False)
 
-    def test_one_of_three(self) -> None:
+    def test_digests_on_one_of_three_servers_are_unknown(self) -> None:
         assert of(digests_equal, healthy(3).down(1, 2)).verdict is UNKNOWN
 
-    def test_a_joiner_that_holds_other_data(self) -> None:
+    def test_a_joiner_with_other_data_fails(self) -> None:
         """1→2 goes straight from non-voting follower to voter: there is no stage in which it is a member already."""
         made = healthy(1)
         joiner = msgspec.structs.replace(

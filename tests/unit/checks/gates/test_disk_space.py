@@ -1,4 +1,4 @@
-"""What a host tells of the room on its disks, and what its server's log said of a write without room."""
+"""What a host reports about its disk space, and what its server's log says about a failed write."""
 
 from __future__ import annotations
 

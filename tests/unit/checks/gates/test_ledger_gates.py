@@ -24,19 +24,19 @@ from zkprov.observe.znodes import EnsembleDocument, decode
 class TestLedgerRights:
     """It never stops anything: the next change is the cure."""
 
-    def test_closed_or_none(self) -> None:
+    def test_a_protected_or_absent_ledger_passes(self) -> None:
         for made in (healthy(3), healthy(3).ledger((1, 2, 3))):
             gate = ledger_rights(made.topology, True)
             assert gate.verdict is PASS and not gate.warnings
 
-    def test_open(self) -> None:
+    def test_a_ledger_that_any_client_can_write_stops_nothing(self) -> None:
         made = healthy(3).ledger((1, 2, 3), open=("/zkprov", "/zkprov/lock"))
         gate = ledger_rights(made.topology, True)
         assert not gate.stops and "any client can write /zkprov, /zkprov/lock" in str(gate.warnings[0])
         alone = ledger_rights(made.topology, False)
         assert not alone.warnings and "no credentials here" in alone.summary, "nobody can mend that"
 
-    def test_unknown_is_not_fine(self) -> None:
+    def test_unread_rights_are_unknown(self) -> None:
         unread = healthy(3).ledger((1, 2, 3), open=None)
         silent = healthy(3)
         for i in (1, 2, 3):
@@ -46,14 +46,14 @@ class TestLedgerRights:
 
 
 class TestLedger:
-    def test_none(self) -> None:
+    def test_an_absent_ledger_means_no_newcomers(self) -> None:
         assert of(ledger_read, healthy(3)).summary == "no ledger yet, so no voter is a newcomer"
 
-    def test_read(self) -> None:
+    def test_a_complete_ledger_is_reported_as_read(self) -> None:
         assert of(ledger_read, healthy(3).ledger((1, 2, 3))).summary == "read"
 
     @pytest.mark.parametrize("how", [Outcome.TIMEOUT, Outcome.JUNK, Outcome.DENIED, Outcome.NOT_ASKED])
-    def test_unread(self, how: Outcome) -> None:
+    def test_an_unread_ledger_stops_a_change(self, how: Outcome) -> None:
         """What cannot be read is not taken for an ensemble without newcomers."""
         made = healthy(3)
         for i in (1, 2, 3):
@@ -61,7 +61,7 @@ class TestLedger:
         assert of(ledger_read, made).stops
         assert of(ledger_read, made.having(1, ledger=LedgerEntries(uuid="6f1d"))).verdict is PASS
 
-    def test_without_its_first_entry(self) -> None:
+    def test_a_ledger_without_its_first_entry_stops_a_change(self) -> None:
         made = healthy(3)
         for i in (1, 2, 3):
             made = made.having(
@@ -75,7 +75,7 @@ class TestLedger:
         )
         assert of(ledger_read, made).stops
 
-    def test_another_client_owns_it(self) -> None:
+    def test_a_ledger_owned_by_another_client_suggests_unpause(self) -> None:
         detail = "/zkprov/ensemble: not allowed to read it"
         made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
         assert "zkprov unpause" in of(ledger_read, made).remedy
@@ -106,7 +106,7 @@ class TestLedger:
         assert (command, path) == (verb, "/zkprov/ensemble")
         assert decode(data.encode(), EnsembleDocument, path).uuid
 
-    def test_an_entry_that_cannot_be_read(self) -> None:
+    def test_an_unreadable_entry_is_named(self) -> None:
         made = healthy(3).having(
             1,
             ledger=Fact(

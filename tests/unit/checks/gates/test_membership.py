@@ -57,7 +57,7 @@ NEEDS_EACH_MEMBER = ["members answer", "same config", "voting", "synced", "same 
 
 class TestEvery:
     @pytest.mark.parametrize("name", EVERY)
-    def test_passes_in_health(self, name: str) -> None:
+    def test_passes_for_a_healthy_ensemble(self, name: str) -> None:
         result = of(EVERY[name], healthy(3))
         assert (result.gate, result.verdict, result.evidence, result.remedy) == (name, PASS, (), "")
         assert result.sources
@@ -119,17 +119,17 @@ WRONG = [
 
 
 class TestMembersAnswer:
-    def test_down(self) -> None:
+    def test_a_member_that_is_down_fails(self) -> None:
         result = of(gates.members_answer, healthy(3).down(2), LOOK)
         assert (result.verdict, result.unsafe, result.summary) == (FAIL, False, "zk2: connection refused")
 
-    def test_paused(self) -> None:
+    def test_a_paused_member_is_named_as_not_answering(self) -> None:
         assert of(gates.members_answer, healthy(3).paused(2)).summary == "zk2: no answer in time"
 
-    def test_without_quorum(self) -> None:
+    def test_members_without_a_quorum_fail(self) -> None:
         assert of(gates.members_answer, healthy(3).looking(1, 2)).verdict is FAIL
 
-    def test_excused(self) -> None:
+    def test_only_excused_members_may_be_down(self) -> None:
         result = of(gates.members_answer, healthy(3).down(2), excused={2})
         assert (result.verdict, result.summary) == (PASS, "2 of 2 members serve")
         assert of(gates.members_answer, healthy(3).down(1, 2), excused={2}).verdict is FAIL
@@ -142,49 +142,49 @@ class TestVoting:
     def with_observer(self) -> FakeSurvey:
         return healthy(3, observers=(4,))
 
-    def test_an_observer(self) -> None:
+    def test_an_observer_without_a_vote_passes(self) -> None:
         assert of(gates.voting_as_planned, self.with_observer()).verdict is PASS
         assert of(gates.voting_as_planned, self.with_observer().telling(*CLIENT_PORT_ONLY)).verdict is PASS
 
-    def test_a_participant_that_does_not_vote(self) -> None:
+    def test_a_participant_that_does_not_vote_is_reported(self) -> None:
         """`Mode: follower`, as any voter's: only zabstate tells."""
         made = healthy(3).having(2, zabstate=ZabState(2, False, 7, ZXID, "BROADCAST"))
         assert told(of(gates.voting_as_planned, made)) == "zk2: does not vote, but its role is participant"
 
-    def test_an_observer_that_votes(self) -> None:
+    def test_an_observer_that_votes_is_reported(self) -> None:
         made = self.with_observer().having(4, zabstate=ZabState(4, True, 7, ZXID, "BROADCAST"))
         assert told(of(gates.voting_as_planned, made)) == "zk4: votes, but its role is observer"
 
     @pytest.mark.parametrize("phase", ["ELECTION", "DISCOVERY", "SYNCHRONIZATION"])
-    def test_not_yet_broadcasting(self, phase: str) -> None:
+    def test_a_member_that_does_not_broadcast_yet_is_reported(self, phase: str) -> None:
         made = healthy(3).having(2, zabstate=ZabState(2, True, 7, ZXID, phase))
         assert told(of(gates.voting_as_planned, made)) == f"zk2: is in phase {phase}, not yet in BROADCAST"
 
-    def test_an_observer_that_says_follower(self) -> None:
+    def test_an_observer_in_mode_follower_is_reported(self) -> None:
         made = self.with_observer().telling(*CLIENT_PORT_ONLY).reading(4, mode=Mode.FOLLOWER)
         assert told(of(gates.voting_as_planned, made)) == "zk4: reports mode follower, but its role is observer"
 
-    def test_a_participant_that_says_observer(self) -> None:
+    def test_a_participant_in_mode_observer_fails(self) -> None:
         made = healthy(3).telling(*CLIENT_PORT_ONLY).reading(2, mode=Mode.OBSERVER)
         assert of(gates.voting_as_planned, made).verdict is FAIL
 
-    def test_by_its_own_list(self) -> None:
+    def test_another_role_in_its_own_configuration_is_reported(self) -> None:
         made = healthy(3).telling(*CLIENT_PORT_ONLY).having(2, config=members((1, 3), (2,)))
         assert told(of(gates.voting_as_planned, made)) == "zk2: is no participant in its own configuration"
 
-    def test_not_told(self) -> None:
+    def test_an_unreported_role_is_unknown(self) -> None:
         made = healthy(3).telling(*SESSIONS_ONLY)
         assert of(gates.voting_as_planned, made, LOOK).verdict is UNKNOWN
         assert not of(gates.voting_as_planned, made, LOOK).stops
         assert of(gates.voting_as_planned, made, CHANGE).stops
         assert "zk2: not enabled on the server" in told(of(gates.voting_as_planned, made))
 
-    def test_excused(self) -> None:
+    def test_an_excused_member_is_not_checked(self) -> None:
         assert of(gates.voting_as_planned, healthy(3).down(2), excused={2}).verdict is PASS
 
 
 class TestSpare:
-    def test_weaker(self) -> None:
+    def test_fewer_tolerated_failures_fail(self) -> None:
         result = of(gates.tolerates_failures, healthy(5).down(1), LOOK)
         assert (result.verdict, result.unsafe, result.summary) == (
             FAIL,
@@ -192,15 +192,15 @@ class TestSpare:
             "tolerates 1 failure; with all voters up: 2",
         )
 
-    def test_lost(self) -> None:
+    def test_a_missing_quorum_is_named(self) -> None:
         result = of(gates.tolerates_failures, healthy(3).down(1, 2), LOOK)
         assert result.summary == "no quorum seen: zk3 in sync; a quorum of {1,2,3} is 2"
 
-    def test_who_refuses_us_may_serve_others(self) -> None:
+    def test_members_that_refuse_zkprov_make_it_unknown(self) -> None:
         assert of(gates.tolerates_failures, healthy(3).refusing(1, 2)).verdict is UNKNOWN
         assert of(gates.tolerates_failures, healthy(3).refusing(1, 2, 3)).verdict is UNKNOWN
 
-    def test_but_no_more_than_it_is(self) -> None:
+    def test_it_fails_if_even_the_refusing_members_give_no_quorum(self) -> None:
         """Two are gone: whatever the third does, or an observer, there is no quorum."""
         assert of(gates.tolerates_failures, healthy(3).down(1, 2).refusing(3)).verdict is FAIL
         assert of(gates.tolerates_failures, healthy(3, observers=(4,)).down(1, 2).refusing(4)).verdict is FAIL
@@ -211,23 +211,23 @@ class TestSpare:
 
 class TestRelease:
     @pytest.mark.parametrize("purpose", [LOOK, CHANGE])
-    def test_mixed(self, purpose: Purpose) -> None:
+    def test_mixed_releases_fail(self, purpose: Purpose) -> None:
         result = of(gates.release_allowed, healthy(3).reading(2, release="3.8.6"), purpose)
         assert result.verdict is FAIL
         assert "zk2: runs 3.8.6" in told(result)
 
-    def test_below_the_least(self) -> None:
+    def test_a_release_that_is_too_old_stops_only_a_change(self) -> None:
         made = healthy(3)
         for i in (1, 2, 3):
             made = made.reading(i, release="3.6.3")
         assert of(gates.release_allowed, made, LOOK).verdict is PASS
         assert "changes of members need 3.6.4 or newer" in told(of(gates.release_allowed, made, CHANGE))
 
-    def test_by_mntr(self) -> None:
+    def test_the_release_in_mntr_is_enough(self) -> None:
         made = healthy(3).having(2, srvr=Outcome.CLOSED, mntr={"zk_version": "3.9.5-9f1c, built on 2026"})
         assert of(gates.release_allowed, made).verdict is PASS
 
     @pytest.mark.parametrize("text", ["", "unknown", "x.y.z"])
-    def test_no_release(self, text: str) -> None:
+    def test_an_unreported_release_stops_a_change(self, text: str) -> None:
         made = healthy(3).having(2, srvr=Srvr(Mode.FOLLOWER, ZXID, text, 0, 0), mntr=None)
         assert of(gates.release_allowed, made).stops

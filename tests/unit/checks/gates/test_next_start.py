@@ -1,4 +1,4 @@
-"""A member that runs, and would not start again: a warning to look, and a refusal of every change."""
+"""A member that runs, but would not start again: a warning in a status, and a refusal of every change."""
 
 from __future__ import annotations
 

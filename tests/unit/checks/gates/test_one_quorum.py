@@ -1,4 +1,4 @@
-"""From what was seen to what each server may act under, and the states of a step; surveys made by hand."""
+"""The configurations that each surveyed server may use, and the proofs for the states of a step."""
 
 from __future__ import annotations
 

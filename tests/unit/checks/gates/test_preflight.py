@@ -1,4 +1,4 @@
-"""The preflight's judgement: each thing that it says is seen failing here; partitions and names on real machines are in tests/hosts."""
+"""Each failure of the gate `preflight`. Partitions and names on real machines are in tests/hosts."""
 
 from __future__ import annotations
 
@@ -38,18 +38,18 @@ def of(**changed: Reach) -> GateResult:
     return preflight(seen(**changed), "zk4")
 
 
-def test_all_is_well() -> None:
+def test_hosts_that_agree_pass() -> None:
     gate = of()
     assert (gate.verdict, gate.summary) == (Verdict.PASS, "names, ports and clocks agree on 2 hosts")
 
 
 @pytest.mark.parametrize("what", ["no answer", "no route to host", "network is unreachable"])
-def test_a_way_that_is_not_free(what: str) -> None:
+def test_a_blocked_port_stops_the_change(what: str) -> None:
     gate = of(zk1=Reach("zk1", NAMES, ports={("zk4", 2888): "refused", ("zk4", 3888): what}))
     assert gate.stops and gate.summary == f"zk1: does not reach zk4:3888 ({what})" and gate.remedy
 
 
-def test_a_name_that_means_two_things() -> None:
+def test_a_name_with_different_addresses_stops_the_change() -> None:
     """Debian's installer writes the host's own name beside 127.0.1.1: ZooKeeper would listen there, where nobody hears it."""
     gate = of(zk4=Reach("zk4", {**NAMES, "zk4": ("127.0.1.1",)}))
     assert gate.stops and "zk4: resolves to different addresses (zk4: 127.0.1.1, zk1: 10.0.0.4)" in gate.summary
@@ -60,13 +60,13 @@ def test_a_name_that_is_each_host_itself() -> None:
     assert "zk1: resolves to 127.0.0.1, a loopback address" in of(zk1=Reach("zk1", own), zk4=Reach("zk4", own)).summary
 
 
-def test_a_name_that_does_not_resolve() -> None:
+def test_an_unresolved_name_stops_the_change() -> None:
     gate = of(zk1=Reach("zk1", {"zk1": ("10.0.0.1",)}, {"zk4": "Name or service not known"}))
     assert gate.stops and gate.summary == "zk1: zk4 does not resolve there (Name or service not known)"
 
 
 @pytest.mark.parametrize("ahead, stops", [(59.0, False), (61.0, True), (-600.0, True)])
-def test_clocks(ahead: float, stops: bool) -> None:
+def test_clocks_that_are_far_apart_stop_the_change(ahead: float, stops: bool) -> None:
     gate = of(zk4=Reach("zk4", NAMES, ahead_s=ahead))
     assert gate.stops is stops and ("s ahead of" in gate.summary) is stops
 

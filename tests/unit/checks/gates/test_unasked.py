@@ -48,5 +48,5 @@ class DiscoveryWithoutDns(Discovery):
 def test_a_member_without_a_client_port_has_the_name_in_its_reason():
     discovery = DiscoveryWithoutDns()
     target = Target("zk2:2888", None, unasked="no client port")
-    asyncio.run(discovery._at_port(target, HostPort("zk2", 2181)))
+    asyncio.run(discovery._ask_at_port(target, HostPort("zk2", 2181)))
     assert discovery.asked[0].unasked == "no client port; the name zk2 does not resolve on this machine"

@@ -34,7 +34,7 @@ def with_history(made: FakeSurvey, server_id: int, **given: Any) -> FakeSurvey:
 
 
 @given(st.data())
-def test_weak_servers_and_elections_are_none(data: st.DataObject) -> None:
+def test_weak_servers_and_elections_are_no_incidents(data: st.DataObject) -> None:
     """Down, silent, looking, behind; with what disks have after elections that led to the leader of now, or to one of an older epoch."""
     count = data.draw(st.integers(3, 7))
     made = healthy(count)
@@ -72,12 +72,12 @@ def test_a_deposed_leader_is_waited_for(doubted: float) -> None:
     assert health.incidents == () and f"for {doubted:.1f} s, limit 12 s" in health.headline
 
 
-def test_each_is_in_the_page() -> None:
+def test_the_manual_lists_every_incident() -> None:
     rows = re.findall(r"^\| (`[^|]+) \|", PAGE.partition("## The incidents")[2].partition("\n## ")[0], re.MULTILINE)
     assert {name for row in rows for name in re.findall(r"`([\w-]+)`", row)} == {str(shape) for shape in Shape}
 
 
-def test_a_run_goes_on_over_none() -> None:
+def test_a_run_continues_only_without_an_incident() -> None:
     gate = outage().health(Purpose.CHANGE).gate("no incident")
     assert (gate.verdict, gate.unsafe, gate.stops) == (Verdict.FAIL, True, True)
     loop = with_history(healthy(3).looking(1), 1, accepted=9)
@@ -159,7 +159,7 @@ def watcher(world: FakeWorld) -> Watcher:
 
 
 class TestAWatch:
-    def test_sees_a_history_that_began_anew(self) -> None:
+    def test_a_watch_sees_a_history_that_began_again(self) -> None:
         look = watcher(FakeWorld(healthy(3), ensemble(members((1, 2, 3)), 3, zxid=0x100000009)))
         assert look.once().incidents == ()
         (incident,) = look.once().incidents
@@ -205,14 +205,14 @@ class TestAWatch:
             world.clock.sleep(seconds)
         assert [incident.shape for incident in look.once().incidents] == shapes
 
-    def test_asks_none_that_writes(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_watch_does_not_probe_a_leader_that_writes(self, monkeypatch: pytest.MonkeyPatch) -> None:
         world = FakeWorld(*(healthy(3).reading(3, zxid=ZXID + n) for n in range(5)), opens=False)
         look = watcher(world)
         for _ in range(5):
             assert look.once().incidents == ()
         assert world.asked == 0
 
-    def test_looks_again_at_what_is_suspected(self) -> None:
+    def test_a_watch_surveys_again_if_something_is_suspected(self) -> None:
         loop = with_history(healthy(3).looking(1), 1, accepted=9)
         assert [i.shape for i in watcher(FakeWorld(loop)).watch_until_clear().incidents] == [Shape.EPOCH_LOOP]
         assert watcher(FakeWorld(loop, healthy(3))).watch_until_clear().condition is Condition.SAFE

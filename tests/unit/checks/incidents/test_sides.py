@@ -1,4 +1,4 @@
-"""The sides of a split: who acts with whom."""
+"""The sides of a split: which servers act as one ensemble."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who is secured by SASL and who is not, as the gates tell it; each of their findings, and that there is none where all is well."""
+"""Each finding of the gates `sasl` and `sasl passwords`, and that a correct ensemble has none."""
 
 from __future__ import annotations
 

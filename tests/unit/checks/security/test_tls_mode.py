@@ -1,4 +1,4 @@
-"""All servers of an ensemble are secured alike, or it is told who is not."""
+"""All servers of an ensemble have the same TLS mode, or the gate names those that differ."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Members whose names do not resolve on this machine."""
 
 import asyncio
+from types import SimpleNamespace
 
 from msgspec.structs import replace
 
@@ -42,7 +43,8 @@ class DiscoveryWithoutDns(Discovery):
 
     def __init__(self):
         self.asked = []
-        self._dialer, self._ask = DialerWithoutDns(), self.asked.append
+        self._dialer = DialerWithoutDns()
+        self._asker = SimpleNamespace(ask_all=self.asked.append)
 
 
 def test_a_member_without_a_client_port_has_the_name_in_its_reason():

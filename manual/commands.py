@@ -16,15 +16,15 @@ RULES = Path(__file__).resolve().parent.parent / "docs/rules.md"
 def pages() -> dict[str, str]:
     """File name → Markdown: the overview, then a page for each command with its subcommands."""
     root, *commands = man_page.commands()
-    found = {"index.md": _overview(root)}
+    by_name = {"index.md": _overview(root)}
     for command in commands:
         name = f"{command.path[0]}.md"
-        found[name] = found.get(name, "") + "\n".join(_section(command)) + "\n"
-    return found
+        by_name[name] = by_name.get(name, "") + "\n".join(_section(command)) + "\n"
+    return by_name
 
 
 def _overview(root: man_page.Command) -> str:
-    out = [
+    lines = [
         "# Commands",
         "",
         f"```\n{root.usage}\n```",
@@ -32,14 +32,14 @@ def _overview(root: man_page.Command) -> str:
         *_prose(root.text),
     ]
     for heading, section in SECTIONS.items():
-        out += [f"## {heading}", "", "| command | what it does |", "|---|---|"]
-        out += [f"| [`zkprov {name}`]({name}.md) | {_plain(text)} |" for name, (_, text) in section.items()]
-        out.append("")
-    out += [
+        lines += [f"## {heading}", "", "| command | what it does |", "|---|---|"]
+        lines += [f"| [`zkprov {name}`]({name}.md) | {_inline_markdown(text)} |" for name, (_, text) in section.items()]
+        lines.append("")
+    lines += [
         "`man zkprov` and the `--help` of each command say the same. See [Exit codes](../reference.md#exit-codes).",
         "",
     ]
-    out += [
+    lines += [
         "## Options of all commands",
         "",
         *_options(root.options),
@@ -51,12 +51,13 @@ def _overview(root: man_page.Command) -> str:
         "| variable | meaning |",
         "|---|---|",
     ]
-    out += [f"| `{name}` | {_plain(text)} |" for name, text in man_page.ENVIRONMENT.items()]
-    return "\n".join(out) + "\n"
+    lines += [f"| `{name}` | {_inline_markdown(text)} |" for name, text in man_page.ENVIRONMENT.items()]
+    return "\n".join(lines) + "\n"
 
 
 def _section(command: man_page.Command) -> Iterator[str]:
-    yield from (f"{'#' * min(len(command.path), 3)} {command.name}", "", f"```\n{command.usage}\n```", "")
+    heading_mark = "#" * min(len(command.path), 3)
+    yield from (f"{heading_mark} {command.name}", "", f"```\n{command.usage}\n```", "")
     yield from _prose(command.text)
     # bold, not a heading: the table of contents is for commands
     for group in command.groups:
@@ -76,20 +77,20 @@ def _prose(text: tuple[str, ...]) -> Iterator[str]:
         if lines[0] == KEEPS_LINES:
             yield from ("```", *lines[1:], "```", "")
         else:
-            yield from (_plain(paragraph), "")
+            yield from (_inline_markdown(paragraph), "")
 
 
 def _options(options: tuple[tuple[str, str], ...]) -> Iterator[str]:
     """A list, because git hosts have no definition lists, and a table cannot hold `[text|json]` in both dialects."""
     for option, text in options:
-        yield f"- `{option}`: {_plain(text)}" if text else f"- `{option}`"
+        yield f"- `{option}`: {_inline_markdown(text)}" if text else f"- `{option}`"
     yield ""
 
 
-def _plain(text: str) -> str:
-    """One line without Markdown of its own, in which each rule is a link to docs/rules.md."""
+def _inline_markdown(text: str) -> str:
+    """The text on one line. Outside backticks, Markdown is escaped and each rule links to docs/rules.md."""
     parts = re.split(r"(`[^`]+`)", " ".join(text.split()))
-    return "".join(part if part.startswith("`") else _link_rules(_escaped(part)) for part in parts)
+    return "".join(part if part.startswith("`") else _link_rules(_escape_markdown(part)) for part in parts)
 
 
 def _link_rules(text: str) -> str:
@@ -103,5 +104,6 @@ def _anchors() -> dict[str, str]:
     return {rule: re.sub(r"\W+", "-", heading.lower()) for heading, rule in headings}
 
 
-def _escaped(text: str) -> str:
-    return re.sub(r"([\\*_\[\]|])", r"\\\1", text.replace("<", "&lt;").replace(">", "&gt;"))
+def _escape_markdown(text: str) -> str:
+    without_tags = text.replace("<", "&lt;").replace(">", "&gt;")
+    return re.sub(r"([\\*_\[\]|])", r"\\\1", without_tags)

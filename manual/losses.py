@@ -27,10 +27,10 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import kazoo
 from kazoo.client import KazooClient
@@ -60,7 +60,7 @@ Write = Callable[[int], None]
 class Service:
     """Writes each record that it is offered, with `WORKERS` threads.
 
-    `failed`: the records that the service takes for lost
+    `failed`: the records that the service considers lost
     """
 
     def __init__(self, write: Write) -> None:
@@ -156,6 +156,14 @@ def with_dead_letters(write: Write, letters: Path) -> Write:
     return keeping
 
 
+class Consumed(NamedTuple):
+    """`plain` counts every delivery, and `idempotent` only the first delivery of each record."""
+
+    plain: int
+    idempotent: int
+    arrived: set[int]
+
+
 class Consumer:
     """Reads a queue in which records are deleted after they were applied, and counts them in a database.
 
@@ -171,15 +179,16 @@ class Consumer:
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
-    def finish(self) -> tuple[int, int, set[int]]:
-        """Wait until the queue is empty. Returns both counts, and the records that arrived."""
+    def finish(self) -> Consumed:
+        """Wait until the queue is empty."""
         self._stop.set()
         self._thread.join(PATIENCE_S)
         if self._thread.is_alive():
             raise TimeoutError("the consumer did not finish")
         with sqlite3.connect(self._database) as db:
             plain, idempotent = db.execute("SELECT plain, idempotent FROM total").fetchone()
-            return plain, idempotent, {row[0] for row in db.execute("SELECT record FROM applied")}
+            arrived = {row[0] for row in db.execute("SELECT record FROM applied")}
+        return Consumed(plain, idempotent, arrived)
 
     def _run(self) -> None:
         db = sqlite3.connect(self._database)
@@ -199,11 +208,13 @@ class Consumer:
     def _take(self, db: sqlite3.Connection, paths: list[str]) -> None:
         """Apply a batch, then delete it. If the connection is lost in between, the same records come again."""
         applied = []
-        for path, answer in [(path, self._client.get_async(path)) for path in paths]:
+        reads = {path: self._client.get_async(path) for path in paths}
+        for path, answer in reads.items():
             with suppress(NoNodeError):  # an earlier delete whose answer was lost
                 self._apply(db, int(answer.get()[0]))
                 applied.append(path)
-        for answer in [self._client.delete_async(path) for path in applied]:
+        deletes = [self._client.delete_async(path) for path in applied]
+        for answer in deletes:
             with suppress(NoNodeError):
                 answer.get()
 
@@ -218,7 +229,7 @@ class Consumer:
 
 
 def disturb(lab: Lab, rng: random.Random, outage_s: float) -> None:
-    """Two killed leaders, a rolling restart, and a lost quorum, in an order drawn by chance."""
+    """Two killed leaders, a rolling restart, and a lost quorum, in random order."""
     acts: list[Callable[[], None]] = [
         lambda: _kill_leader(lab),
         lambda: _kill_leader(lab),
@@ -235,38 +246,38 @@ def disturb(lab: Lab, rng: random.Random, outage_s: float) -> None:
 
 def _kill_leader(lab: Lab) -> None:
     leader = next(h for h in lab.founders if mode(h.client.port) == "leader")
-    _say(f"kill the leader, {leader.name}")
+    _log(f"kill the leader, {leader.name}")
     end(LocalHost(leader).processes(), 0)
 
 
 def _restart_each(lab: Lab, rng: random.Random) -> None:
     for host in rng.sample(lab.founders, len(lab.founders)):
-        _say(f"restart {host.name}")
+        _log(f"restart {host.name}")
         LocalHost(host).service.stop(30)
         lab.up(PATIENCE_S)
 
 
 def _lose_quorum(lab: Lab, rng: random.Random, outage_s: float) -> None:
-    most: Sequence[InventoryHost] = rng.sample(lab.founders, len(lab.founders) // 2 + 1)
-    _say(f"stop {', '.join(h.name for h in most)} for {outage_s:g} s: no quorum")
-    for host in most:
+    majority: Sequence[InventoryHost] = rng.sample(lab.founders, len(lab.founders) // 2 + 1)
+    _log(f"stop {', '.join(h.name for h in majority)} for {outage_s:g} s: no quorum")
+    for host in majority:
         LocalHost(host).service.stop(30)
     time.sleep(outage_s)
 
 
-def _say(what: str) -> None:
+def _log(what: str) -> None:
     print(f"{time.strftime('%H:%M:%S')} {what}", flush=True)
 
 
 @contextmanager
 def _clients(connect: str, count: int) -> Iterator[list[Any]]:
-    made = [KazooClient(connect, timeout=10) for _ in range(count)]
+    clients = [KazooClient(connect, timeout=10) for _ in range(count)]
     try:
-        for client in made:
+        for client in clients:
             client.start(PATIENCE_S)
-        yield made
+        yield clients
     finally:
-        for client in made:
+        for client in clients:
             client.stop()
             client.close()
 
@@ -279,87 +290,143 @@ def _present(client: Any, folder: str) -> set[int]:
 # -- the measurement
 
 
-def measure(lab: Lab, folder: Path, *, seed: int, rate: float, outage_s: float) -> str:
-    """The table, in Markdown."""
+class Offered(NamedTuple):
+    """The records that were offered to each service. `disconnected`: how many of them came without a connection."""
+
+    records: int
+    disconnected: int
+    took_s: float
+
+
+class Outcome(NamedTuple):
+    """What became of the records. Each set has the records that reached the ensemble or the consumer."""
+
+    offered: Offered
+    without_retries: set[int]
+    failed_without_retries: set[int]
+    before_replay: set[int]
+    after_replay: set[int]
+    consumed: Consumed
+
+
+def measure(lab: Lab, folder: Path, *, seed: int, rate: float, outage_s: float) -> Outcome:
     with ThreadPoolExecutor(1) as pool, _clients(lab.connect, 5) as clients:
+        checker, once_client, patient_client, limited_client, consumer_client = clients
         for name in ("once", "patient", "limited"):
-            clients[0].ensure_path(f"/{name}")
+            checker.ensure_path(f"/{name}")
         letters = folder / "dead-letters"
         letters.touch()
-        single = Service(once(clients[1], "/once"))
-        retrying = Service(patient(clients[2], "/patient"))
-        short = Service(with_dead_letters(limited(clients[3], "/limited"), letters))
-        consumer = Consumer(clients[4], "/patient", folder / "consumer.db")
-        services = (single, retrying, short)
+        single_attempt = Service(once(once_client, "/once"))
+        services = (
+            single_attempt,
+            Service(patient(patient_client, "/patient")),
+            Service(with_dead_letters(limited(limited_client, "/limited"), letters)),
+        )
+        consumer = Consumer(consumer_client, "/patient", folder / "consumer.db")
+
         faults = pool.submit(disturb, lab, random.Random(seed), outage_s)  # noqa: S311 — not for secrets
-        began = time.monotonic()
-        count = 0
-        cut = 0
-        while not faults.done():
-            for service in services:
-                service.offer(count)
-            count += 1
-            cut += not clients[1].connected
-            time.sleep(max(0.0, began + count / rate - time.monotonic()))
-        faults.result()  # raises what went wrong there
-        took_s = time.monotonic() - began
+        offered = _offer_records(services, once_client, rate, until=faults)
         for service in services:
             service.finish()
-        plain, idempotent, arrived = consumer.finish()
-        there = _present(clients[0], "/once")
-        kept = _present(clients[0], "/limited")
-        for line in letters.read_text().splitlines():
-            with suppress(NodeExistsError):
-                record = json.loads(line)["record"]
-                clients[0].retry(clients[0].create, f"/limited/{record:07}", str(record).encode())
-        replayed = _present(clients[0], "/limited")
-    everything = set(range(count))
+        consumed = consumer.finish()
+
+        without_retries = _present(checker, "/once")
+        before_replay = _present(checker, "/limited")
+        _replay_dead_letters(checker, letters)
+        return Outcome(
+            offered=offered,
+            without_retries=without_retries,
+            failed_without_retries=set(single_attempt.failed),
+            before_replay=before_replay,
+            after_replay=_present(checker, "/limited"),
+            consumed=consumed,
+        )
+
+
+def _offer_records(services: Sequence[Service], watched_client: Any, rate: float, *, until: Future[None]) -> Offered:
+    """Offers `rate` records a second to each service. Raises the error of `until`, if it has one."""
+    began = time.monotonic()
+    records = 0
+    disconnected = 0
+    while not until.done():
+        for service in services:
+            service.offer(records)
+        records += 1
+        if not watched_client.connected:
+            disconnected += 1
+        time.sleep(max(0.0, began + records / rate - time.monotonic()))
+    until.result()
+    return Offered(records, disconnected, took_s=time.monotonic() - began)
+
+
+def _replay_dead_letters(client: Any, letters: Path) -> None:
+    for line in letters.read_text().splitlines():
+        record = json.loads(line)["record"]
+        with suppress(NodeExistsError):
+            client.retry(client.create, f"/limited/{record:07}", str(record).encode())
+
+
+def _table(outcome: Outcome) -> str:
+    def lost(present: set[int]) -> str:
+        missing = set(range(outcome.offered.records)) - present
+        return f"{len(missing)} lost"
+
+    def applied_twice(applications: int) -> str:
+        return f"{applications - len(consumed.arrived)} applied twice"
+
+    consumed = outcome.consumed
+    dead_letters = f"a dead letter queue, if retries end after {REQUEST_S:g} s"
     rows = [
-        ("retries with back-off", f"{len(everything - there)} lost", f"{len(everything - arrived)} lost"),
-        (
-            f"a dead letter queue, if retries end after {REQUEST_S:g} s",
-            f"{len(everything - kept)} lost",
-            f"{len(everything - replayed)} lost",
-        ),
-        (
-            "an idempotent consumer",
-            f"{plain - len(arrived)} applied twice",
-            f"{idempotent - len(arrived)} applied twice",
-        ),
+        f"| of {outcome.offered.records} records | without | with |",
+        "|---|---|---|",
+        f"| retries with back-off | {lost(outcome.without_retries)} | {lost(consumed.arrived)} |",
+        f"| {dead_letters} | {lost(outcome.before_replay)} | {lost(outcome.after_replay)} |",
+        f"| an idempotent consumer | {applied_twice(consumed.plain)} | {applied_twice(consumed.idempotent)} |",
     ]
-    unknown = len(there & single.failed.keys())
-    text = (
-        f"The service without retries had no connection for {cut / rate:.0f} s in all, and saw {len(single.failed)} errors. "
-        f"Of these records, {unknown} had been written all the same.",
-        f"**Conditions:** `python -m manual.losses --seed {seed}`; {rate:g} records a second for {took_s:.0f} s, up to {WORKERS} "
-        f"requests at a time, session timeout 10 s. Meanwhile two leaders were killed, each server was restarted once, and "
-        f"there was no quorum for {outage_s:g} s and the start of the servers. All clients (kazoo {kazoo.__version__}) and "
-        f"{len(lab.founders)} servers (ZooKeeper {lab.release}) ran on one machine with {os.cpu_count()} cores and a load of "
-        f"{os.getloadavg()[2]:.0f}.",
+    return "\n".join(rows)
+
+
+def _report(outcome: Outcome, lab: Lab, *, seed: int, rate: float, outage_s: float) -> str:
+    """The table and the conditions of the measurement, in Markdown."""
+    offered = outcome.offered
+    failed = outcome.failed_without_retries
+    written_despite_error = outcome.without_retries & failed
+    errors = (
+        f"The service without retries had no connection for {offered.disconnected / rate:.0f} s in all, "
+        f"and saw {len(failed)} errors. Of these records, {len(written_despite_error)} had been written all the same."
     )
-    table = (f"| of {count} records | without | with |", "|---|---|---|", *(f"| {' | '.join(row)} |" for row in rows))
-    return "\n\n".join(("\n".join(table), *(textwrap.fill(part, 120, break_on_hyphens=False) for part in text)))
+    conditions = (
+        f"**Conditions:** `python -m manual.losses --seed {seed}`; {rate:g} records a second for "
+        f"{offered.took_s:.0f} s, up to {WORKERS} requests at a time, session timeout 10 s. "
+        "Meanwhile two leaders were killed, each server was restarted once, and "
+        f"there was no quorum for {outage_s:g} s and the start of the servers. "
+        f"All clients (kazoo {kazoo.__version__}) and {len(lab.founders)} servers (ZooKeeper {lab.release}) "
+        f"ran on one machine with {os.cpu_count()} cores and a load of {os.getloadavg()[2]:.0f}."
+    )
+    paragraphs = [textwrap.fill(text, 120, break_on_hyphens=False) for text in (errors, conditions)]
+    return "\n\n".join([_table(outcome), *paragraphs])
 
 
 def main() -> None:
-    options = argparse.ArgumentParser(prog="python -m manual.losses", description=(__doc__ or "").partition("\n")[0])
-    options.add_argument("--seed", type=int, default=1)
-    options.add_argument("--rate", type=float, default=50.0, help="records a second")
-    options.add_argument("--outage", type=float, default=8.0, help="seconds without a quorum")
-    options.add_argument("--write", action="store_true", help=f"renew the table in {PAGE.name}")
-    given = options.parse_args()
-    logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # lost connections are what this is about
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the servers are removed then too
+    parser = argparse.ArgumentParser(prog="python -m manual.losses", description=(__doc__ or "").partition("\n")[0])
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--rate", type=float, default=50.0, help="records a second")
+    parser.add_argument("--outage", type=float, default=8.0, help="seconds without a quorum")
+    parser.add_argument("--write", action="store_true", help=f"renew the table in {PAGE.name}")
+    arguments = parser.parse_args()
+    logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # lost connections are expected here
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the servers are removed
     with tempfile.TemporaryDirectory() as folder:
         lab = Lab.create("losses", home=Path(folder) / "labs")
         try:
             lab.up(PATIENCE_S)
-            found = measure(lab, Path(folder), seed=given.seed, rate=given.rate, outage_s=given.outage)
+            outcome = measure(lab, Path(folder), seed=arguments.seed, rate=arguments.rate, outage_s=arguments.outage)
+            report = _report(outcome, lab, seed=arguments.seed, rate=arguments.rate, outage_s=arguments.outage)
         finally:
             lab.down()
-    print(f"\n{found}")
-    if given.write:
-        PAGE.write_text(PLACE.sub(lambda place: f"{place[1]}{found}\n{place[2]}", PAGE.read_text()))
+    print(f"\n{report}")
+    if arguments.write:
+        PAGE.write_text(PLACE.sub(lambda place: f"{place[1]}{report}\n{place[2]}", PAGE.read_text()))
 
 
 if __name__ == "__main__":

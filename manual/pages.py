@@ -33,7 +33,12 @@ def with_parts(page: str, root: Path) -> str:
     """A written page with its generated parts renewed. Raises ValueError if a part has no end."""
     if len(PART.findall(page)) != len(BEGINNING.findall(page)):
         raise ValueError(f"each <!-- {RENEW}: NAME --> needs its own <!-- end -->")
-    return PART.sub(lambda part: f"{part[1]}\n\n{_part(part[2], root)}\n\n{part[3]}", page)
+
+    def renew_part(part: re.Match[str]) -> str:
+        beginning, name, end = part.groups()
+        return f"{beginning}\n\n{_part(name, root)}\n\n{end}"
+
+    return PART.sub(renew_part, page)
 
 
 def _part(name: str, root: Path) -> str:
@@ -43,7 +48,7 @@ def _part(name: str, root: Path) -> str:
 
 
 def outdated(root: Path = ROOT) -> dict[str, str | None]:
-    """Path → right text of each page that differs from it. None stands for the page of a removed command."""
+    """Path → correct text of each outdated page. None means that the page's command was removed."""
     wanted: dict[str, str | None] = {}
     for path in root.glob("docs/*.md"):
         wanted[f"docs/{path.name}"] = with_parts(_read(path), root)

@@ -67,8 +67,9 @@ def terminal_svg(screen: pyte.Screen) -> str:
 
 def _words(cells: list[Char], y: int) -> Iterator[str]:
     column = 0
-    for (is_blank, colour, is_bold), same in groupby(cells, lambda cell: (cell.data == " ", cell.fg, cell.bold)):
-        word = "".join(cell.data for cell in same)
+    runs = groupby(cells, key=lambda cell: (cell.data == " ", cell.fg, cell.bold))
+    for (is_blank, colour, is_bold), run in runs:
+        word = "".join(cell.data for cell in run)
         if not is_blank:
             place = f'x="{MARGIN + column * CELL_WIDTH:.1f}" y="{y}" textLength="{len(word) * CELL_WIDTH:.1f}"'
             fill = "" if colour == "default" else f' fill="{COLOURS[colour]}"'
@@ -84,7 +85,7 @@ def private_words(text: str, home: str) -> list[str]:
     return paths + [name for name in names if name in text and name not in ("ops@", "@admin")]
 
 
-# -- what runs, reads and writes
+# -- commands, the browser and files
 
 
 def _run_in_terminal(home: str, names: Mapping[str, str]) -> pyte.Screen:
@@ -113,7 +114,7 @@ def _report_png(page: Path) -> bytes:
     with browser(page.parent) as window:
         window.open(page)
         whole = window.screenshot(page.with_suffix(".png"))
-        bottom = window.one_of("h2").location["y"] - MARGIN
+        bottom = window.first("h2").location["y"] - MARGIN
     file = io.BytesIO()
     whole.crop((0, 0, whole.width, bottom)).save(file, "PNG", optimize=True)
     return file.getvalue()
@@ -132,8 +133,8 @@ def _make_pictures(home: str) -> dict[str, bytes]:
 
     # a path may be broken into two lines
     shown = re.sub(r"\s+", "", "".join(screen.display) + page.read_text())
-    if found := private_words(shown, home):
-        sys.exit(f"the pictures would show {', '.join(found)}")
+    if private := private_words(shown, home):
+        sys.exit(f"the pictures would show {', '.join(private)}")
     report = _report_png(page)
     if len(report) > REPORT_BYTES:
         sys.exit(f"the picture of the report has {len(report):,} bytes, more than {REPORT_BYTES:,}")
@@ -141,7 +142,7 @@ def _make_pictures(home: str) -> dict[str, bytes]:
 
 
 def main() -> None:
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are ended
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     with tempfile.TemporaryDirectory() as home:
         pictures = _make_pictures(home)
     FOLDER.mkdir(exist_ok=True)

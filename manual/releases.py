@@ -60,9 +60,9 @@ def _vulnerabilities() -> Iterator[str]:
         "| vulnerability | affected | fixed in | fixed in Debian's package | checked |",
         "|---|---|---|---|---|",
     )
-    for found in TABLE.vulnerabilities:
-        since = f"from {_named(found.since)} on" if found.since else "every release before the fix"
-        yield f"| {found.id}: {found.what} | {since} | {_named(found.fixed_in)} | {found.debian} | {found.checked} |"
+    for flaw in TABLE.vulnerabilities:
+        since = f"from {_comma_separated(flaw.since)} on" if flaw.since else "every release before the fix"
+        yield f"| {flaw.id}: {flaw.what} | {since} | {_comma_separated(flaw.fixed_in)} | {flaw.debian} | {flaw.checked} |"
     yield from (
         "",
         "The list is that of [ZooKeeper's security page](https://zookeeper.apache.org/security.html). It has these limits:",
@@ -78,14 +78,20 @@ def _vulnerabilities() -> Iterator[str]:
 
 
 def _affected(problem: Concern) -> str:
-    since = f"from {_named(problem.since)} on" if problem.since else "every release before the fix"
-    since = since if problem.since or problem.fixed_in else "every release"
-    return f"{since}; zkprov never upgrades to it" if problem.refused else since
+    if problem.since:
+        releases = f"from {_comma_separated(problem.since)} on"
+    elif problem.fixed_in:
+        releases = "every release before the fix"
+    else:
+        releases = "every release"
+    return f"{releases}; zkprov never upgrades to it" if problem.refused else releases
 
 
 def _fixed(problem: Concern) -> str:
-    return f"with `{problem.unless}`" if problem.unless else _named(problem.fixed_in) or "no release yet"
+    if problem.unless:
+        return f"with `{problem.unless}`"
+    return _comma_separated(problem.fixed_in) or "no release yet"
 
 
-def _named(releases: tuple[Release, ...]) -> str:
+def _comma_separated(releases: tuple[Release, ...]) -> str:
     return ", ".join(map(str, releases))

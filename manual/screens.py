@@ -20,6 +20,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from difflib import SequenceMatcher, unified_diff
 from pathlib import Path
+from typing import NamedTuple
 
 import pexpect  # type: ignore[import-untyped]
 
@@ -64,6 +65,8 @@ ROOT = Path(__file__).resolve().parent.parent
 SCREEN = re.compile(r"^(<!-- screen: (\S+) -->\n```\w*\n)(\$ .*?)^```$", re.DOTALL | re.MULTILINE)
 """Its groups: the lines above the commands, the scene, and the text of the block."""
 LEFT_OUT = "[…]"
+_YES_OR_NO = r"\[y/N\]: "
+_WITH_DEFAULT = r"\[\w+\]: $"
 ALIKE = 0.6
 """Least similarity, from 0 to 1, of a line and its new wording."""
 _VOLATILE = re.compile(
@@ -82,33 +85,55 @@ def renew(screen: str, outputs: Sequence[str]) -> tuple[str, list[str]]:
     """The text of a block with new outputs of its commands, and the lines of the page that are no longer printed."""
     text = ""
     gone = []
-    for part, output in zip(re.split(r"^(?=\$ )", screen, flags=re.MULTILINE)[1:], outputs, strict=True):
-        command, *before = part.splitlines()
-        lines, missing = _choose(before, output.strip("\n").splitlines())
-        new = "\n".join((command, *lines)) + "\n"
-        text += part if masked(new) == masked(part) else new
-        gone += missing
+    parts = re.split(r"^(?=\$ )", screen, flags=re.MULTILINE)[1:]
+    for old_part, output in zip(parts, outputs, strict=True):
+        command, *page_lines = old_part.splitlines()
+        selection = _select_lines(page_lines, output.strip("\n").splitlines())
+        new_part = "\n".join((command, *selection.lines)) + "\n"
+        text += old_part if masked(new_part) == masked(old_part) else new_part
+        gone += selection.no_longer_printed
     return text, gone
 
 
-def _choose(before: Sequence[str], printed: Sequence[str]) -> tuple[list[str], list[str]]:
-    """The lines of `printed` for the page, and the lines of `before` that are left out because none is like them."""
-    whole = LEFT_OUT not in before
-    before = [line for line in before if line not in ("", LEFT_OUT)]
-    pairs = [(_likeness(old, new), -i, -j) for i, old in enumerate(before) for j, new in enumerate(printed)]
-    shown: dict[int, int] = {}
-    for likeness, i, j in sorted(pairs, reverse=True):
-        if likeness >= ALIKE and -j not in shown and -i not in shown.values():
-            shown[-j] = -i
+class _Selection(NamedTuple):
+    lines: list[str]
+    no_longer_printed: list[str]
+
+
+def _select_lines(page_lines: Sequence[str], printed: Sequence[str]) -> _Selection:
+    """Selects the printed lines that the page shows: all of them, or those that resemble the lines of an excerpt."""
+    is_excerpt = LEFT_OUT in page_lines
+    old_lines = [line for line in page_lines if line not in ("", LEFT_OUT)]
+    old_index_of = _match_lines(old_lines, printed)
+
     lines: list[str] = []
-    for j, line in enumerate(printed):
-        if j in shown:
-            lines.append(_cut(line, before[shown[j]]))
-        elif whole or (not line and {j - 1, j + 1} <= shown.keys()):
+    for index, line in enumerate(printed):
+        is_gap_between_shown = not line and index - 1 in old_index_of and index + 1 in old_index_of
+        if index in old_index_of:
+            lines.append(_cut(line, old_lines[old_index_of[index]]))
+        elif not is_excerpt or is_gap_between_shown:
             lines.append(line)
         elif lines[-1:] != [LEFT_OUT]:
             lines.append(LEFT_OUT)
-    return lines, [line for i, line in enumerate(before) if i not in shown.values() and not whole]
+
+    unmatched = [line for index, line in enumerate(old_lines) if index not in old_index_of.values()]
+    return _Selection(lines, no_longer_printed=unmatched if is_excerpt else [])
+
+
+def _match_lines(old_lines: Sequence[str], printed: Sequence[str]) -> dict[int, int]:
+    """Index of a printed line → index of the old line that it replaces. The most similar pairs are matched first."""
+    likeness = {
+        (old_index, new_index): _likeness(old, new)
+        for old_index, old in enumerate(old_lines)
+        for new_index, new in enumerate(printed)
+    }
+    old_index_of: dict[int, int] = {}
+    # The sort is stable, so among equally similar pairs the earlier lines win.
+    for old_index, new_index in sorted(likeness, key=lambda pair: -likeness[pair]):
+        are_both_free = new_index not in old_index_of and old_index not in old_index_of.values()
+        if are_both_free and likeness[old_index, new_index] >= ALIKE:
+            old_index_of[new_index] = old_index
+    return old_index_of
 
 
 def _likeness(old: str, new: str) -> float:
@@ -136,22 +161,24 @@ def renamed(text: str, names: Mapping[str, str]) -> str:
     return text
 
 
-# -- what runs, reads and writes
+# -- commands and files
 
 
 def _play(scene: str, lines: Sequence[str]) -> list[str]:
     """What each command prints, in a new home folder. All its labs are removed at the end."""
     with tempfile.TemporaryDirectory() as home:
         try:
-            return [type_line(line, home) for line in (SCENES[scene], *lines)][1:]
+            type_line(SCENES[scene], home)
+            return [type_line(line, home) for line in lines]
         finally:
             type_line("zkprov lab down --all", home)
 
 
 def environment_of(home: str) -> dict[str, str]:
     """The environment of the operator `ops` with this home folder, on a terminal without colours."""
-    ours = ("GITHUB_", "GITLAB_", "XDG_", "ZKPROV_")
-    return {name: value for name, value in os.environ.items() if not name.startswith(ours)} | {
+    dropped = ("GITHUB_", "GITLAB_", "XDG_", "ZKPROV_")
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(dropped)}
+    return inherited | {
         "HOME": home,
         "ZKPROV_CONFIG": os.devnull,
         "XDG_CACHE_HOME": str(cache_home().parent),
@@ -187,37 +214,63 @@ def run_on_terminal(line: str, home: str) -> tuple[int | None, str]:
     environment = environment_of(home)
     printed = ""
     with pexpect.spawn("/bin/sh", ["-c", line], env=environment, cwd=home, encoding="utf-8", timeout=600) as shell:
-        while (asked := shell.expect([r"\[y/N\]: ", r"\[\w+\]: $", pexpect.EOF])) < 2:
+        while True:
+            matched = shell.expect([_YES_OR_NO, _WITH_DEFAULT, pexpect.EOF])
+            if shell.after is pexpect.EOF:
+                break
             printed += shell.before + shell.after
-            shell.sendline(("y", "")[asked])
+            shell.sendline("y" if matched == 0 else "")
         printed += shell.before
     # this terminal cannot redraw, so it gets the lines of progress that are meant for logs
     kept = (line.rstrip() for line in printed.splitlines() if not line.startswith(LOG_MARK))
     return shell.exitstatus, renamed("\n".join(kept), public_names(home))
 
 
+class _Screen(NamedTuple):
+    """The groups of `SCREEN`."""
+
+    head: str
+    scene: str
+    text: str
+
+
+def _replay_scene(page: Path, scene: str, screens: Sequence[_Screen]) -> list[tuple[str, str]]:
+    """Runs the commands of the screens in one ensemble. Returns the old and new text of each block that changed."""
+    if scene not in SCENES:
+        sys.exit(f"{page}: there is no scene {scene}; choose from {', '.join(SCENES)}")
+    print(f"{page}: {scene}", flush=True)
+    outputs = _play(scene, [line for screen in screens for line in commands(screen.text)])
+
+    replacements = []
+    for screen in screens:
+        own_outputs = [outputs.pop(0) for _ in commands(screen.text)]
+        new_text, gone = renew(screen.text, own_outputs)
+        if new_text != screen.text:
+            replacements.append((screen.head + screen.text, screen.head + new_text))
+        for line in gone:
+            print(f"{page}: no longer printed: {line}")
+    return replacements
+
+
 def _renew_page(page: Path, *, check: bool) -> bool:
-    """Whether the page was out of date."""
-    screens = SCREEN.findall(page.read_text())
-    changed = []
-    for scene in dict.fromkeys(scene for _, scene, _ in screens):
-        if scene not in SCENES:
-            sys.exit(f"{page}: there is no scene {scene}; choose from {', '.join(SCENES)}")
-        print(f"{page}: {scene}", flush=True)
-        of_scene = [(above, text) for above, of, text in screens if of == scene]
-        outputs = _play(scene, [line for _, text in of_scene for line in commands(text)])
-        for above, text in of_scene:
-            new, gone = renew(text, [outputs.pop(0) for _ in commands(text)])
-            changed += [(above + text, above + new)] if new != text else []
-            for line in gone:
-                print(f"{page}: no longer printed: {line}")
-    before = after = page.read_text()  # again, because an author may have edited the page meanwhile
-    for old, new in changed:
+    """Renews the screens of a page, or with `check` prints the difference. Returns whether the page was out of date."""
+    by_scene: dict[str, list[_Screen]] = {}
+    for groups in SCREEN.findall(page.read_text()):
+        screen = _Screen(*groups)
+        by_scene.setdefault(screen.scene, []).append(screen)
+    replacements = []
+    for scene, screens in by_scene.items():
+        replacements += _replay_scene(page, scene, screens)
+
+    before = page.read_text()  # read again, because an author may have edited the page meanwhile
+    after = before
+    for old, new in replacements:
         after = after.replace(old, new, 1)
+
     if check:
-        sys.stdout.writelines(
-            unified_diff(before.splitlines(True), after.splitlines(True), str(page), "a new run", n=1)
-        )
+        old_lines = before.splitlines(keepends=True)
+        new_lines = after.splitlines(keepends=True)
+        sys.stdout.writelines(unified_diff(old_lines, new_lines, str(page), "a new run", n=1))
     elif after != before:
         page.write_text(after)
     return after != before
@@ -227,11 +280,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m manual.screens", description="Renew the screens of the pages.")
     parser.add_argument("pages", nargs="*", type=Path, metavar="PAGE", help="default: all")
     parser.add_argument("--check", action="store_true", help="change nothing; exit 1 if a page is out of date")
-    given = parser.parse_args()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are ended
-    pages = given.pages or [Path("README.md"), *sorted(Path("docs").glob("*.md"))]
-    stale = [page for page in pages if _renew_page(page, check=given.check)]
-    sys.exit(1 if given.check and stale else 0)
+    arguments = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
+    pages = arguments.pages or [Path("README.md"), *sorted(Path("docs").glob("*.md"))]
+    stale = [page for page in pages if _renew_page(page, check=arguments.check)]
+    sys.exit(1 if arguments.check and stale else 0)
 
 
 if __name__ == "__main__":

@@ -388,38 +388,44 @@ class Variable(NamedTuple):
 
 
 def variables() -> Iterator[tuple[Section, list[Variable]]]:
-    """(section, its variables). Raises KeyError if a variable of the code is missing here, or the reverse."""
-    told = {name for section in SECTIONS for name in section.meanings}
-    if unlike := told ^ host_variables.VARIABLES:
-        raise KeyError(f"manual/variables.py and the variables that zkprov reads differ: {', '.join(sorted(unlike))}")
+    """Each section with its variables. Raises KeyError if this file and the code do not know the same variables."""
+    documented = {name for section in SECTIONS for name in section.meanings}
+    if mismatched := documented ^ host_variables.VARIABLES:
+        names = ", ".join(sorted(mismatched))
+        raise KeyError(f"manual/variables.py and the variables that zkprov reads differ: {names}")
     for section in SECTIONS:
-        yield section, [Variable(name, *_told_of(name), meaning) for name, meaning in section.meanings.items()]
+        yield section, [_describe(name, meaning) for name, meaning in section.meanings.items()]
 
 
-def _told_of(name: str) -> tuple[str, str]:
+def _describe(name: str, meaning: str) -> Variable:
     field = host_variables.FIELDS.get(name)
     if field is None:
-        return OTHERS[name]
-    kind = FIELD_KINDS.get(field) or KINDS[READERS[field].__name__]
-    return kind, DEFAULTS.get(name) or _default(field)
+        kind, default = OTHERS[name]
+    else:
+        kind = FIELD_KINDS.get(field) or KINDS[READERS[field].__name__]
+        default = DEFAULTS.get(name) or _default(field)
+    return Variable(name=name, kind=kind, default=default, meaning=meaning)
 
 
 def _default(field: str) -> str:
-    default = next(f.default for f in msgspec.structs.fields(InventoryHost) if f.name == field)
-    if default in (None, "", (), msgspec.NODEFAULT) or default is msgspec.NODEFAULT:
+    defaults = {each.name: each.default for each in msgspec.structs.fields(InventoryHost)}
+    default = defaults[field]
+    if default in (None, "", (), msgspec.NODEFAULT):
         return "none"
-    return f"`{str(default).lower() if isinstance(default, bool) else default}`"
+    if isinstance(default, bool):
+        return "`true`" if default else "`false`"
+    return f"`{default}`"
 
 
 def page() -> str:
     """The page, in Markdown."""
-    out = ["# Variables of the inventory", "", INTRODUCTION, ""]
+    lines = ["# Variables of the inventory", "", INTRODUCTION, ""]
     for section, rows in variables():
-        out += [f"## {section.title}", "", section.introduction, ""]
-        out += ["| variable | meaning | value | default |", "|---|---|---|---|"]
-        out += [f"| `{v.name}` | {v.meaning} | {v.kind} | {v.default} |" for v in rows]
-        out.append("")
-    return "\n".join(out)
+        lines += [f"## {section.title}", "", section.introduction, ""]
+        lines += ["| variable | meaning | value | default |", "|---|---|---|---|"]
+        lines += [f"| `{row.name}` | {row.meaning} | {row.kind} | {row.default} |" for row in rows]
+        lines.append("")
+    return "\n".join(lines)
 
 
 EXAMPLE = """\

@@ -1,4 +1,4 @@
-"""Which of the shipped Prometheus alerts a metrics file makes fire. It knows as much of PromQL as the rules use."""
+"""Evaluates the shipped Prometheus alerts on a metrics file. It supports only the PromQL that the rules use."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ RULES = yaml.safe_load((resource_folder("reports/prometheus") / "zkprov.rules.ym
 
 
 def firing(metrics, now=None):
-    """Alert → its severity, as if the metrics had stood for as long as each rule asks."""
+    """Alert → its severity, as if the metrics had been unchanged for as long as each rule requires."""
     samples = [s for family in text_string_to_metric_families(metrics) for s in family.samples]
     at = time.time() if now is None else now
-    return {r["alert"]: r["labels"]["severity"] for r in RULES if _holds(r["expr"], samples, at)}
+    return {rule["alert"]: rule["labels"]["severity"] for rule in RULES if _holds(rule["expr"], samples, at)}
 
 
 def _holds(expression, samples, now):
-    if found := re.fullmatch(r"absent\((\w+)\)", expression):
-        return not any(s.name == found[1] for s in samples)
+    if absent := re.fullmatch(r"absent\((\w+)\)", expression):
+        return not any(s.name == absent[1] for s in samples)
     ensembles = [_ensembles(part, samples, now) for part in expression.split(" and ")]
     return bool(set.intersection(*ensembles))
 
 
 def _ensembles(comparison, samples, now):
-    """Those for which it is true."""
-    found = COMPARED.fullmatch(comparison)
-    assert found, f"a rule that this evaluator cannot read: {comparison}"
-    known = [s for s in samples if s.name == found["metric"]]
-    assert known or not samples, f"no metric {found['metric']}"
-    chosen = [s for s in known if not found["label"] or s.labels[found["label"]] == found["value"]]
-    limit = float(found["limit"])
-    values = [(s.labels["ensemble"], now - s.value if found["age"] else s.value) for s in chosen]
-    return {name for name, value in values if SIGNS[found["sign"]](value, limit)}
+    """The names of the ensembles for which the comparison is true."""
+    parsed = COMPARED.fullmatch(comparison)
+    assert parsed, f"a rule that this evaluator cannot read: {comparison}"
+    known = [s for s in samples if s.name == parsed["metric"]]
+    assert known or not samples, f"no metric {parsed['metric']}"
+    chosen = [s for s in known if not parsed["label"] or s.labels[parsed["label"]] == parsed["value"]]
+    limit = float(parsed["limit"])
+    values = [(s.labels["ensemble"], now - s.value if parsed["age"] else s.value) for s in chosen]
+    return {name for name, value in values if SIGNS[parsed["sign"]](value, limit)}

@@ -1,4 +1,4 @@
-"""A real browser without a window: Debian's Chromium, asked over its driver. It runs no script of a page."""
+"""A real browser without a window: Debian's Chromium, controlled by its driver. It runs no scripts."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from PIL import Image
 from selenium.webdriver import Chrome
@@ -21,18 +21,25 @@ from selenium.webdriver.remote.webelement import WebElement
 from tests.debian import install
 
 TOOLS = {"chromium": "chromium", "chromedriver": "chromium-driver"}
-# The browser of its own accord asks hosts that are nobody's here.
-QUIET = (
-    *(
-        "--headless=new",
-        "--disable-gpu",
-        "--disable-quic",
-        "--no-first-run",
-        "--hide-scrollbars",
-        "--disable-dev-shm-usage",
-    ),
-    *("--disable-background-networking", "--disable-component-update", "--disable-sync", "--window-size=1280,1600"),
+FLAGS = (
+    "--headless=new",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--hide-scrollbars",
+    "--disable-dev-shm-usage",
+    # Without these three, the browser contacts outside hosts on its own.
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--window-size=1280,1600",
 )
+
+
+class AccessibleNode(NamedTuple):
+    role: str
+    name: str
+    description: str
 
 
 class Browser:
@@ -49,7 +56,7 @@ class Browser:
     def open(self, path: Path, *, dark: bool = False, media: str = "screen") -> None:
         scheme = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
         self._do("Emulation.setEmulatedMedia", media=media, features=[scheme])
-        self._driver.get_log("performance")  # of what was there before
+        self._driver.get_log("performance")  # discards the log of the previous page
         self._driver.get(path.as_uri())
 
     def all(self, selector: str, within: WebElement | None = None) -> list[WebElement]:
@@ -59,7 +66,7 @@ class Browser:
         (found,) = self.all(selector)
         return found
 
-    def one_of(self, selector: str) -> WebElement:
+    def first(self, selector: str) -> WebElement:
         return self.all(selector)[0]
 
     @property
@@ -67,31 +74,31 @@ class Browser:
         return self._driver.title
 
     def rows(self, heading: str) -> list[list[str]]:
-        """What the cells of the body of the table after a heading of this text show."""
+        """The texts of the body cells of the first table after this heading."""
         xpath = f"//*[self::h2 or self::h3][normalize-space()='{heading}']/following::table[1]/tbody/tr"
         found = self._driver.find_elements(By.XPATH, xpath)
         return [[cell.text for cell in self.all("th, td", row)] for row in found]
 
     @property
-    def heard(self) -> list[tuple[str, str, str]]:
-        """(role, name, description) of what is not passed over by who hears the page."""
+    def accessible_nodes(self) -> list[AccessibleNode]:
+        """The nodes that a screen reader announces."""
         self._do("Accessibility.enable")
-        nodes = self._do("Accessibility.getFullAXTree")["nodes"]
-        said = [
-            {k: str(n.get(k, {}).get("value", "")) for k in ("role", "name", "description")}
-            for n in nodes
-            if not n["ignored"]
-        ]
-        return [(n["role"], n["name"], n["description"]) for n in said]
+        announced = []
+        for node in self._do("Accessibility.getFullAXTree")["nodes"]:
+            if not node["ignored"]:
+                values = [str(node.get(field, {}).get("value", "")) for field in AccessibleNode._fields]
+                announced.append(AccessibleNode(*values))
+        return announced
 
     @property
-    def asked_for(self) -> set[str]:
-        """Every address that the window asked for since it was opened."""
-        told = [json.loads(line["message"])["message"] for line in self._driver.get_log("performance")]
-        return {m["params"]["request"]["url"] for m in told if m["method"] == "Network.requestWillBeSent"}
+    def requested_urls(self) -> set[str]:
+        """Every URL that the window has requested since the page was opened."""
+        events = [json.loads(line["message"])["message"] for line in self._driver.get_log("performance")]
+        requests = [event for event in events if event["method"] == "Network.requestWillBeSent"]
+        return {request["params"]["request"]["url"] for request in requests}
 
     def screenshot(self, path: Path) -> Image.Image:
-        """The whole page as it is shown, kept at `path`."""
+        """The whole page as it is shown, also saved at `path`."""
         shot = self._do("Page.captureScreenshot", format="png", captureBeyondViewport=True)
         path.write_bytes(base64.b64decode(shot["data"]))
         return Image.open(io.BytesIO(path.read_bytes())).convert("RGB")
@@ -103,10 +110,10 @@ class Browser:
 
 @contextmanager
 def browser(folder: Path) -> Iterator[Browser]:
-    """With a profile of its own in `folder`. Raises `Missing` where there is none, and none can be installed."""
+    """A browser with its profile in `folder`. Raises `Missing` if Chromium is absent and cannot be installed."""
     install(TOOLS, "tests of pages")
     options = Options()
-    for argument in (*QUIET, f"--user-data-dir={folder / 'profile'}"):
+    for argument in (*FLAGS, f"--user-data-dir={folder / 'profile'}"):
         options.add_argument(argument)
     if os.geteuid() == 0:
         options.add_argument("--no-sandbox")

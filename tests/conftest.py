@@ -1,4 +1,4 @@
-"""How every test runs: one seed, a sample of each matrix, no skip that hides, and nothing of the person's own touched."""
+"""Settings of all tests: one seed, a sample of each matrix, no skips in CI, and isolation from the developer's state."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from tests.pace import VARIABLE, patient, set_pace
 CI = bool(os.environ.get("CI"))
 LIMIT_S = 120.0
 LONGEST_S = 450.0
-"""Of one test, on two idle cores: by default, and at most in a sample. `tests/suites.py` calls a suite hung after more than that."""
+"""The default time limit of a test, and the highest limit in a sample, on two idle cores.
+
+`tests/suites.py` waits longer than that before it treats a suite as hung.
+"""
 MARKERS = (
     "matrix(keep, of, among): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
     "always: in a suite whose files are drawn, this test runs even if its file is not drawn",
@@ -39,7 +42,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for marker in MARKERS:
         config.addinivalue_line("markers", marker)
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
-        # a shell's job in the background hears no Ctrl-C, nor does what it starts
+        # a background job of a shell ignores SIGINT, and its child processes would inherit that
         signal.signal(signal.SIGINT, signal.default_int_handler)
     # xdist hands the options to its workers, so what is decided here holds in all of them.
     if config.option.seed is None:
@@ -51,7 +54,7 @@ def pytest_configure(config: pytest.Config) -> None:
         _set_up_hypothesis(config)
     set_pace()
     if not _is_worker(config):
-        config.pluginmanager.register(_Told(config), "zkprov-told")
+        config.pluginmanager.register(_OutcomeRecorder(config), "zkprov-outcomes")
 
 
 def _set_up_hypothesis(config: pytest.Config) -> None:
@@ -103,21 +106,21 @@ def _deselect(config: pytest.Config, items: list[pytest.Item], dropped: set[str]
 
 
 @pytest.fixture(scope="session", autouse=True)
-def nothing_of_yours(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Labs, journals, defaults and the CI of whoever runs the tests are neither seen nor touched. The download cache is shared."""
+def isolated_environment(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Hides the developer's labs, journals, defaults and CI variables from the tests. The download cache is shared."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         kept = ("ZKPROV_SEED", "ZKPROV_WHOLE", "ZKPROV_TEST_RUN", "ZKPROV_OUTCOMES", VARIABLE)
-        of_ci = ("GITHUB_", "GITLAB_")
-        for name in [n for n in os.environ if n.startswith(("ZKPROV_", *of_ci)) and n not in kept]:
-            patch.delenv(name)
+        for name in list(os.environ):
+            if name.startswith(("ZKPROV_", "GITHUB_", "GITLAB_")) and name not in kept:
+                patch.delenv(name)
         patch.setenv("ZKPROV_CONFIG", os.devnull)
         yield
 
 
 @pytest.fixture(autouse=True)
 def own_signal_handlers() -> Iterator[None]:
-    """Restores what a command that ran in this process set, so that Ctrl-C means the same in each test."""
+    """Restores the signal handlers after each test, because a command that runs in this process replaces them."""
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     before = [signal.getsignal(number) for number in numbers]
     yield
@@ -127,7 +130,7 @@ def own_signal_handlers() -> Iterator[None]:
 
 @pytest.fixture
 def rng(request: pytest.FixtureRequest) -> random.Random:
-    """Chance that the seed repeats; each test has its own, whatever runs before it."""
+    """Random numbers that depend only on the seed and the test's name, not on earlier tests."""
     return random.Random(f"{request.config.option.seed}:{request.node.nodeid}")
 
 
@@ -135,8 +138,8 @@ def _is_worker(config: pytest.Config) -> bool:
     return hasattr(config, "workerinput")
 
 
-class _Told:
-    """In the process that sums up: records each test, and makes a skip in CI a failure that names the test."""
+class _OutcomeRecorder:
+    """A plugin for pytest's main process. It records each outcome, and in CI it reports a skip as a failure."""
 
     def __init__(self, config: pytest.Config) -> None:
         self.config = config

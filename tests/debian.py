@@ -1,4 +1,4 @@
-"""Programs that tests need and no Python package brings: Debian's, installed by whoever may."""
+"""Installs the Debian packages that tests need. Without root, it names the command that installs them."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from tests.pace import patient
 from zkprov.lab.home import cache_home
 
 LIMIT_S = 600
-OTHERS_S = 300
-"""How long others may keep apt busy: another worker of this run, or the daily look for updates of a machine that has just been started."""
-APT = ["apt-get", "-qy", "-o", f"DPkg::Lock::Timeout={OTHERS_S}"]
+APT_LOCK_S = 300
+"""How long to wait for apt's lock. Another worker may hold it, or the daily update of a machine that has just booted."""
+APT = ["apt-get", "-qy", "-o", f"DPkg::Lock::Timeout={APT_LOCK_S}"]
 
 
 class Missing(Exception):
-    """What a test needs cannot be had here; the text says what is missing, and how to get it."""
+    """A requirement of a test is not available here. The message says how to get it."""
 
 
 def install(tools: Mapping[str, str], what: str) -> None:
-    """`tools`: a program that must be here → the package that brings it. `what` needs them. Raises `Missing`."""
+    """Installs the missing `tools` (program → package). `what` names the tests that need them. Raises `Missing`."""
     missing = sorted({package for tool, package in tools.items() if not shutil.which(tool)})
     if not missing:
         return
-    if os.geteuid():
+    if os.geteuid() != 0:
         raise Missing(f"{what} need {', '.join(missing)}: apt-get install {' '.join(missing)}")
     if not shutil.which("apt-get"):
         raise Missing(f"{what} need {', '.join(missing)}, and this is no Debian or Ubuntu to install them on")
@@ -57,7 +57,7 @@ def unpack(package: str, target: Path, also: str = "") -> None:
         if also:
             needs += f", {also}"
         if not _satisfied(needs):
-            if os.geteuid():
+            if os.geteuid() != 0:
                 raise Missing(f"{package} needs other packages: apt-get satisfy '{needs}'")
             _update(APT, _environment())
             run([*APT, "satisfy", "--no-install-recommends", needs], _environment())
@@ -87,7 +87,7 @@ def _apt_cache() -> Iterator[Path]:
 def _download(package: str, folder: Path) -> Path:
     archive = folder / f"{package}.deb"
     if not archive.exists():
-        if not os.geteuid():
+        if os.geteuid() == 0:
             _update(APT, _environment())
         with tempfile.TemporaryDirectory(dir=folder) as unfinished:
             run([*APT, "download", package], _environment(), Path(unfinished))
@@ -111,8 +111,8 @@ def _environment() -> dict[str, str]:
 
 
 def _update(apt: list[str], environment: dict[str, str]) -> None:
-    """The lists of packages have a lock of their own, and apt does not wait for that one."""
-    deadline = time.monotonic() + patient(OTHERS_S)
+    """Runs `apt-get update`, with retries: the package lists have a separate lock, for which apt does not wait."""
+    deadline = time.monotonic() + patient(APT_LOCK_S)
     while True:
         try:
             return run([*apt, "update"], environment)
@@ -123,7 +123,7 @@ def _update(apt: list[str], environment: dict[str, str]) -> None:
 
 
 def run(command: list[str], environment: dict[str, str], folder: Path | None = None) -> None:
-    """Raises `Missing` with what it said of its failure."""
+    """Runs a command. If it fails, raises `Missing` with its error lines."""
     try:
         done = subprocess.run(
             command,
@@ -138,5 +138,6 @@ def run(command: list[str], environment: dict[str, str], folder: Path | None = N
     except subprocess.TimeoutExpired:
         raise Missing(f"{command[0]} took longer than {LIMIT_S} s") from None
     if done.returncode:
-        said = [line for line in (done.stdout + done.stderr).splitlines() if line.startswith(("E:", "Err"))]
-        raise Missing(f"{command[0]} failed: {' '.join(said[:5]) or done.stderr[-500:]}")
+        errors = [line for line in (done.stdout + done.stderr).splitlines() if line.startswith(("E:", "Err"))]
+        reason = " ".join(errors[:5]) or done.stderr[-500:]
+        raise Missing(f"{command[0]} failed: {reason}")

@@ -1,4 +1,4 @@
-"""Which tests a run takes. Test names and a seed decide it alone, so that every worker decides the same."""
+"""Draws the sample of tests. It depends only on the test names and a seed, so all workers draw the same one."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 SEED = 1
-"""Draws the sample of `make test`, in CI too. Other seeds are for `make test-all` and for a person who looks for more."""
+"""Draws the sample of `make test`, in CI too. Other seeds are for `make test-all` and for manual runs."""
 FILES_DRAWN = {"tests/real": 2, "tests/faults": 1, "tests/hosts": 1, "tests/incidents": 1}
 """Suite → how many of its files a sample takes, besides the tests that are marked `always`.
 
@@ -17,7 +17,7 @@ Whole files are drawn because their tests share servers. A new test therefore ma
 
 
 class Matrix(NamedTuple):
-    """What a case belongs to. `keep` of its cases are drawn. Of all matrices `among` the same only one is drawn at all."""
+    """A group of test cases, of which `keep` are drawn. Of all matrices with the same `among`, only one is drawn."""
 
     name: str
     keep: int
@@ -25,36 +25,38 @@ class Matrix(NamedTuple):
 
 
 def left_out(cases: Mapping[str, Matrix], seed: int) -> set[str]:
-    """Those of `cases`, by node id, that are not in the sample of `seed`."""
-    of: dict[str, list[str]] = defaultdict(list)
+    """The node ids of the `cases` that are not in the sample of `seed`."""
+    cases_of: dict[str, list[str]] = defaultdict(list)
     keep: dict[str, int] = {}
     rivals: dict[str, set[str]] = defaultdict(set)
     for case, matrix in cases.items():
-        of[matrix.name].append(case)
+        cases_of[matrix.name].append(case)
         keep[matrix.name] = matrix.keep
         if matrix.among:
             rivals[matrix.among].add(matrix.name)
+
     for among, names in rivals.items():
-        for name in names - {random.Random(f"{seed}:{among}").choice(sorted(names))}:
+        winner = random.Random(f"{seed}:{among}").choice(sorted(names))
+        for name in names - {winner}:
             keep[name] = 0
-    drawn = {
-        case
-        for name, its in of.items()
-        for case in random.Random(f"{seed}:{name}").sample(its, min(keep[name], len(its)))
-    }
+
+    drawn: set[str] = set()
+    for name, candidates in cases_of.items():
+        count = min(keep[name], len(candidates))
+        drawn.update(random.Random(f"{seed}:{name}").sample(candidates, count))
     return set(cases) - drawn
 
 
 def left_out_with_file(tests: Collection[str], seed: int) -> set[str]:
-    """Those of `tests`, by node id, whose file is not in the sample of `seed`."""
+    """The node ids of the `tests` whose file is not in the sample of `seed`."""
     file_of = {test: test.partition("::")[0] for test in tests}
 
-    def lot(file: str) -> float:
-        # each file has its own, so that a new file rarely changes the sample
+    def rank(file: str) -> float:
+        # each file has its own random number, so that a new file rarely changes the sample
         return random.Random(f"{seed}:{file}").random()
 
     not_drawn: set[str] = set()
     for suite, count in FILES_DRAWN.items():
         files = {file for file in file_of.values() if file.startswith(f"{suite}/")}
-        not_drawn.update(sorted(files, key=lot)[count:])
+        not_drawn.update(sorted(files, key=rank)[count:])
     return {test for test, file in file_of.items() if file in not_drawn}

@@ -11,10 +11,10 @@ import sys
 import time
 
 VARIABLE = "ZKPROV_TEST_SLOWNESS"
-"""In the environment of a run, so that all its processes go by one measurement."""
+"""In the environment of a run, so that all its processes use the same measurement."""
 REFERENCE_S = 0.9
 """What `measure` takes on two idle cores, where the limits in the tests were chosen."""
-SPARE = 2.0
+MARGIN = 2.0
 """The load may double after the measurement."""
 _WORK = "import hashlib, json\nfor n in range(900): hashlib.sha256(json.dumps([*range(3000)]).encode()).digest()"
 
@@ -22,8 +22,8 @@ _WORK = "import hashlib, json\nfor n in range(900): hashlib.sha256(json.dumps([*
 def measure() -> float:
     """How many times longer than `REFERENCE_S` the same work takes now, on all cores at once; at least 1."""
     began = time.monotonic()
-    at_once = [subprocess.Popen([sys.executable, "-c", _WORK]) for _ in range(os.cpu_count() or 1)]
-    for process in at_once:
+    processes = [subprocess.Popen([sys.executable, "-c", _WORK]) for _ in range(os.cpu_count() or 1)]
+    for process in processes:
         process.wait()
     return max(1.0, (time.monotonic() - began) / REFERENCE_S)
 
@@ -37,7 +37,7 @@ def set_pace() -> float:
 
 def patient(limit_s: float) -> float:
     """A time limit in seconds for this machine, from one that is ample on two idle cores."""
-    return limit_s * SPARE * float(os.environ.get(VARIABLE, "1"))
+    return limit_s * MARGIN * float(os.environ.get(VARIABLE, "1"))
 
 
 def in_time(took_s: float, limit_s: float) -> bool:
@@ -45,9 +45,9 @@ def in_time(took_s: float, limit_s: float) -> bool:
 
     If it took longer, the machine is measured again: other programs may have slowed it down meanwhile.
     """
-    return took_s <= patient(limit_s) or took_s <= limit_s * 2 * SPARE * measure()
+    return took_s <= patient(limit_s) or took_s <= limit_s * 2 * MARGIN * measure()
 
 
 def paced(wait_s: float) -> float:
-    """A time that a test waits out in full, such as a limit of zkprov's that is to be exceeded. Nothing is added on two idle cores."""
+    """Scales a time that a test waits in full, such as a timeout that must expire. Unlike `patient`, it adds no margin."""
     return wait_s * float(os.environ.get(VARIABLE, "1"))

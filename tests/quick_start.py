@@ -35,8 +35,9 @@ class Typed(NamedTuple):
 
 def blocks(page: str) -> list[Block]:
     """All fenced blocks, also those with a language and those in a list."""
-    found = []
-    heading = above = ""
+    all_blocks = []
+    heading = ""
+    above = ""
     lines = iter(page.splitlines())
     for line in lines:
         if line.startswith("## "):
@@ -45,21 +46,21 @@ def blocks(page: str) -> list[Block]:
             text = ""
             while not _is_fence(inner := next(lines)):
                 text += inner + "\n"
-            found.append(Block(_place(heading, above), text))
+            all_blocks.append(Block(_place(heading, above), text))
         above = line
-    return found
+    return all_blocks
 
 
 def commands_for(place: Place, page: str) -> list[Typed]:
     """The commands that the test of that place runs, in the order of the page."""
     texts = [block.text for block in blocks(page) if block.place is place]
     assert texts and all(text.startswith("$ ") for text in texts), "a tested block has commands, and what they print"
-    found = []
+    typed = []
     for part in re.split(r"^\$ ", "".join(texts), flags=re.MULTILINE)[1:]:
         command, *lines = part.splitlines()
         shown = [line for line in lines if line and line not in LEFT_OUT]
-        found.append(Typed(command, tuple(" ".join(line.split()) for line in shown)))
-    return found
+        typed.append(Typed(command, tuple(" ".join(line.split()) for line in shown)))
+    return typed
 
 
 def _is_fence(line: str) -> bool:

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import defaultdict
+from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,6 +27,8 @@ LIMIT_MINUTES = 80.0
 HANG_MINUTES = 18.0
 """A suite hangs when no test has begun or ended for so long. Each test has a limit of its own below that; see `tests/conftest.py`."""
 GRACE_S = 20.0
+NO_TESTS_COLLECTED = 5
+"""An exit code of pytest."""
 MARK = "ZKPROV_TEST_RUN"
 """In the environment of everything that a suite starts, so that leftover processes are found whatever they are called."""
 
@@ -90,10 +92,7 @@ def run(suite: Suite, base: Path, *, seed: int, whole: bool, hang_s: float, end:
         return Result(suite, failed=(f"{folder.name}: there is no test in it",))
     tally = base / f"{suite.name}.tally"
     tally.touch()
-    command = [sys.executable, "-m", "pytest", f"tests/{suite.name}", "-q", "--color=no", "--durations=5"]
-    command += [f"--basetemp={base / suite.name}", f"--tally={tally}", f"--seed={seed}"]
-    command += ["--whole"] if whole else []
-    command += ["-n", str(suite.workers), "--dist", *suite.dist] if suite.workers > 1 else []
+    command = _pytest_command(suite, base, tally, seed=seed, whole=whole)
     began = time.monotonic()
     environment = {**os.environ, MARK: str(base)}
     with subprocess.Popen(
@@ -107,14 +106,24 @@ def run(suite: Suite, base: Path, *, seed: int, whole: bool, hang_s: float, end:
     passed, failed, skipped, running = read_tally(tally)
     if stopped:
         failed.append(f"{suite.name}: {stopped}; running then: {', '.join(running) or 'no test'}")
-    elif pytest.returncode == 5:
+    elif pytest.returncode == NO_TESTS_COLLECTED:
         failed.append(f"{suite.name}: no test ran")
     elif pytest.returncode and not failed and not (CI and skipped):
         failed.append(f"{suite.name}: pytest ended with exit code {pytest.returncode}")
     failed += [f"{suite.name}: left running: {what}" for what in _end_leftovers(base)]
     if CI:
         failed += [f"{test} (skipped: {why})" for test, why in skipped]
-    return Result(suite, passed, tuple(failed), tuple(skipped), seconds)
+    return Result(suite, passed=passed, failed=tuple(failed), skipped=tuple(skipped), seconds=seconds)
+
+
+def _pytest_command(suite: Suite, base: Path, tally: Path, *, seed: int, whole: bool) -> list[str]:
+    command = [sys.executable, "-m", "pytest", f"tests/{suite.name}", "-q", "--color=no", "--durations=5"]
+    command += [f"--basetemp={base / suite.name}", f"--tally={tally}", f"--seed={seed}"]
+    if whole:
+        command.append("--whole")
+    if suite.workers > 1:
+        command += ["-n", str(suite.workers), "--dist", *suite.dist]
+    return command
 
 
 def wait(pytest: subprocess.Popen[bytes], tally: Path, hang_s: float, end: float) -> str:
@@ -137,7 +146,7 @@ def wait(pytest: subprocess.Popen[bytes], tally: Path, hang_s: float, end: float
 
 
 def _end(pytest: subprocess.Popen[bytes]) -> None:
-    """Interrupts it first, so that fixtures end what they started; kills its whole process group when that takes too long."""
+    """Interrupts pytest, so that its fixtures can clean up. After `GRACE_S` at most, kills its whole process group."""
     with contextlib.suppress(subprocess.TimeoutExpired, ProcessLookupError):
         if pytest.poll() is None:
             pytest.send_signal(signal.SIGINT)
@@ -166,7 +175,8 @@ def read_tally(path: Path) -> Tally:
             why[test] = record["why"] or why.get(test, "")
     failed = [test for test, outcome in worst.items() if outcome == "failed"]
     skipped = [(test, why[test]) for test, outcome in worst.items() if outcome == "skipped"]
-    return Tally(sum(outcome == "passed" for outcome in worst.values()), failed, skipped, list(running))
+    passed = sum(outcome == "passed" for outcome in worst.values())
+    return Tally(passed=passed, failed=failed, skipped=skipped, running=list(running))
 
 
 def _end_leftovers(base: Path) -> list[str]:
@@ -186,38 +196,39 @@ def _end_leftovers(base: Path) -> list[str]:
 
 def _leftovers(base: Path) -> dict[int, str]:
     """Processes with this run's mark or folder: pid to command line."""
-    found = {}
+    leftovers = {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             command = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
             marked = f"{MARK}={base}".encode() in (process / "environ").read_bytes().split(b"\0")
             # A process that has ended and was not waited for has no command line, and holds nothing.
             if command and (marked or f"{base}/" in command) and int(process.name) != os.getpid():
-                found[int(process.name)] = command
-    return found
+                leftovers[int(process.name)] = command
+    return leftovers
 
 
 def print_table(results: list[Result], slowness: float, *, whole: bool) -> None:
     print(f"\n{'suite':9} {'passed':>7} {'failed':>7} {'skipped':>8} {'time':>9}")
-    for of in results:
-        usual = of.suite.whole_minutes if whole else of.suite.minutes
-        note = f"  longer than usual ({usual:g} min)" if of.seconds > 60 * usual else ""
-        counts = f"{of.passed:>7} {len(of.failed):>7} {len(of.skipped):>8}"
-        print(f"{of.suite.name:9} {counts} {of.seconds:>7.0f} s{note}")
-    minutes = sum(of.seconds for of in results) / 60
+    for result in results:
+        usual = result.suite.whole_minutes if whole else result.suite.minutes
+        note = f"  longer than usual ({usual:g} min)" if result.seconds > 60 * usual else ""
+        counts = f"{result.passed:>7} {len(result.failed):>7} {len(result.skipped):>8}"
+        print(f"{result.suite.name:9} {counts} {result.seconds:>7.0f} s{note}")
+    minutes = sum(result.seconds for result in results) / 60
     print(f"{minutes:.1f} minutes; this machine was {slowness:.1f} times slower than two idle cores when they began")
-    for of in results:
-        for failure in of.failed:
+
+    for result in results:
+        for failure in result.failed:
             print(f"FAILED {failure}")
-    for of in results if not CI else []:
-        reasons = defaultdict[str, int](int)
-        for _, why in of.skipped:
-            reasons[why] += 1
+    if CI:
+        return  # skips are listed as failures there
+    for result in results:
+        reasons = Counter(why for _, why in result.skipped)
         for why, count in reasons.items():
-            print(f"NOT RUN {of.suite.name}: {count} skipped: {why}")
+            print(f"NOT RUN {result.suite.name}: {count} skipped: {why}")
 
 
-def main() -> int:
+def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=".ci/test", description=__doc__)
     names = [suite.name for suite in SUITES]
     parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"of {', '.join(names)}; by default all")
@@ -225,25 +236,61 @@ def main() -> int:
     parser.add_argument(
         "--seed", type=int, help=f"draws the sample (default: $ZKPROV_SEED, else {SEED}; with --whole a random one)"
     )
-    asked = parser.parse_args()
-    if unknown := set(asked.suites) - set(names):
+    arguments = parser.parse_args()
+    if unknown := set(arguments.suites) - set(names):
         parser.error(f"there is no suite {', '.join(sorted(unknown))}; there are {', '.join(names)}")
-    seed = asked.seed
-    if seed is None:
-        usual = random.SystemRandom().randrange(1_000_000) if asked.whole else SEED
-        seed = int(os.environ.get("ZKPROV_SEED") or usual)
-    print(f"{'whole matrices' if asked.whole else 'a sample of each matrix'}, seed {seed}", flush=True)
+    return arguments
+
+
+def _default_seed(*, whole: bool) -> int:
+    if from_environment := os.environ.get("ZKPROV_SEED"):
+        return int(from_environment)
+    return random.SystemRandom().randrange(1_000_000) if whole else SEED
+
+
+def _select_suites(names: list[str], *, whole: bool) -> list[Suite]:
+    if names:
+        return [suite for suite in SUITES if suite.name in names]
+    return [suite for suite in SUITES if suite.minutes or whole]
+
+
+def _print_totals(results: list[Result], *, seed: int, whole: bool) -> int:
+    """Prints the last line, which `.ci/run` reads. Returns the exit code."""
+    passed = sum(result.passed for result in results)
+    failed = sum(len(result.failed) for result in results)
+    skipped = sum(len(result.skipped) for result in results)
+    if not passed and not failed:
+        failed += 1
+        print("FAILED no test ran")
+    if failed:
+        target = "test-all" if whole else "test"
+        print(f"ZKPROV_SEED={seed} make {target} repeats this run")
+
+    totals = f"{passed} passed, {failed} failed"
+    if skipped and not CI:
+        totals += f", {skipped} skipped"
+    print(totals, flush=True)
+    return 1 if failed else 0
+
+
+def main() -> int:
+    arguments = _parse_arguments()
+    whole = arguments.whole
+    seed = _default_seed(whole=whole) if arguments.seed is None else arguments.seed
+    extent = "whole matrices" if whole else "a sample of each matrix"
+    print(f"{extent}, seed {seed}", flush=True)
+
     slowness = set_pace()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     base = Path(tempfile.mkdtemp(prefix="zkprov-tests-"))
+    end = float("inf") if whole else time.monotonic() + 60 * LIMIT_MINUTES
+    hang_s = 60 * HANG_MINUTES * slowness * (3 if whole else 1)
+
     results = []
-    end = float("inf") if asked.whole else time.monotonic() + 60 * LIMIT_MINUTES
-    hang_s = 60 * HANG_MINUTES * slowness * (3 if asked.whole else 1)
     try:
-        wanted = asked.suites or [suite.name for suite in SUITES if suite.minutes or asked.whole]
-        for suite in (suite for suite in SUITES if suite.name in wanted):
+        for suite in _select_suites(arguments.suites, whole=whole):
             print(f"\n{suite.name}", flush=True)
-            results.append(run(suite, base, seed=seed, whole=asked.whole, hang_s=hang_s, end=end))
+            results.append(run(suite, base, seed=seed, whole=whole, hang_s=hang_s, end=end))
             if time.monotonic() > end:
                 break
     except KeyboardInterrupt:
@@ -252,17 +299,9 @@ def main() -> int:
         return 130
     finally:
         shutil.rmtree(base, ignore_errors=True)
-    print_table(results, slowness, whole=asked.whole)
-    passed = sum(of.passed for of in results)
-    failed = sum(len(of.failed) for of in results)
-    skipped = 0 if CI else sum(len(of.skipped) for of in results)
-    if not passed and not failed:
-        failed += 1
-        print("FAILED no test ran")
-    if failed:
-        print(f"ZKPROV_SEED={seed} make {'test-all' if asked.whole else 'test'} repeats this run")
-    print(f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""), flush=True)
-    return 1 if failed else 0
+
+    print_table(results, slowness, whole=whole)
+    return _print_totals(results, seed=seed, whole=whole)
 
 
 if __name__ == "__main__":

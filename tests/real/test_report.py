@@ -172,10 +172,10 @@ def test_the_page_is_readable_in_light_and_dark_mode(
     window.open(story.page, dark=scheme == "dark")
     picture = window.screenshot(tmp_path / f"{scheme}.png")
     assert picture.width == 1280 and picture.height > 1500 and picture.getpixel((2, 2)) == PAPER[scheme]
-    assert window.asked_for == {story.page.as_uri()}, "nothing but the page itself"
+    assert window.requested_urls == {story.page.as_uri()}, "nothing but the page itself"
     ink = sum(picture.getpixel((2, 2)))
     for selector in ("h1", "td", ".timeline .name"):
-        colour = window.one_of(selector).value_of_css_property("color")
+        colour = window.first(selector).value_of_css_property("color")
         red, green, blue = (int(part) for part in colour.partition("(")[2].rstrip(")").split(",")[:3])
         assert abs(red + green + blue - ink) > 300, f"{selector} cannot be read: {colour}"
     # what is drawn has colours of the scheme: the green of a step that is done
@@ -192,7 +192,7 @@ def test_the_page_can_be_printed_and_read_by_a_screen_reader(story: Story, windo
     assert window.one("body").value_of_css_property("background-color").startswith("rgba(255, 255, 255")
     assert window.printed().startswith(b"%PDF-")
     window.open(story.page)
-    heard = window.heard
+    heard = window.accessible_nodes
     (drawing,) = [(name, said) for role, name, said in heard if role == "image"]
     assert drawing[0] == f"Timeline of run {story.run}" and f"Leader: zk{story.leaders[0]}, then" in drawing[1]
     assert f"{len(story.steps)} of {len(story.steps)} steps are done" in drawing[1]

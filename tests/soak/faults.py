@@ -26,38 +26,45 @@ class Faults:
 
     def inject(self, fault: Fault) -> str:
         """Returns what was done, for the record of the round."""
-        world = self.world
-        lab = self.world.lab
-        servers = [host.id for host in world.running() if host.id is not None]
+        servers = [host.id for host in self.world.running() if host.id is not None]
         if not servers:
             return "nothing runs"
-        one = servers[int(fault.pick * len(servers))]
-        target = world.leader() or one if fault.kind.endswith("leader") else one
-        if fault.kind in ("kill-server", "kill-leader"):
-            self._kill(target)
-        elif fault.kind == "kill-quorum":
-            for server in servers[: len(servers) // 2 + 1]:
+        target = servers[int(fault.pick * len(servers))]
+        if fault.kind.endswith("leader"):
+            target = self.world.leader() or target
+
+        if fault.kind == "kill-quorum":
+            quorum = servers[: len(servers) // 2 + 1]
+            for server in quorum:
                 self._kill(server)
-            return f"killed {servers[: len(servers) // 2 + 1]}"
-        elif fault.kind in ("freeze-server", "freeze-leader"):
-            if process := world.process(target):
-                self._held.append(process)
-                _send(process, signal.SIGSTOP)
-        elif fault.kind in ("cut-server", "cut-leader"):
-            if not self.network.can_cut:
-                return "no network of its own to cut"
-            if process := world.process(target):
-                self.network.cut_off(world.lab.host(target), process)
-        elif fault.kind == "full-disk":
-            if process := world.process(target):
-                self._held.append(process)
-                _limit(process, 0)
-        elif fault.kind == "wipe-disk":
-            if len(servers) < len(world.members()):
-                return "no disk wiped: a member is down"
-            self.wiped.add(target)
-            outage.wipe(lab, target)
+            return f"killed {quorum}"
+        if fault.kind in ("cut-server", "cut-leader") and not self.network.can_cut:
+            return "no network of its own to cut"
+        if fault.kind == "wipe-disk" and len(servers) < len(self.world.members()):
+            return "no disk wiped: a member is down"
+        self._inject_into(target, fault.kind)
         return f"{fault.kind} {target}"
+
+    def _inject_into(self, server: int, kind: str) -> None:
+        if kind in ("kill-server", "kill-leader"):
+            self._kill(server)
+            return
+        if kind == "wipe-disk":
+            self.wiped.add(server)
+            outage.wipe(self.world.lab, server)
+            return
+
+        process = self.world.process(server)
+        if not process:
+            return
+        if kind in ("freeze-server", "freeze-leader"):
+            self._held.append(process)
+            _send(process, signal.SIGSTOP)
+        elif kind in ("cut-server", "cut-leader"):
+            self.network.cut_off(self.world.lab.host(server), process)
+        elif kind == "full-disk":
+            self._held.append(process)
+            _limit(process, 0)
 
     def lift(self) -> None:
         """Wakes frozen servers, and gives disks their space and servers their network back. Killed servers stay down."""
@@ -79,7 +86,7 @@ def _send(process: ServerProcess, number: signal.Signals) -> None:
 
 
 def _limit(process: ServerProcess, size: int) -> None:
-    """To a server as good as a full disk: no file of it may grow beyond `size`."""
+    """Simulates a full disk: no file of the server may grow beyond `size`."""
     with contextlib.suppress(ProcessLookupError):
         hard = resource.prlimit(process.pid, resource.RLIMIT_FSIZE)[1]
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (size, hard))

@@ -63,7 +63,8 @@ class Play:
             else:
                 lab.up()
             with World(lab) as world, Network(lab) as network:
-                self.world, self.faults = world, Faults(world, network)
+                self.world = world
+                self.faults = Faults(world, network)
                 for number, action in enumerate(self.round.actions):
                     self._act(number, action)
                 self.written = len(world.load.acknowledged) + world.background_writes()

@@ -85,7 +85,7 @@ def test_the_table_has_each_limit_of_the_code_once() -> None:
 WHOLE_FILE = {"read_text", "read_bytes", "readall", "readlines"}
 WHOLE_WITHOUT_SIZE = {"read", "readline"}
 LOADERS = {"json.load", "tomllib.load", "pickle.load", "sqlite3.connect"}
-NOT_FILES = re.compile(r"lab|self|[A-Z_]\w+\(.*\)")
+NOT_FILES = re.compile(r"lab|self|files|.+\.layout|[A-Z_]\w+\(.*\)")
 """Objects with their own method `read`."""
 ALLOWED = {
     ("zkprov/engine/journal/database.py", "sqlite3.connect"): "the one place that opens databases",

@@ -60,7 +60,7 @@ def test_a_huge_ansible_cfg_is_refused(tmp_path: Path, monkeypatch: pytest.Monke
 
 def test_an_ssh_key_is_not_used(tmp_path: Path) -> None:
     found = auth._Keys([], [], [])
-    assert auth._load(str(beyond(tmp_path / "key", limits.KEY_FILE.most)), found) is None
+    assert auth._load_key(str(beyond(tmp_path / "key", limits.KEY_FILE.most)), found) is None
     assert "more than 10 MB" in found.notes[0]
 
 

@@ -260,7 +260,7 @@ def test_the_difference_of_long_files_shows_both() -> None:
         (COMMAND.search, "", "A=", None),
         (COMMAND.fullmatch, "zkprov status", " 11", None),
         (lambda text: failure_kind(text[:20_000]), "", "Found in ", ""),
-        (lambda text: known_hosts._wild(text[:60] + "b", "a" * 200), "", "*a", False),
+        (lambda text: known_hosts._matches_wildcard(text[:60] + "b", "a" * 200), "", "*a", False),
     ],
 )
 def test_a_long_text_is_searched_quickly(

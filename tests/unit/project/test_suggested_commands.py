@@ -75,7 +75,6 @@ MENTIONED = re.compile(rf'\b(?:{PROGRAMS}|ssh|sudo|shell_command|zkprov (?:{WITH
 NOT_SUGGESTED = {
     "connect/ssh/config.py": {"name", "error"},  # names the command that failed
     "connect/ssh/run_program.py": {"flags"},  # constants, for the command that zkprov sends
-    "remote/process/host_state.py": {"' '.join(arguments)"},  # names the command that failed
 }
 
 
@@ -165,6 +164,7 @@ def test_no_command_is_formatted_manually() -> None:
     sources = {str(file.relative_to(PACKAGE)): file.read_text() for file in PACKAGE.rglob("*.py")}
     with_commands = {name: code for name, code in sources.items() if MENTIONED.search(code)}
     assert len(with_commands) > 50
+    assert NOT_SUGGESTED.keys() <= sources.keys()
     assert any(name.startswith("remote/") for name in with_commands)
     for name, code in with_commands.items():
         for line, value in formatted_manually(code, is_remote=name.startswith("remote/")):

@@ -21,7 +21,7 @@ jobs:
       others: ${{ steps.others.outputs.groups }}
     steps:
       - uses: actions/checkout@v4
-      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
       # with exec, zkprov gets the signal if the job is cancelled
       - run: exec zkprov upgrade --to "$RELEASE" -E "$CANARY" --yes
       - id: others
@@ -44,5 +44,5 @@ jobs:
       ZKPROV_ENSEMBLE: ${{ matrix.ensemble }}
     steps:
       - uses: actions/checkout@v4
-      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
       - run: exec timeout --signal=TERM 110m zkprov upgrade --to "$RELEASE" --yes --lock-timeout 5m --junit upgrade.xml

@@ -33,7 +33,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
       - name: plan
         id: plan
         env:
@@ -63,7 +63,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
       - uses: actions/download-artifact@v4
         with:
           name: plan
@@ -100,7 +100,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
       - name: resume
         run: |
           exec timeout --preserve-status --kill-after=30s "$LIMIT" \
@@ -120,7 +120,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
       - name: resume or abort
         env:
           CHANGE: ${{ inputs.change }}

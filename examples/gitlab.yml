@@ -14,7 +14,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.0'
+    - pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
 
 plan:
   stage: plan

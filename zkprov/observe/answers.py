@@ -150,7 +150,7 @@ def _by_admin_server(facts: dict[str, Any], at: HostPort | None) -> dict[str, An
     changed = {
         name: msgspec.structs.replace(fact, detail=srvr.detail)
         for name, fact in facts.items()
-        if isinstance(fact, Fact) and fact.source.endswith(f"@{at}") and fact.value is None
+        if isinstance(fact, Fact) and fact.place == str(at) and fact.value is None
     }
     changed["srvr"] = msgspec.structs.replace(srvr, value=msgspec.structs.replace(srvr.value, zxid=zabstate.zxid))
     files = disk.value if disk else None

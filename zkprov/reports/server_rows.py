@@ -53,8 +53,7 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     unseen = []
     for fact in asked:
         if fact.outcome not in KNOWN:
-            question = fact.source.partition("@")[0]
-            unseen.append(f"{question}: {fact.detail or fact.outcome}")
+            unseen.append(f"{fact.question}: {fact.detail or fact.outcome}")
     epoch_source = zab or srvr
     return ServerRow(
         id=member_id if member_id >= 0 else facts.id,

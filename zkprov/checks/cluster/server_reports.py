@@ -101,8 +101,7 @@ def is_at(facts: ServerFacts, member: Server) -> bool:
 
 def expected_elsewhere(facts: ServerFacts) -> bool:
     """Whether a member that is down has another address in the inventory than in the configuration."""
-    _, _, asked_at = facts.srvr.source.partition("@")
-    return not facts.up and facts.client is not None and asked_at not in ("", str(facts.client))
+    return not facts.up and facts.client is not None and facts.srvr.place not in ("", str(facts.client))
 
 
 def same_server(one: Server | None, other: Server | None) -> bool:

@@ -80,11 +80,22 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
         if (self.outcome is Outcome.OK) != (self.value is not None):
             raise ValueError(f"fact {self.source}: a value goes with outcome ok, and only with it ({self.outcome})")
 
+    @property
+    def question(self) -> str:
+        """What was asked, such as `srvr`. A source has the form `question@place`."""
+        return self.source.partition("@")[0]
+
+    @property
+    def place(self) -> str:
+        """The address or the host that was asked; empty if the source has none."""
+        return self.source.partition("@")[2]
+
     def __str__(self) -> str:
         """The source, and why there is no value, such as `connection refused at 10.0.0.1:2181`."""
         if self.outcome is Outcome.OK:
             return self.source
-        question, _, at = self.source.partition("@")
+        question = self.question
+        at = self.place
         why = self.detail or IN_WORDS[self.outcome]
         if question == "disk" and why == IN_WORDS[Outcome.NOT_ASKED]:
             return "disk: not read"

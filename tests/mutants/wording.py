@@ -13,7 +13,7 @@ import libcst as cst
 import libcst.matchers as m
 
 _TEXT_OF_EVENT = m.Arg(keyword=m.Name("what") | m.Name("why"))
-_GATE_RESULT = m.Call(func=m.Name("GateResult"))
+_GATE_RESULT = m.Call(func=m.Name("GateResult") | m.Name("failed_gate") | m.Name("unknown_gate"))
 
 
 def is_wording(node: cst.CSTNode, mutated: cst.CSTNode, parents: Sequence[cst.CSTNode]) -> bool:

@@ -78,7 +78,6 @@ class Parts:
         inventory: Inventory | None = None,
         servers: Callable[[Process], ScriptedServers] = ScriptedServers,
         machines: Callable[[Process], ChosenMachines] = ChosenMachines,
-        ensemble: type[Ensemble] = Ensemble,
     ) -> None:
         self.scene = scene or Scene("healthy 3")
         self.world = self.scene.world
@@ -87,7 +86,7 @@ class Parts:
         self.clock = process.clock
         self.servers = servers(process)
         self.machines = machines(process)
-        self.ensemble = ensemble(
+        self.ensemble = Ensemble(
             inventory or inventory_of(self.world),
             machines=self.machines,
             servers=self.servers,
@@ -115,7 +114,7 @@ class Parts:
     @cached_property
     def client(self) -> KazooClient:
         endpoints = [machine.host.client for machine in self.world.machines.values()]
-        return self.servers.connect(endpoints, self.ensemble.acting_keyring(), None)
+        return self.servers.connect(endpoints, self.ensemble.credentials.for_changes(), None)
 
     @cached_property
     def ledger(self) -> Ledger:

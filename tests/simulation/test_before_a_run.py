@@ -33,12 +33,12 @@ def test_a_plan_uses_the_last_survey_only_if_that_is_recent_and_complete():
     parts = Parts()
     ensemble = parts.ensemble
     taken = parts.servers.taken
-    assert ensemble.survey(clients=False) is ensemble.recent_survey(clients=False)
-    assert ensemble.recent_survey() is taken[1] is ensemble.recent_survey(), "the first one lacked the clients"
-    ensemble.forget_survey()
-    assert ensemble.recent_survey() is taken[2]
+    assert ensemble.survey(clients=False) is ensemble.surveys.recent(clients=False)
+    assert ensemble.surveys.recent() is taken[1] is ensemble.surveys.recent(), "the first one lacked the clients"
+    ensemble.surveys.forget_recent()
+    assert ensemble.surveys.recent() is taken[2]
     parts.world.advance(QUICK_S + 0.1)
-    assert ensemble.recent_survey() is taken[3]
+    assert ensemble.surveys.recent() is taken[3]
 
 
 def test_heal_surveys_a_side_again_that_has_just_lost_its_leader():

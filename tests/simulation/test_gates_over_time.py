@@ -84,7 +84,7 @@ def test_the_time_limit_grows_with_the_data() -> None:
     gates.look()
     with pytest.raises(GateFailed) as caught:
         gates.wait_until_passed()
-    limit_s = 1.0 + time_for_data_s(parts.ensemble.size)
+    limit_s = 1.0 + time_for_data_s(parts.ensemble.surveys.data_size())
     assert caught.value.limit.seconds == limit_s > 2
     assert evidence_of(parts.events, "gate")[0]["limit_s"] == round(limit_s, 1)
     assert caught.value.more_time_helps is False

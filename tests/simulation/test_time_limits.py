@@ -17,7 +17,6 @@ from zkprov.engine.run.client_watch import ClientWatch
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.steps import server_start
-from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.write import reconfig
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.host.disk_facts import ProcessFacts
@@ -38,20 +37,6 @@ Course = Callable[[float], tuple[Outcome, int | None]]
 """Seconds since the start → the outcome of `srvr`, and the bytes that the process has read."""
 
 
-class LargeEnsemble(Ensemble):
-    """The world has no large data, so the size and the course of a start are given."""
-
-    size: DataSize = SMALL
-    now: Callable[[], tuple[Outcome, int | None]]
-
-    def quick_look(self, name):
-        outcome, _ = self.now()
-        return healthy(3).servers[0] if outcome is Outcome.OK else facts(name, None, srvr=outcome)
-
-    def disk_of(self, name):
-        return disk_of(1, healthy(3).live, process=ProcessFacts("7@9", self.now()[1]))
-
-
 class LoggingMachines(ChosenMachines):
     failure: ServerFailure | None = None
 
@@ -60,9 +45,22 @@ class LoggingMachines(ChosenMachines):
 
 
 class Start(Parts):
+    """The world has no large data, so the size and the course of a start are given."""
+
     def __init__(self, size: DataSize, course: Course) -> None:
-        super().__init__(ensemble=LargeEnsemble, machines=LoggingMachines)
-        self.ensemble.size, self.ensemble.now = size, lambda: course(self.elapsed_s)
+        super().__init__(machines=LoggingMachines)
+        self._course = course
+        self.ensemble.surveys.data_size = lambda: size
+        self.ensemble.probes.ask = self._probe
+        self.ensemble.hosts.read_disk = self._read_disk
+
+    def _probe(self, name):
+        outcome, _ = self._course(self.elapsed_s)
+        return healthy(3).servers[0] if outcome is Outcome.OK else facts(name, None, srvr=outcome)
+
+    def _read_disk(self, name):
+        _, bytes_read = self._course(self.elapsed_s)
+        return disk_of(1, healthy(3).live, process=ProcessFacts("7@9", bytes_read))
 
     def wait(self) -> None:
         run = self.run(plan(options=Options(step_timeout_s=60.0)))
@@ -144,8 +142,8 @@ def test_a_host_is_asked_only_now_and_then_whether_its_server_runs():
     parts = Parts()
     host = CountingHost(parts.process, parts.scene["zk1"].host)
     parts.world.after(3.0, lambda: parts.world.stop(parts.scene["zk1"]))
-    process = server_start.Process(host, parts.clock)
-    while not process.ended():
+    process = server_start.ProcessWatch(host, parts.clock)
+    while not process.has_ended():
         parts.world.advance(0.02)
     assert host.questions == 2
     assert 3.0 <= parts.elapsed_s < 3.0 + server_start.ALIVE_S
@@ -153,11 +151,11 @@ def test_a_host_is_asked_only_now_and_then_whether_its_server_runs():
 
 def test_a_host_that_does_not_answer_is_no_sign_that_its_server_has_exited():
     parts = Parts()
-    process = server_start.Process(parts.ensemble.host("zk1"), parts.clock)
+    process = server_start.ProcessWatch(parts.ensemble.host("zk1"), parts.clock)
     parts.scene.play("crash zk1", "cut off zk1", "wait 3s")
-    assert not process.ended()
+    assert not process.has_ended()
     parts.scene.play("mend", "wait 1m")
-    assert process.ended()
+    assert process.has_ended()
 
 
 def test_an_unanswered_question_about_rights_is_no_crash():

@@ -15,7 +15,7 @@ from zkprov.engine.run.suggestions import NarrowSuggestion, SuggestionsOrLines, 
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import NARROW_GAP, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Outcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
@@ -48,6 +48,7 @@ class ServerState(NamedTuple):
 
 
 def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
+    """The result of `abort`. `state`: that of the server which the run was changing, with its name."""
     fenced = _may_have_fence(run, abort.live, abort.unreached)
     known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
 
@@ -58,7 +59,8 @@ def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
 
     commands = list(from_lines(state.needs))
     if known:
-        commands.append(NarrowSuggestion(f"make {', '.join(known)} reachable, then: zkprov abort", "cleans up there"))
+        hosts = ", ".join(known)
+        commands.append(NarrowSuggestion(f"make {hosts} reachable, then: zkprov abort", "cleans up there"))
     commands += from_lines(state.more)
     return Result(
         run=run.plan.id,
@@ -80,19 +82,28 @@ def with_missing_members(run: ActiveRun, result: Result) -> Result:
         return result
     health = check_health(run.ensemble.survey(clients=False))
     topology = health.topology
-    # a server that runs may serve in a moment, so it is named only if a command would be refused
-    down = {topology.member_id(f) for f in topology.members if not f.up or (result.next and not f.serving)}
-    if topology.live is None or not down:
+    missing = [facts for facts in topology.members if not facts.up]
+    if result.next:
+        # a server that runs may serve in a moment, so it is named only if a command would be refused
+        missing += [facts for facts in topology.members if not facts.serving]
+    missing_ids = {topology.member_id(facts) for facts in missing}
+    if topology.live is None or not missing_ids:
         return result
-    ways = [f"{command}  {purpose}".strip() for command, purpose in start_members(health)]
-    refusing = [facts for facts in topology.members if facts.srvr.outcome is Outcome.REFUSED]
-    if not ways or len(refusing) < len(down):
-        ways = [how_to_bring_back(topology, topology.live.ids - down)]
-    return msgspec.structs.replace(result, next=(*ways, *result.next))
+
+    suggestions = list(start_members(health))
+    # `start_members` has commands only for the servers whose client port is closed
+    closed = [facts for facts in topology.members if facts.srvr.outcome is Outcome.REFUSED]
+    if not suggestions or len(closed) < len(missing_ids):
+        suggestions = [manual_step(how_to_bring_back(topology, excused=topology.live.ids - missing_ids))]
+    lines = suggestion_lines(suggestions, NARROW_GAP)
+    return msgspec.structs.replace(result, next=(*lines, *result.next))
 
 
 def _may_have_fence(run: ActiveRun, live: Members, unreached: Sequence[str]) -> list[str]:
-    """A run fences the host of a leaving server only once that server is no longer a member."""
+    """The unreached hosts that the run may have fenced.
+
+    A run fences the host of a leaving server only once that server is no longer a member.
+    """
     staying = {leaver.host for leaver in run.plan.leavers if leaver.server.id in live.ids}
     return [name for name in unreached if name not in staying]
 
@@ -104,11 +115,13 @@ def _fences_left(run: ActiveRun, fenced: Sequence[str], known: Sequence[str]) ->
     """
     texts = [f"; {name} could not be reached and still has this run's fence" for name in known]
     gone = [leaver for leaver in run.plan.leavers if leaver.host in fenced and leaver.host not in known]
-    return "".join((*texts, *map(_unseen, gone)))
+    texts += [_fence_outside_inventory(leaver) for leaver in gone]
+    return "".join(texts)
 
 
-def _unseen(leaver: Leaver) -> str:
-    remove = shell_command("rm {}", f"{CONTROL}/{plain_name(leaver.host)}/run")
+def _fence_outside_inventory(leaver: Leaver) -> str:
+    fence_file = f"{CONTROL}/{plain_name(leaver.host)}/run"
+    remove = shell_command("rm {}", fence_file)
     return (
         f"; {leaver.host} is not in this inventory, so its server may still run, and this run's fence may still be there: "
         f"stop the server, and {remove} (with ansible_connection local: <zkprov_config_dir>.zkprov/run)"

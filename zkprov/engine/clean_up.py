@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
-from zkprov.engine.admission.left_fences import is_rebuild, last_attempt_of_ended, remedy_without_plan
+from zkprov.engine.admission.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
 from zkprov.engine.admission.write_access import acting_on, locked, not_paused
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.result import Result
@@ -19,7 +19,7 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import STATUS, Suggestion, suggestion_lines
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import Plan
@@ -51,31 +51,41 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
     fences = _left_fences(runner, only)
     if not fences:
         return None
-    with (
-        acting_on(runner, runner.ensemble.recent_survey(clients=False)) as (_, ledger, _endpoints),
-        locked(runner, ledger, fences[0].run),
-    ):
-        not_paused(ledger)
-        standing = ledger.read_run()
-        if standing is not None and standing.state in OPEN_STATES:
-            raise already_unfinished(standing)
-        known = standing.plan if standing is not None and ledger.is_protected(runner.ensemble.identities) else None
-        done = [line for fence in fences for line in _clean_host(runner, ledger, fence, known)]
+    survey = runner.ensemble.surveys.recent(clients=False)
+    with acting_on(runner, survey) as access, locked(runner, access.ledger, fences[0].run):
+        not_paused(access.ledger)
+        last_plan = _trusted_last_plan(runner, access.ledger)
+        done = []
+        for fence in fences:
+            done += _clean_host(runner, access.ledger, fence, last_plan)
     if not done:
         return None
+
+    hosts = ", ".join(fence.host for fence in fences)
     return Result(
-        fences[0].run,
-        State.ABORTED,
-        ExitCode.DONE,
-        f"Cleaned up on {', '.join(fence.host for fence in fences)}.",
-        tuple(done),
+        run=fences[0].run,
+        state=State.ABORTED,
+        exit_code=ExitCode.DONE,
+        headline=f"Cleaned up on {hosts}.",
+        evidence=tuple(done),
         stands="no run is unfinished, and no member was changed",
-        next=("zkprov status",),
+        next=suggestion_lines([STATUS]),
     )
 
 
+def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
+    """The plan of the ledger's last run, if no other client can have written it. Raises `BusyError` if that run is unfinished."""
+    last_run = ledger.read_run()
+    if last_run is None:
+        return None
+    if last_run.state in OPEN_STATES:
+        raise already_unfinished(last_run)
+    is_protected = ledger.is_protected(runner.ensemble.credentials.identities)
+    return last_run.plan if is_protected else None
+
+
 def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
-    """Those on the hosts that answer."""
+    """The fences of ended runs, on the hosts that answer."""
     ensemble = runner.ensemble
 
     def holder_of(name: str) -> str | None:
@@ -85,14 +95,16 @@ def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
             return None
 
     names = [host.name for host in ensemble.inventory.hosts]
+    holders = at_once(ensemble.tasks, holder_of, names)
+
     fences = []
-    for name, run in zip(names, at_once(ensemble.tasks, holder_of, names), strict=True):
+    for name, run in zip(names, holders, strict=True):
         if run is None or only not in ("", run):
             continue
         if only:
             attempt = _last_attempt_of_named(runner, run)
         else:
-            attempt = last_attempt_of_ended(run, ensemble.last, runner.journal, runner.handlers)
+            attempt = last_attempt_of_ended(run, ensemble.surveys.last, runner.journal, runner.handlers)
         if attempt is not None:
             fences.append(LeftFence(name, run, attempt))
     return fences
@@ -105,7 +117,7 @@ def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
     """
     if is_rebuild(run):
         return sys.maxsize  # its attempts are times
-    if remedy_without_plan(run, runner.handlers):
+    if continuation_without_plan(run, runner.handlers):
         return None
     record = runner.journal.get_run(run)
     if record is not None and record.state in OPEN_STATES:
@@ -115,26 +127,27 @@ def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
 
 
 def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
-    """Returns what was done, in words. `last_plan`: that of the ledger's last run, if no other client can have written it."""
+    """Removes the fence from its host, and a joiner that was left there. Returns what was done, in words."""
     record = runner.journal.get_run(fence.run)
     plan = record.plan if record is not None else last_plan
     host = runner.ensemble.host(fence.host)
+    holder = FenceHolder(fence.run, fence.attempt)
     done = []
     try:
         if host.fence.held_by() != fence.run:
             return []
         if plan is not None and plan.id == fence.run and _is_left_joiner(runner, ledger, plan, fence.host):
-            host.fence.take(FenceHolder(fence.run, fence.attempt))
+            host.fence.take(holder)
             if host.data.has_folders():
                 host.service.stop(STOP_S)
                 where = host.data.set_aside(f"set-aside-{fence.run}-{fence.attempt}.u")
                 done.append(f"{fence.host} is stopped; its data was moved to {where}")
-        host.fence.release(FenceHolder(fence.run, fence.attempt))
+        host.fence.release(holder)
         if host.fence.held_by() != fence.run:
             done.append(f"{fence.host} no longer has the fence of run {fence.run}, which has ended")
-    except ZkprovError as problem:
-        remedy = suggestions_then(problem, Suggestion(shell_command("zkprov abort {}", fence.run)))
-        raise NotHealthyError(f"not cleaned up: {problem.problem}", place=fence.host, remedy=remedy) from None
+    except ZkprovError as error:
+        remedy = suggestions_then(error, Suggestion(shell_command("zkprov abort {}", fence.run)))
+        raise NotHealthyError(f"not cleaned up: {error.problem}", place=fence.host, remedy=remedy) from None
     return done
 
 
@@ -142,17 +155,20 @@ def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> b
     """Whether the plan starts a joiner on this host, and the server there is still that joiner, and no member."""
     if plan.ensemble != runner.ensemble.inventory.ensemble:
         return False  # ensembles on one host share its fence, but the server there would be this ensemble's
-    start = next((step for step in plan.steps if step.kind is StepKind.START and step.host == name), None)
-    if start is None:
+    starts = [step for step in plan.steps if step.kind is StepKind.START and step.host == name]
+    if not starts:
         return False
+    joiner_id = starts[0].server
+
     ledger.now_ms()  # after this write, the session reads the final configuration
     live = ledger.live()
     host = runner.ensemble.inventory_host(name)
-    if start.server in live.ids or any(map(host.is_server, live.servers)):
+    if joiner_id in live.ids or any(host.is_server(server) for server in live.servers):
         return False
+
     topology = topology_of(runner.ensemble.survey(clients=False))
     disk = topology.survey.disk(name)
     # the fence may be old, and the operator may have given the host another server since
-    has_other_id = disk is not None and disk.my_id not in (None, start.server)
+    has_other_id = disk is not None and disk.my_id not in (None, joiner_id)
     serves_elsewhere = topology.standing.get(name) in (ServerStanding.STRANGER, ServerStanding.ROGUE)
     return topology.member_on(host) is None and not has_other_id and not serves_elsewhere

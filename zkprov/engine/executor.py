@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
@@ -16,14 +16,16 @@ from zkprov.checks.cluster.overwritten import REPAIR
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
-from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, RunAborting, RunStopped, StepFailed
+from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, PlayTaskEnded, RunAborting, RunStopped, StepFailed
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, NotRecorded
 from zkprov.engine.run.active_run import ActiveRun, RunContext, StepReport
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import each_once, from_lines, suggestions_for, suggestions_then
-from zkprov.engine.run.texts import describe_stop
+from zkprov.engine.run.signals import signal_error
+from zkprov.engine.run.suggestions import RunError, each_once, from_lines, suggestions_for, suggestions_then
+from zkprov.engine.run.texts import describe_stop, time_limit_evidence
+from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.steps.closing_events import emit_write_pauses
 from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.servers import RunCanary
@@ -41,7 +43,6 @@ from zkprov.system.clock import Clock
 
 UNKNOWN_STATE = "unknown: see zkprov status"
 REPAIR_ZOO_CFG = parse_suggestion(str(REPAIR))  # TRANSITION: make REPAIR a Suggestion, and use it
-PLAY_FIELDS = ("host", "play", "task", "outcome", "changed")
 
 
 def why_too_late(plan: Plan, number: int, until: float | None, clock: Clock, journal: Journal) -> str:
@@ -56,12 +57,20 @@ class _Failure(msgspec.Struct, frozen=True, kw_only=True):
     """A step that has failed, and what the operator is told about it."""
 
     step: Step
+    error: RunError
     headline: str
     evidence: tuple[str, ...]
-    advice: Suggestions
-    """The first suggestions of the result."""
-    exit_code: int
-    """The exit code if the run is undone completely."""
+
+    @property
+    def advice(self) -> Suggestions:
+        """The first suggestions of the result."""
+        return suggestions_for(self.error) or (STATUS,)
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code if the run is undone completely."""
+        has_own_code = isinstance(self.error, GateFailed | BusyError)
+        return self.error.exit_code if has_own_code else ExitCode.NOT_HEALTHY
 
     @property
     def exit_code_if_unfinished(self) -> ExitCode:
@@ -94,7 +103,7 @@ class Executor(ActiveRun):
 
     def open_canary(self) -> RunCanary:
         """Gives the run a canary, which does not write yet."""
-        connect = partial(self.ensemble.connect, self._endpoints, self.stop)
+        connect = partial(self.ensemble.clients.connect, self._endpoints, self.stop)
         folder = self.journal.path.parent / "canary"
         self.canary = self.ensemble.servers.canary(self.ensemble, connect, self.ledger.acl, folder)
         return self.canary
@@ -105,7 +114,7 @@ class Executor(ActiveRun):
         try:
             self.dependents.before(self.plan.steps[first - 1])
             self.take_steps(first, len(self.plan.steps))
-            self.dependents.before(None)
+            self.dependents.after_last_step()
         except (GateFailed, ZkprovError) as error:
             return self._end_after(error)
         except Exception:
@@ -142,11 +151,12 @@ class Executor(ActiveRun):
     def with_doubts(self, result: Result) -> Result:
         """The result with the warnings about clients, and with all that the run could not check."""
         clients = self.dependents.clients
+        unchecked = (*self.gates.unchecked.values(), *clients.unchecked, *clients.not_confirmed)
         return msgspec.structs.replace(
             result,
             evidence=(*result.evidence, *clients.evidence),
             warnings=tuple(clients.warnings),
-            unchecked=_each_once(*self.gates.unchecked.values(), *clients.unchecked, *clients.not_confirmed),
+            unchecked=tuple(dict.fromkeys(unchecked)),
         )
 
     # One step: `PlanRun.take_steps` calls `rest`, `prepare` and `act`, in this order
@@ -157,9 +167,8 @@ class Executor(ActiveRun):
         if late := why_too_late(self.plan, number, self.until, self.clock, self.journal):
             # `resume` begins with the clients that it finds, so a loss must be reported now
             self.dependents.clients.confirm(stops_next=False)
-            self.current_step = step
-            self.events.step = number
-            raise InterruptedRun(f"too little time before {late}", remedy="zkprov resume")
+            self.move_to(step)
+            raise InterruptedRun(f"too little time before {late}", remedy=RESUME)
         self.dependents.before(step)
 
     def prepare(self, step: Step) -> Step:
@@ -181,31 +190,37 @@ class Executor(ActiveRun):
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
         stops_members = self.plan.leavers or self.plan.restarted
-        if not stops_members or not self.ensemble.last:
+        survey = self.ensemble.surveys.last
+        if not stops_members or survey is None:
             return
         avoided = _avoided_servers(self.plan, step)
-        endpoints = endpoints_of(self.ensemble.last, avoided)
+        endpoints = endpoints_of(survey, avoided)
         if not endpoints:
             return
-        self.ensemble.use_endpoints(endpoints)
-        if avoided - self.plan.leaving:
+        self.ensemble.clients.use_endpoints(endpoints)
+        is_restart = bool(avoided - self.plan.leaving)
+        if is_restart:
             # a leader that hands over leadership would keep requests in its queue (measured: up to 1.8 s)
             self.ensemble.servers.reconnect(self.client, endpoints)
 
-    def _run_hook(self, when: str, step: Step) -> None:
+    def _run_hook(self, when: Literal["before", "after"], step: Step) -> None:
         """Runs the operator's hook `before` or `after` a step."""
         hooks = self.handler.of(step).hooks
         if not step.host or self.plan.may_be_silent(step.host) or hooks == "none":
             return
-        if hooks == "local" and self.ensemble.inventory_host(step.host).connection != "local":
+        if hooks == "local" and not self.ensemble.inventory_host(step.host).is_local:
             return  # over SSH, the step is several playbooks, which run hooks of their own
-        if self.ensemble.hooks(when, str(step.kind), step.host, self.plan.id):
+        if self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id):
             self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))
 
     def _on_play_event(self, line: dict[str, Any]) -> None:
         """Emits an event for a task of a playbook that has ended."""
-        if line["outcome"] != "skipped":
-            self.events.try_emit("play", **{field: line[field] for field in PLAY_FIELDS})
+        if line["outcome"] == "skipped":
+            return
+        event = PlayTaskEnded(
+            host=line["host"], play=line["play"], task=line["task"], outcome=line["outcome"], changed=line["changed"]
+        )
+        self.events.try_emit(event)
 
     # A run that does not reach its end
 
@@ -234,7 +249,7 @@ class Executor(ActiveRun):
             self.fence(owner.number)
         return self.handler.undo(self, owner, cause)
 
-    def _end_after(self, error: GateFailed | ZkprovError) -> Result:
+    def _end_after(self, error: RunError) -> Result:
         """Ends the run after an error in `current_step`. An interruption stops the run; only a failure is undone."""
         step = self.current_step
         if isinstance(error, NotRecorded):
@@ -243,30 +258,23 @@ class Executor(ActiveRun):
         if isinstance(error, InterruptedRun):
             return self.stopped_result(step, error)
         if isinstance(error, StaleError):
-            return self.stopped_result(step, InterruptedRun(error.problem, place=error.place, remedy=error.remedy))
+            interruption = InterruptedRun(error.problem, place=error.place, remedy=suggestions_for(error))
+            return self.stopped_result(step, interruption)
         if self.stop.is_set():
-            return self.stopped_result(step, InterruptedRun("stopped by a signal", remedy="zkprov resume"))
+            return self.stopped_result(step, signal_error())
 
         assert step is not None  # noqa: S101 - only a step raises other errors
         failure = self._report_failure(step, error)
-        result = self._undo_after(failure)
-        return self._with_time_limit(result, error) if isinstance(error, GateFailed) else result
+        return self._undo_after(failure)
 
-    def _report_failure(self, step: Step, error: GateFailed | ZkprovError) -> _Failure:
+    def _report_failure(self, step: Step, error: RunError) -> _Failure:
         """Emits the events of a failed step, and puts the error into words."""
         gate_name = error.gate.name if isinstance(error, GateFailed) else ""
         emit_write_pauses(self)
         self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=gate_name))
 
         text = describe_stop(self.plan, step, error)
-        has_own_exit_code = isinstance(error, GateFailed | BusyError)
-        return _Failure(
-            step=step,
-            headline=text.headline,
-            evidence=text.evidence,
-            advice=suggestions_for(error) or (STATUS,),
-            exit_code=error.exit_code if has_own_exit_code else ExitCode.NOT_HEALTHY,
-        )
+        return _Failure(step=step, error=error, headline=text.headline, evidence=text.evidence)
 
     def _undo_after(self, failure: _Failure) -> Result:
         """Undoes the failed step if that is safe. The result says what remains (R11)."""
@@ -279,7 +287,8 @@ class Executor(ActiveRun):
                 self.unfence()
                 self.end(State.UNDONE, step.number)
         except InterruptedRun as interruption:
-            return self.stopped_result(self._first_step_to_repeat(step), interruption, undone or "")
+            result = self.stopped_result(self._first_step_to_repeat(step), interruption, undone or "")
+            return self._complete(result, failure, _suggestions_after(interruption))
         except (ZkprovError, GateFailed) as error:
             return self._stop_after_failed_undo(failure, undone, error)
 
@@ -288,8 +297,9 @@ class Executor(ActiveRun):
         return self._stop_halfway(failure, undone)
 
     def _undone_result(self, failure: _Failure, undone: str) -> Result:
+        """The result of a run that has left the ensemble as it was before the failed step."""
         remainder = self._read_remainder()
-        return Result(
+        result = Result(
             run=self.plan.id,
             state=State.UNDONE,
             exit_code=failure.exit_code,
@@ -297,8 +307,8 @@ class Executor(ActiveRun):
             evidence=failure.evidence,
             undone=undone,
             stands=remainder.members,
-            next=suggestion_lines((*failure.advice, *remainder.commands)),
         )
+        return self._complete(result, failure, (*failure.advice, *remainder.commands))
 
     def _stop_halfway(self, failure: _Failure, undone: str | None) -> Result:
         """Stops a run whose effects remain: those of the failed step, or of earlier restarts."""
@@ -308,12 +318,14 @@ class Executor(ActiveRun):
         advice = failure.advice
         alternatives = from_lines(self.handler.commands_without_dead(self, step))
         if REPAIR_ZOO_CFG in advice:
+            # `adopt` cannot repair zoo.cfg while this run is unfinished
             advice = from_lines(self.handler.before_repair(self))
             alternatives = (ABORT, REPAIR_ZOO_CFG)
         if undone is not None:
             self.stands = ""
             alternatives = alternatives or (ABORT,)
-        return Result(
+
+        result = Result(
             run=self.plan.id,
             state=State.STOPPED,
             exit_code=failure.exit_code_if_unfinished,
@@ -321,17 +333,16 @@ class Executor(ActiveRun):
             evidence=failure.evidence,
             undone=undone or "",
             stands=self.handler.state_after_failure(self, step),
-            next=suggestion_lines(each_once(*advice, RESUME, *alternatives)),
         )
+        return self._complete(result, failure, each_once(*advice, RESUME, *alternatives))
 
-    def _stop_after_failed_undo(self, failure: _Failure, undone: str | None, error: GateFailed | ZkprovError) -> Result:
+    def _stop_after_failed_undo(self, failure: _Failure, undone: str | None, error: RunError) -> Result:
         """Stops the run after a second error, during the undo or after it."""
         self._try_record_stop(self._first_step_to_repeat(failure.step).number)
 
-        advice = suggestions_for(error) or failure.advice
         problem = "the step could not be undone" if undone is None else "the end of the run could not be recorded"
         state = self.stands or UNKNOWN_STATE
-        return Result(
+        result = Result(
             run=self.plan.id,
             state=State.STOPPED,
             exit_code=failure.exit_code_if_unfinished,
@@ -339,19 +350,26 @@ class Executor(ActiveRun):
             evidence=(*failure.evidence, f"{problem}: {error}"),
             undone=undone or "",
             stands="" if undone else state,
-            next=suggestion_lines(each_once(*advice, RESUME, ABORT)),
         )
+        advice = suggestions_for(error) or failure.advice
+        return self._complete(result, failure, each_once(*advice, RESUME, ABORT))
 
-    def _with_time_limit(self, result: Result, error: GateFailed) -> Result:
-        """The result of a failed step, which names the time limit if that has ended it."""
-        limit = error.limit
-        if limit is None:
-            return result
-        commands = result.next
-        if error.more_time_helps:
-            retries = suggestion_lines((RESUME, *self._read_remainder().commands))
-            commands = tuple(f"{line} {limit.longer_option}" if line in retries else line for line in commands)
-        return msgspec.structs.replace(result, evidence=(*result.evidence, str(limit)), next=commands)
+    def _complete(self, result: Result, failure: _Failure, suggestions: Suggestions) -> Result:
+        """The result of a failed step with its suggestions, and with the time limit if that has ended the step."""
+        error = failure.error
+        if isinstance(error, GateFailed) and error.limit is not None and error.more_time_helps:
+            suggestions = self._with_longer_limit(suggestions, error.limit)
+        evidence = (*result.evidence, *time_limit_evidence(error))
+        return msgspec.structs.replace(result, evidence=evidence, next=suggestion_lines(suggestions))
+
+    def _with_longer_limit(self, suggestions: Suggestions, limit: TimeLimit) -> Suggestions:
+        """Adds the option for a longer time limit to the commands that try the failed step again."""
+        retries = {RESUME, *self._read_remainder().commands}
+
+        def with_option(retry: Suggestion) -> Suggestion:
+            return retry._replace(command=f"{retry.command} {limit.longer_option}")
+
+        return tuple(with_option(suggestion) if suggestion in retries else suggestion for suggestion in suggestions)
 
     def _read_remainder(self) -> _Remainder:
         try:
@@ -359,7 +377,8 @@ class Executor(ActiveRun):
         except ZkprovError:
             return _Remainder(UNKNOWN_STATE, commands=())
         as_before = ", as before" if live.same_list(self.plan.base) else ""
-        return _Remainder(f"members {live}{as_before}", from_lines(self.handler.left_to_do(self.plan, live)))
+        commands = from_lines(self.handler.left_to_do(self.plan, live))
+        return _Remainder(f"members {live}{as_before}", commands)
 
     def _first_step_to_repeat(self, step: Step) -> Step:
         """The step with which `resume` begins. If the joiner was removed again, that is the joiner's first step."""
@@ -375,7 +394,6 @@ class Executor(ActiveRun):
         self._try_record_stop(step.number if step else 1)
 
         where = f"at step {step.number} of {len(self.plan.steps)}" if step else "before the first step"
-        remedy = why.remedy or "zkprov resume"
         return Result(
             run=self.plan.id,
             state=State.STOPPED,
@@ -383,7 +401,7 @@ class Executor(ActiveRun):
             headline=f"Stopped {where}: {why}.",
             undone=undone,
             stands="" if undone else self.stands,
-            next=tuple(remedy.splitlines()),
+            next=suggestion_lines(_suggestions_after(why)),
         )
 
     def _try_record_stop(self, head: int) -> None:
@@ -398,12 +416,12 @@ class Executor(ActiveRun):
             self.journal.finish(self.plan.id, State.STOPPED, self.clock.now())
 
 
+def _suggestions_after(interruption: InterruptedRun) -> Suggestions:
+    return suggestions_for(interruption) or (RESUME,)
+
+
 def _avoided_servers(plan: Plan, step: Step) -> frozenset[int]:
     """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
     if step.kind is StepKind.RESTART:
         return frozenset({step.server})
     return plan.leaving if step.kind in LEAVING else frozenset()
-
-
-def _each_once(*lines: str) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(lines))

@@ -99,7 +99,7 @@ class Handler:
 
         `steps`: all steps that such a plan may have
         `own_run`: makes an `OwnRun` from a plan and the runner, if the plan begins without a quorum
-        `unfinished`: the remedy if a run without a plan still has a fence on a host
+        `unfinished`: the command that continues a run without a plan, if that still has a fence on a host
         """
         self.steps = steps
         self.traits = traits
@@ -108,9 +108,11 @@ class Handler:
 
     @property
     def bounds(self) -> Bounds:
+        """What a plan of this kind may do, if it comes from the ledger."""
         return Bounds(self.steps.keys(), self.traits.permits)
 
     def of(self, step: Step) -> StepHandler:
+        """The functions for this step. A kind that is not in `steps` belongs to the plan's `OwnRun`."""
         return self.steps.get(step.kind, StepHandler(only_without_leader))
 
     def is_responsible(self, plan: Plan, step: Step) -> bool:
@@ -130,6 +132,7 @@ class Handler:
     # After the last step
 
     def summary(self, run: ActiveRun) -> Summary:
+        """What to add to the result of a finished run."""
         return Summary()
 
     # After a failure
@@ -142,7 +145,7 @@ class Handler:
         return self.of(step).undo(run, step, cause)
 
     def start_stopped(self, run: ActiveRun, step: Step) -> str:
-        """Starts the server that `step` has stopped, when the journal has failed. Returns that in words. Never raises."""
+        """After the journal has failed, starts the server that `step` has stopped. Returns what was done, in words. Never raises."""
         return ""
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:

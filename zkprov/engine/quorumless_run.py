@@ -15,9 +15,10 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.runner import Runner
 from zkprov.hosts.host import Host
-from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
+from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
@@ -39,7 +40,7 @@ class QuorumlessRun(PlanRun):
         if earlier is not None and earlier.state in OPEN_STATES:
             raise self.unfinished_error(earlier)
 
-        if (nothing_to_do := self.admit()) is not None:
+        if nothing_to_do := self.admit():
             return nothing_to_do
         self.attempt = 0 if earlier is None else earlier.attempt + 1
         return self._run_from(1)
@@ -92,7 +93,7 @@ class QuorumlessRun(PlanRun):
 
     def check_no_signal(self) -> None:
         if self.stop.is_set():
-            raise InterruptedRun("stopped by a signal before the run began")
+            raise early_signal_error()
 
     def announce_attempt(self, first: int) -> None:
         """Emits the first event of this attempt, which begins with step `first`."""

@@ -12,8 +12,14 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.engine.admission.left_fences import holder_after_release, remedy_of_unknown_run, remedy_without_plan
-from zkprov.engine.admission.open_run import begins_without_quorum, find_open_run, find_own_run, not_aborted, unfinished
+from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, remedy_of_unknown_run
+from zkprov.engine.admission.open_run import (
+    begins_without_quorum,
+    find_open_run,
+    find_own_run,
+    not_aborted_error,
+    unfinished,
+)
 from zkprov.engine.admission.staleness import (
     already_applied,
     check_rendering,
@@ -32,6 +38,7 @@ from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
 from zkprov.engine.resume.repair import repair_leftovers
 from zkprov.engine.resume.run_origin import as_recorded
 from zkprov.engine.run.canary import with_writes, writing
+from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.engine.run.time_limit import NewLimits
 from zkprov.engine.steps.closing_events import emit_run_ended
@@ -44,7 +51,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig_rights import rights_remedy
 from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import RESUME, Suggestion
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.options import check_options
@@ -68,6 +75,8 @@ class Runner:
     `who`: the operator, as the journal and the ledger record it
     `stop`: ends a run within seconds
     `readers`: get every event
+
+    `head` is the number of the step that a run is at. Each `apply`, `resume` and `abort` of a plan is an `attempt` with a higher number.
     """
 
     def __init__(  # noqa: PLR0913 - these are all that a run gets from outside, and the simulation replaces each
@@ -142,13 +151,13 @@ class Runner:
         with acting_on(self, survey) as access:
             self._check_may_reconfigure(plan, access)
             if self.stop.is_set():
-                raise InterruptedRun("stopped by a signal before the run began")
+                raise early_signal_error()
             with locked(self, access.ledger, plan.id, begins=True):
                 return self._apply_with_lock(plan, access)
 
     def _survey_for(self, plan: Plan) -> Survey:
         """A recent survey. A member that the plan moves is asked where it is now, whatever the inventory says."""
-        survey = self.ensemble.last or self.ensemble.survey()
+        survey = self.ensemble.surveys.last or self.ensemble.survey()
         if not plan.moved:
             return survey
         survey = look_where_they_are(self.ensemble, survey)
@@ -180,17 +189,17 @@ class Runner:
         if last_run is not None and last_run.state in OPEN_STATES:
             not_paused(access.ledger)  # the operator learns of a pause first
             raise already_unfinished(last_run)
-        if (nothing_to_do := already_applied(self.ensemble, plan, survey, last_run)) is not None:
+        if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
         check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=may_have_waited)
         not_paused(access.ledger)
-        self._check_time(plan, 1)
+        self._check_time(plan, head=1)
 
         attempt = self._next_attempt(plan, last_run)
-        self.begin(plan, 1, attempt)
+        self.begin(plan, head=1, attempt=attempt)
         run = self._open_new_run(plan, access, survey, attempt)
         run.gates.keep(survey, surveyed_at)
-        return self._carry_out(run, 1)
+        return self._carry_out(run, first=1)
 
     def _next_attempt(self, plan: Plan, last_run: RunDocument | None) -> int:
         """The number of the next attempt at the plan.
@@ -210,7 +219,7 @@ class Runner:
         try:
             ensure_ledger(self.ensemble, access.ledger, plan, survey)
             may_be_recorded = True
-            return self._open_run(plan, access, 1, attempt)
+            return self._open_run(plan, access, head=1, attempt=attempt)
         except ZkprovError as error:
             # a write that got no answer can still be committed by the next leader
             is_undecided = may_be_recorded and isinstance(error, NoAnswerError)
@@ -227,7 +236,9 @@ class Runner:
     def _fence_holder(self, plan: Plan, name: str) -> str | None:
         """The id of the run that has the fence of this host; None if there is none."""
         try:
-            return holder_after_release(self.ensemble.host(name), self.ensemble.last, self.journal, self.handlers)
+            return holder_after_release(
+                self.ensemble.host(name), self.ensemble.surveys.last, self.journal, self.handlers
+            )
         except ZkprovError:
             if plan.may_be_silent(name):
                 return None
@@ -235,8 +246,8 @@ class Runner:
 
     def _busy_host(self, name: str, holder: str) -> BusyError:
         """The error for a host that has the fence of run `holder`."""
-        if remedy := remedy_without_plan(holder, self.handlers):
-            return BusyError(f"run {holder} is unfinished", place=name, remedy=remedy)
+        if continuation := continuation_without_plan(holder, self.handlers):
+            return BusyError(f"run {holder} is unfinished", place=name, remedy=continuation)
 
         survey = self.ensemble.survey()  # the run may have begun after the last one
         open_run = find_open_run(survey, self.journal, self.ensemble.inventory.ensemble, self.handlers)
@@ -244,7 +255,7 @@ class Runner:
             problem = f"run {holder} blocks this host, but the ensemble has no unfinished run"
             return BusyError(problem, place=name, remedy=remedy_of_unknown_run(holder, name))
         if open_run is None or open_run.run != holder:
-            open_run = OpenRun(holder, 0)
+            open_run = OpenRun(holder, step=0)
         return unfinished(open_run, name)
 
     # Resume
@@ -302,23 +313,23 @@ class Runner:
         """Ends the unfinished run, and removes a joiner that has no vote yet. Returns None if there is no such run.
 
         `only`: as for `resume`
-        `ledger_only`: change no host, wherever the run came from. That is also done if no zkprov can have written it.
+        `ledger_only`: change no host, wherever the run came from. The same holds for a run that no zkprov can have written.
         """
         quorumless = self._unfinished_quorumless_run()
         if quorumless is not None and only in ("", quorumless.id):
             if not ledger_only:
                 return self._own_run(quorumless).abort(quorumless)
             if only:
-                raise not_aborted(quorumless, only)
+                raise not_aborted_error(quorumless, only)
 
         # from here on, only a run in the ledger is ended, and it must not be the quorumless one
         survey = repair_leftovers(self, only, aborts=True, touches_hosts=not ledger_only)
         if quorumless is not None and not endpoints_of(survey):
-            raise not_aborted(quorumless, only)
+            raise not_aborted_error(quorumless, only)
         with acting_on(self, survey) as access:
             document = self._unfinished_run(access.ledger)
             if quorumless is not None and (document is None or document.run == quorumless.id):
-                raise not_aborted(quorumless, only)
+                raise not_aborted_error(quorumless, only)
             if document is None:
                 return None
             if not self._why_no_hosts(document, ledger_only=ledger_only):
@@ -357,7 +368,7 @@ class Runner:
             exit_code=ExitCode.DONE,
             headline=f"Ended run {document.run} in the record of the ensemble only. No host was touched: {why}.",
             stands="the ensemble is unchanged",
-            next=("zkprov status",),
+            next=suggestion_lines([STATUS]),
         )
 
     # Runs that begin without a quorum
@@ -384,7 +395,7 @@ class Runner:
             if last_run is not None and last_run.run == plan.id:
                 # the ledger may know a later attempt, or a later step
                 attempt = max(attempt, last_run.attempt + 1)
-                if last_run.state in OPEN_STATES and ledger.is_protected(self.ensemble.identities):
+                if last_run.state in OPEN_STATES and ledger.is_protected(self.ensemble.credentials.identities):
                     ledger_head = min(last_run.head, len(plan.steps))
                     head = max(head, ledger_head)
             elif last_run is not None and last_run.state in OPEN_STATES:
@@ -402,7 +413,7 @@ class Runner:
         with acting_on(self, self.ensemble.survey()) as access, locked(self, access.ledger, plan.id, ignore_pause=True):
             last_run = access.ledger.read_run()
             if last_run is not None and last_run.run == plan.id and last_run.state in OPEN_STATES:
-                access.ledger.claim(RunDocument(plan.id, State.ABORTED, head, attempt, self.who, plan))
+                access.ledger.claim(self._document(plan, State.ABORTED, head, attempt))
 
     # What all of them share
 
@@ -419,23 +430,16 @@ class Runner:
             self._killed = _Attempt(run, attempt)
         self._current_run = run
 
-    def _check_time(self, plan: Plan, number: int) -> None:
-        """Raises `BusyError` if step `number` would not end in time. Then nothing is begun."""
-        if late := why_too_late(plan, number, self.until, self.clock, self.journal):
+    def _check_time(self, plan: Plan, head: int) -> None:
+        """Raises `BusyError` if step `head` would not end in time. Then nothing is begun."""
+        if late := why_too_late(plan, head, self.until, self.clock, self.journal):
             remedy = "start earlier, or give a later --until"
             raise BusyError(f"not started, because it must pause by {late}", remedy=remedy)
 
     def _unfinished_run(self, ledger: Ledger) -> RunDocument | None:
         """The unfinished run in the ledger; None if there is none. Also brings the journal up to date."""
         last_run = ledger.read_run()
-        open_run = None
-        if last_run is not None and last_run.state in OPEN_STATES:
-            open_run = last_run
-        elif (
-            last_run is not None and last_run.state is State.DONE and not ledger.is_protected(self.ensemble.identities)
-        ):
-            # any client could have written that it is done, so the last step in the journal is checked again
-            open_run = as_recorded(last_run, self.journal.get_run(last_run.run))
+        open_run = None if last_run is None else self._if_unfinished(last_run, ledger)
 
         for record in self.journal.unfinished(self.ensemble.inventory.ensemble):
             if open_run is not None and record.id == open_run.run:
@@ -444,6 +448,15 @@ class Runner:
                 continue  # any client could have replaced this run by the other one
             self._end_in_journal(record, last_run)
         return open_run
+
+    def _if_unfinished(self, last_run: RunDocument, ledger: Ledger) -> RunDocument | None:
+        """The last run of the ledger if it counts as unfinished; otherwise None."""
+        if last_run.state in OPEN_STATES:
+            return last_run
+        if last_run.state is State.DONE and not ledger.is_protected(self.ensemble.credentials.identities):
+            # any client could have written that it is done, so the last step in the journal is checked again
+            return as_recorded(last_run, self.journal.get_run(last_run.run))
+        return None
 
     def _end_in_journal(self, record: Run, last_run: RunDocument | None) -> None:
         """Ends a run that is unfinished only in the journal. It has ended elsewhere, or was never in the ledger."""
@@ -461,10 +474,13 @@ class Runner:
 
     def _open_run(self, plan: Plan, access: WriteAccess, head: int, attempt: int) -> Executor:
         """Records in the ledger that the run is in progress."""
-        access.ledger.claim(RunDocument(plan.id, State.RUNNING, head, attempt, self.who, plan))
+        access.ledger.claim(self._document(plan, State.RUNNING, head, attempt))
         run = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
         run.until = self.until
         return run
+
+    def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:
+        return RunDocument(run=plan.id, state=state, head=head, attempt=attempt, who=self.who, plan=plan)
 
     def _carry_out(self, run: Executor, first: int) -> Result:
         """Runs the steps from number `first` on, while the canary writes."""

@@ -9,19 +9,29 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.engine.admission.open_run import begins_without_quorum
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.suggestions import from_lines
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
+from zkprov.model.suggestion import Suggestions, remedy_text
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.run_state import OPEN_STATES
 
 
-def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
+def continuation_without_plan(holder: str, handlers: Mapping[str, Handler]) -> Suggestions:
     """How to continue the run `holder` if it has no plan; otherwise empty. The id of such a run begins with its command."""
     command, dash, _ = holder.partition("-")
-    return str(handlers[command].unfinished) if dash and command in handlers else ""
+    if not dash or command not in handlers:
+        return ()
+    continuation = handlers[command].unfinished
+    return from_lines([continuation]) if continuation else ()
+
+
+# TRANSITION: use continuation_without_plan
+def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
+    return remedy_text(continuation_without_plan(holder, handlers))
 
 
 def is_rebuild(holder: str) -> bool:
@@ -46,16 +56,21 @@ def last_attempt_of_ended(
     The ledger knows only its last run. A run that began without a quorum may be unfinished in another machine's journal.
     """
     ledger = ledger_of(survey) if survey is not None else None
-    if remedy_without_plan(holder, handlers) or (ledger and ledger.open_run and ledger.open_run.run == holder):
+    open_run = ledger.open_run if ledger else None
+    ended_run = ledger.ended_run if ledger else None
+    if continuation_without_plan(holder, handlers):
         return None
+    if open_run is not None and open_run.run == holder:
+        return None
+
     attempts = []
-    if (record := journal.get_run(holder)) is not None:
+    if record := journal.get_run(holder):
         if record.state not in OPEN_STATES:
             attempts.append(record.attempt)
         elif begins_without_quorum(record.kind, handlers):
             return None
-    if ledger is not None and (ended := ledger.ended_run) is not None and ended.run == holder:
-        attempts.append(ended.attempt)
+    if ended_run is not None and ended_run.run == holder:
+        attempts.append(ended_run.attempt)
     return max(attempts, default=None)
 
 
@@ -67,8 +82,10 @@ def holder_after_release(
     If the same plan was applied again meanwhile, its later attempt keeps the fence.
     """
     holder = host.fence.held_by()
-    attempt = last_attempt_of_ended(holder, survey, journal, handlers) if holder else None
-    if holder is None or attempt is None:
+    if not holder:
+        return holder
+    attempt = last_attempt_of_ended(holder, survey, journal, handlers)
+    if attempt is None:
         return holder
     with contextlib.suppress(BusyError):
         host.fence.release(FenceHolder(holder, attempt))

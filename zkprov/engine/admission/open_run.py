@@ -8,6 +8,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.model.errors import BadInput, BusyError, ZkprovError
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.run_state import State
@@ -24,12 +25,16 @@ def find_open_run(
 
     The ledger knows it. This machine's journal counts if no member shows the ledger, or if the run began without a quorum.
     """
-    known = ledger_of(survey) if survey is not None else None
-    mine = next(iter(journal.unfinished(ensemble)), None)
-    if mine is None or (known is not None and not begins_without_quorum(mine.kind, handlers)):
-        return known.open_run if known is not None else None
-    running = journal.with_killed_stopped(mine).state is State.RUNNING
-    return OpenRun(mine.id, mine.head, mine.who, running)
+    ledger = ledger_of(survey) if survey is not None else None
+    record = _last_unfinished(journal, ensemble)
+    if record is not None and (ledger is None or begins_without_quorum(record.kind, handlers)):
+        is_running = journal.with_killed_stopped(record).state is State.RUNNING
+        return OpenRun(run=record.id, step=record.head, who=record.who, running=is_running)
+    return ledger.open_run if ledger is not None else None
+
+
+def _last_unfinished(journal: Journal, ensemble: str) -> Run | None:
+    return next(iter(journal.unfinished(ensemble)), None)
 
 
 def begins_without_quorum(kind: str, handlers: Mapping[str, Handler]) -> bool:
@@ -39,22 +44,28 @@ def begins_without_quorum(kind: str, handlers: Mapping[str, Handler]) -> bool:
 
 def find_own_run(journal: Journal, ensemble: str, handlers: Mapping[str, Handler]) -> Run | None:
     """The last unfinished run of this machine, if it began without a quorum."""
-    record = next(iter(journal.unfinished(ensemble)), None)
-    return record if record is not None and begins_without_quorum(record.kind, handlers) else None
+    record = _last_unfinished(journal, ensemble)
+    if record is None or not begins_without_quorum(record.kind, handlers):
+        return None
+    return record
 
 
 def unfinished(run: OpenRun, place: str = "") -> BusyError:
     """The error for a command that must wait until `run` has ended."""
-    return BusyError(str(run), place=place, remedy="\n".join(f"{way}    {what}" for way, what in run.ways))
+    return BusyError(str(run), place=place, remedy=run.ways)
 
 
-def not_aborted(own: Run, only: str) -> ZkprovError:
-    """The error for an `abort` that has left the run `own` alone, because of `--ledger-only` or another id in `only`."""
-    remedy = f"zkprov abort {own.id}    ends it, and releases its hosts\nzkprov resume {own.id}    continues it instead"
-    if only not in ("", own.id):
-        return BusyError(f"run {only} is not unfinished, but run {own.id} ({own.kind}) is", remedy=remedy)
-    what = f"run {own.id} ({own.kind}) is kept in this machine's journal and on the hosts, so it was not ended"
-    return BadInput(what, place="--ledger-only", remedy=remedy)
+def not_aborted_error(record: Run, only: str) -> ZkprovError:
+    """The error for an `abort` that has left this quorumless run alone, because of `--ledger-only` or another id in `only`."""
+    remedy = (
+        Suggestion(f"zkprov abort {record.id}", "ends it, and releases its hosts"),
+        Suggestion(f"zkprov resume {record.id}", "continues it instead"),
+    )
+    run = f"run {record.id} ({record.kind})"
+    if only not in ("", record.id):
+        return BusyError(f"run {only} is not unfinished, but {run} is", remedy=remedy)
+    problem = f"{run} is kept in this machine's journal and on the hosts, so it was not ended"
+    return BadInput(problem, place="--ledger-only", remedy=remedy)
 
 
 def idle_run_on(journal: Journal, holder: str | None, host: str, handlers: Mapping[str, Handler]) -> Run | None:
@@ -63,9 +74,12 @@ def idle_run_on(journal: Journal, holder: str | None, host: str, handlers: Mappi
     That is so if this machine knows that the run has stopped, needs a quorum, and was not working on that server's data or release.
     """
     record = journal.get_run(holder) if holder else None
-    if record is None or begins_without_quorum(record.kind, handlers) or not 0 < record.head <= len(record.plan.steps):
+    if record is None or begins_without_quorum(record.kind, handlers):
         return None
+    if not 0 < record.head <= len(record.plan.steps):
+        return None
+
     step = record.plan.steps[record.head - 1]
-    is_changing = host == step.host and step.kind not in LEAVE_STARTABLE
+    is_changing = host in step.hosts or (host == step.host and step.kind not in LEAVE_STARTABLE)
     is_stopped = journal.with_killed_stopped(record).state is State.STOPPED
-    return record if is_stopped and not is_changing and host not in step.hosts else None
+    return record if is_stopped and not is_changing else None

@@ -3,36 +3,42 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.time_limits import patience_s
-from zkprov.checks.cluster.topology import release_of, topology_of
+from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import digests, renewed
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.engine.journal.result import Result
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.server_files import render_joiner
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.hosts.own_files import same_own_files
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.already_done import find_final_list, other_releases, why_other_history
+from zkprov.plan.already_done import FinalList, find_final_list, other_releases, why_other_history
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import StepKind
 from zkprov.plan.traits import Traits
 from zkprov.system.clock import sleep
+from zkprov.system.waiting import Deadline
 
 REST_S = 2.0
 """How long to wait until a survey shows that a plan was applied completely, because a survey may be a moment behind."""
-LOOK_S = 0.2
+SURVEY_EVERY_S = 0.2
 
 
 def check_rendering(ensemble: Ensemble, plan: Plan, survey: Survey) -> None:
     """Renders the files of each joiner before anything is changed. Raises `BadInput` if a template breaks a rule."""
     release = release_of(topology_of(survey))
-    for step in plan.steps if release else ():
+    if not release:
+        return
+    for step in plan.steps:
         if step.kind is StepKind.START:
-            render_joiner(ensemble, step.host, plan.joiner(step.server).server, step.before, release)
+            server = plan.joiner(step.server).server
+            render_joiner(ensemble, step.host, server, step.before, release)
 
 
 def check_unchanged(ensemble: Ensemble, plan: Plan, traits: Traits, survey: Survey, *, waited: bool = False) -> None:
@@ -44,107 +50,139 @@ def check_unchanged(ensemble: Ensemble, plan: Plan, traits: Traits, survey: Surv
     topology = check_health(survey, Purpose.LOOK).topology
     live = topology.live
     if live is None:
-        raise NotHealthyError("no server reports the configuration", place=plan.ensemble, remedy="zkprov status")
+        raise NotHealthyError("no server reports the configuration", place=plan.ensemble, remedy=STATUS)
+
     # if the other run has handed over leadership, the version is higher, but nothing else has changed
-    later = waited and traits.fits_later_versions
-    if not (live.same_list(plan.base) if later else live.same_config(plan.base)):
+    may_be_later = waited and traits.fits_later_versions
+    is_as_planned = live.same_list(plan.base) if may_be_later else live.same_config(plan.base)
+    if not is_as_planned:
         made_for = f"the plan was made for {plan.base} (config {plan.base.version_hex})"
-        raise _outdated(plan, traits, f"the members are {live} (config {live.version_hex}), but {made_for}")
+        raise _outdated_error(plan, traits, f"the members are {live} (config {live.version_hex}), but {made_for}")
+
     _check_same_history(plan, survey)
-    if others := other_releases(plan, topology):
-        raise _outdated(plan, traits, "; ".join(others))
-    now = digests(topology)
+    if differences := other_releases(plan, topology):
+        raise _outdated_error(plan, traits, "; ".join(differences))
+    if edited := ", ".join(_hosts_with_edited_zoo_cfg(plan, topology, survey)):
+        problem = f"zoo.cfg of {edited} has changed since the plan was made"
+        raise _outdated_error(plan, traits, problem, first="find out who changed it, then ")
+
+
+def _hosts_with_edited_zoo_cfg(plan: Plan, topology: Topology, survey: Survey) -> list[str]:
+    """The hosts that the plan restarts, and whose zoo.cfg differs from the one that it was made for."""
+    present = digests(topology)
     planned = renewed(plan.zoo_cfgs, survey)
-    if other := [x.host for x in plan.restarted if planned.get(x.server.id) not in (None, now.get(x.server.id))]:
-        what = f"zoo.cfg of {', '.join(other)} has changed since the plan was made"
-        raise _outdated(plan, traits, what, first="find out who changed it, then ")
+    hosts = []
+    for member in plan.restarted:
+        digest = planned.get(member.server.id)
+        if digest is not None and digest != present.get(member.server.id):
+            hosts.append(member.host)
+    return hosts
 
 
-def _outdated(plan: Plan, traits: Traits, why: str, first: str = "") -> StaleError:
+def _outdated_error(plan: Plan, traits: Traits, why: str, first: str = "") -> StaleError:
     """`first`: what the operator must do before making a new plan."""
     remedy = f"{first}make a new plan: zkprov plan {traits.plan_arguments(plan)}"
     return StaleError(why, place=f"plan {plan.id}", remedy=remedy)
 
 
-def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, standing: RunDocument | None) -> Result | None:
+def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, last_run: RunDocument | None) -> Result | None:
     """The result of a plan that was already applied, by any run; None if it was not.
 
-    `standing`: the last run in the ledger, which has ended
+    `last_run`: the last run in the ledger, which has ended
 
     Raises `StaleError` if only the configuration is as planned, `NotHealthyError` if a member does not serve, and `Unsafe`.
     """
-    ran = standing.run if standing is not None and standing.state is State.DONE else ""
-    deadline = ensemble.clock.monotonic() + patience_s(survey, REST_S)
-    while True:
-        health = check_health(survey, Purpose.LOOK)
-        found = find_final_list(plan, health, ran)
-        if found is None or found.done or found.danger or found.lacks or ensemble.clock.monotonic() > deadline:
-            break
-        sleep(ensemble.clock, LOOK_S)
-        survey = ensemble.survey(clients=False)
-    if found is None:
+    done_run = last_run.run if last_run and last_run.state is State.DONE else ""
+    final, survey = _await_final_state(ensemble, plan, survey, done_run)
+    if final is None:
         return None
+
     place = f"plan {plan.id}"
-    live = plan.final
-    if found.danger:
-        what = f"the members are {live} already, but the ensemble is unsafe: {found.danger.summary}"
-        raise Unsafe(what, place=place, remedy=f"zkprov status\n{found.danger.remedy}".rstrip())
+    already = f"the members are {plan.final} already"
+    if final.danger:
+        problem = f"{already}, but the ensemble is unsafe: {final.danger.summary}"
+        raise Unsafe(problem, place=place, remedy=(STATUS, *final.danger.next))
     _check_same_history(plan, survey)
-    if found.lacks:
-        what = f"the members are {live} already, but not by this plan: {'; '.join(found.lacks)}"
-        raise StaleError(what, place=place, remedy="zkprov status\nzkprov retired list")
-    if found.weak:
-        what = f"the members are {live} already, but: {'; '.join(found.weak)}"
-        raise NotHealthyError(what, place=place, remedy="zkprov status")
+    if lacking := "; ".join(final.lacks):
+        remedy = (STATUS, Suggestion("zkprov retired list"))
+        raise StaleError(f"{already}, but not by this plan: {lacking}", place=place, remedy=remedy)
+    if weaknesses := "; ".join(final.weak):
+        raise NotHealthyError(f"{already}, but: {weaknesses}", place=place, remedy=STATUS)
     return Result(
-        plan.id,
-        State.DONE,
-        ExitCode.DONE,
-        f"nothing to do: plan {plan.id} has already been applied",
-        found.said,
-        stands=f"members {live}",
+        run=plan.id,
+        state=State.DONE,
+        exit_code=ExitCode.DONE,
+        headline=f"nothing to do: plan {plan.id} has already been applied",
+        evidence=final.said,
+        stands=f"members {plan.final}",
     )
 
 
+def _await_final_state(
+    ensemble: Ensemble, plan: Plan, survey: Survey, done_run: str
+) -> tuple[FinalList | None, Survey]:
+    """Surveys again while the plan's last configuration is there, but weak. Returns the last judgement, and its survey."""
+    deadline = Deadline(patience_s(survey, REST_S), ensemble.clock)
+    while True:
+        final = find_final_list(plan, check_health(survey, Purpose.LOOK), done_run)
+        is_decided = final is None or final.done or final.danger or final.lacks
+        if is_decided or deadline.is_over:
+            return final, survey
+        sleep(ensemble.clock, SURVEY_EVERY_S)
+        survey = ensemble.survey(clients=False)
+
+
 def _check_same_history(plan: Plan, survey: Survey) -> None:
-    if other := why_other_history(plan, survey):
-        raise StaleError(
-            other, place=f"plan {plan.id}", remedy="zkprov status  if it shows one ensemble, make a new plan"
-        )
+    if problem := why_other_history(plan, survey):
+        remedy = NarrowSuggestion("zkprov status", "if it shows one ensemble, make a new plan")
+        raise StaleError(problem, place=f"plan {plan.id}", remedy=remedy)
 
 
-def check_same_place(ensemble: Ensemble, standing: RunDocument, traits: Traits) -> None:
-    """Raises `StaleError` if the inventory lacks a host that `abort` must change, or has another address for the joiner.
+def check_same_place(ensemble: Ensemble, document: RunDocument, traits: Traits) -> None:
+    """Raises `StaleError` if the inventory lacks a host that `abort` must change, or has another address for the joiner."""
+    plan = document.plan
+    _check_hosts_in_inventory(ensemble, plan)
 
-    A server that is being removed may already be missing there.
-    """
-    plan = standing.plan
-    step = standing.plan.steps[standing.head - 1]
-    staying = {*plan.hosts, *(x.host for x in plan.moved)} - {x.host for x in plan.leavers}
-    if gone := ", ".join(sorted(name for name in staying if ensemble.inventory.host(name) is None)):
-        raise StaleError(
-            f"{gone}: not in the inventory, but run {plan.id} may have left its fence and an unfinished server there",
-            place=ensemble.inventory.path,
-            remedy=f"put {gone} back into the inventory as it was, then: zkprov abort",
-        )
-    # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts
-    if not step.undone_on_host or (traits.rolls and ensemble.inventory.has_digest(plan.inventory_digest)):
+    step = plan.steps[document.head - 1]
+    if not step.undone_on_host:
         return
+    if traits.rolls and ensemble.inventory.has_digest(plan.inventory_digest):
+        # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts
+        return
+
     host = ensemble.inventory_host(step.host)
-    meant = standing.plan.server(step.server)
-    port, ours = (part.port if part else None for part in (meant.client, host.client_part))
+    planned = plan.server(step.server)
+    planned_port = planned.client.port if planned.client else None
+    inventory_port = host.client_part.port if host.client_part else None
     # a static configuration usually has no client ports
-    silent = traits.rolls and meant.client is None
-    if host.server_address not in meant.addresses or (port != ours and not silent):
+    is_port_unknown = traits.rolls and planned.client is None
+    has_other_port = planned_port != inventory_port and not is_port_unknown
+    if host.server_address not in planned.addresses or has_other_port:
         raise StaleError(
-            f"{step.host} is at {host.server_address} (client {host.client}) in the inventory, but the plan has {meant.line}",
+            f"{step.host} is at {host.server_address} (client {host.client}) in the inventory, but the plan has {planned.line}",
             place=ensemble.inventory.path,
             remedy=f"give {step.host} the address and ports of the plan again, then: zkprov abort",
         )
 
 
+def _check_hosts_in_inventory(ensemble: Ensemble, plan: Plan) -> None:
+    """A server that is being removed may already be missing from the inventory."""
+    changed = {*plan.hosts, *(moved.host for moved in plan.moved)}
+    staying = changed - {leaver.host for leaver in plan.leavers}
+    missing = ", ".join(name for name in sorted(staying) if ensemble.inventory.host(name) is None)
+    if missing:
+        raise StaleError(
+            f"{missing}: not in the inventory, but run {plan.id} may have left its fence and an unfinished server there",
+            place=ensemble.inventory.path,
+            remedy=f"put {missing} back into the inventory as it was, then: zkprov abort",
+        )
+
+
 def check_same_sources(ensemble: Ensemble, plan: Plan, otherwise: str = "or make a new plan") -> None:
-    """Raises `StaleError` if the inventory, the templates or the playbooks have changed since the plan was made."""
+    """Raises `StaleError` if the inventory, the templates or the playbooks have changed since the plan was made.
+
+    `otherwise`: the end of the remedy, for an operator who does not want to restore them
+    """
     if not ensemble.inventory.has_digest(plan.inventory_digest):
         raise StaleError(
             "the inventory has changed since the plan was made",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from zkprov.checks.changes.data_size import time_for_data_s
@@ -12,6 +12,7 @@ from zkprov.checks.gates.configuration import unchangeable_list
 from zkprov.engine.journal.event_kinds import Fixing, WaitingForLock
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.active_run import RunContext
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import paused_text
 from zkprov.ensemble import lock
 from zkprov.ensemble.ledger.requests import PATIENCE_S
@@ -30,8 +31,11 @@ if TYPE_CHECKING:
 
 
 WAIT_S = SESSION_S * 2
+"""How long the lock of a killed run may last, unless the servers prolong sessions."""
 LONGEST_WAIT_S = 600.0
 """A longer wait for the lock needs `--lock-timeout`."""
+MOST_ZNODES = 5
+"""How many znodes a message names."""
 
 
 class _Locking(RunContext, Protocol):
@@ -51,10 +55,10 @@ class WriteAccess(NamedTuple):
 def acting_on(context: RunContext, survey: Survey) -> Iterator[WriteAccess]:
     """Opens a session for this block. Raises `NotHealthyError` if no member serves."""
     with acting_session(context.ensemble, survey, context.stop) as client:
-        fixed = unchangeable_list(topology_of(survey))
-        ledger = Ledger.of(context.ensemble, client, context.stop, fixed)
+        static_config = unchangeable_list(topology_of(survey))
+        ledger = Ledger.of(context.ensemble, client, context.stop, static_config)
         # after a change of leader, no write succeeds until a quorum has the data
-        with ledger.patient_for(PATIENCE_S + time_for_data_s(context.ensemble.size)):
+        with ledger.patient_for(PATIENCE_S + time_for_data_s(context.ensemble.surveys.data_size())):
             yield WriteAccess(client, ledger, endpoints_of(survey))
 
 
@@ -64,32 +68,43 @@ def locked(
 ) -> Iterator[None]:
     """Takes the lock. If another run has it, this waits until a dead run would have lost it, or for `--lock-timeout`.
 
-    `begins`: this is a new run. Without `--lock-timeout`, it does not wait for an unfinished run, only for one that begins now, or that
-    was killed before it began and whose lock ends with its session.
+    `begins`: this is a new run. Without `--lock-timeout`, it does not wait for an unfinished run. It waits only for a run that
+    begins now, or that was killed before it began and whose lock ends with its session.
+    `ignore_pause`: continue to wait although changes are paused
     """
     # the journal (the first reader) gets no event, because nothing has begun
     events = Events(run, runner.clock.now, runner.readers[1:])
-    wait_s = _killed_runs_lock_s(runner.ensemble.last)
-    limit_s = runner.lock_timeout_s or wait_s if begins else max(wait_s, runner.lock_timeout_s)
+    killed_run_s = _killed_runs_lock_s(runner.ensemble.surveys.last)
+    limit_s = max(killed_run_s, runner.lock_timeout_s)
+    if begins and runner.lock_timeout_s:
+        limit_s = runner.lock_timeout_s
 
-    def meanwhile(holder: str, left_s: float) -> None:
+    def while_waiting(holder: str, left_s: float) -> None:
         if not ignore_pause:
             not_paused(ledger)
         if begins and not runner.lock_timeout_s:
-            standing = ledger.read_run()
-            if standing is not None and standing.state in OPEN_STATES:
+            last_run = ledger.read_run()
+            if last_run is not None and last_run.state in OPEN_STATES:
                 raise lock.busy_with(holder, LOCK)
         events.emit(WaitingForLock(holder=holder, left_s=round(left_s, 1), of_s=limit_s))
 
-    ledger.lock(f"{runner.who} run {run}", limit_s, runner.stop, meanwhile)
+    ledger.lock(f"{runner.who} run {run}", limit_s, runner.stop, while_waiting)
     try:
-        if opened := ledger.close_to_others(runner.ensemble.identities):
-            what = f"any client could write {', '.join(opened[:5])}{', …' * (len(opened) > 5)}; the ACLs are corrected"
-            events.emit(Fixing(what=f"{what}. Check the content: zkprov status, zkprov retired list"))
+        if corrected := ledger.close_to_others(runner.ensemble.credentials.identities):
+            events.emit(Fixing(what=_corrected_acls_text(corrected)))
         yield
     finally:
-        runner.ensemble.forget_survey()
+        runner.ensemble.surveys.forget_recent()
         ledger.unlock()
+
+
+def _corrected_acls_text(znodes: Sequence[str]) -> str:
+    names = ", ".join(znodes[:MOST_ZNODES])
+    if len(znodes) > MOST_ZNODES:
+        names += ", …"
+    return (
+        f"any client could write {names}; the ACLs are corrected. Check the content: zkprov status, zkprov retired list"
+    )
 
 
 def _killed_runs_lock_s(survey: Survey | None) -> float:
@@ -108,4 +123,5 @@ def not_paused(ledger: Ledger) -> None:
 
 def paused(reason: str) -> BusyError:
     """The error for a change of an ensemble that is paused."""
-    return BusyError(paused_text(reason), remedy="zkprov unpause  when the reason no longer applies")
+    unpause = NarrowSuggestion("zkprov unpause", "when the reason no longer applies")
+    return BusyError(paused_text(reason), remedy=unpause)

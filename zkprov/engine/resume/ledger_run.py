@@ -10,20 +10,23 @@ import msgspec
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import handler_of
 from zkprov.engine.resume.run_origin import as_recorded, same_change, why_unconfirmed
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import Bounds, misplaced_server, out_of_bounds
 
 if TYPE_CHECKING:
     from zkprov.engine.handler import Handler
-    from zkprov.engine.journal.store import Journal
+    from zkprov.engine.journal.store import Journal, Run
     from zkprov.ensemble.ensemble import Ensemble
 
 
 def already_unfinished(run: RunDocument) -> BusyError:
-    what = f"run {run.run} by {run.who} is unfinished (step {run.head})"
-    return BusyError(what, place="/zkprov/run", remedy="zkprov resume\nzkprov abort    ends it instead")
+    """The error for a command that must wait until this run of the ledger has ended."""
+    problem = f"run {run.run} by {run.who} is unfinished (step {run.head})"
+    return BusyError(problem, place=RUN, remedy=(RESUME, Suggestion("zkprov abort", "ends it instead")))
 
 
 class Acceptance:
@@ -37,69 +40,85 @@ class Acceptance:
         """Asks a person whether to continue a run, and shows why; None without a terminal."""
         self._confirmed: RunDocument | None = None
 
-    def is_known(self, found: RunDocument, ledger: Ledger) -> bool:
+    def is_known(self, document: RunDocument, ledger: Ledger) -> bool:
         """Whether this machine's journal has the run, or only an identity with rights can have written it."""
-        return self._journal.get_run(found.run) is not None or ledger.is_protected(self._ensemble.identities)
+        return self._journal.get_run(document.run) is not None or self._is_protected(ledger)
 
-    def blocked_by(self, found: RunDocument, ledger: Ledger) -> BusyError:
-        """The error for a run that began without a quorum, and now finds the unfinished run `found` in the ledger.
+    def _is_protected(self, ledger: Ledger) -> bool:
+        return ledger.is_protected(self._ensemble.credentials.identities)
 
-        The command names `found`, because `abort` alone would end the other one.
+    def blocked_by(self, document: RunDocument, ledger: Ledger) -> BusyError:
+        """The error for a run that began without a quorum, and now finds this unfinished run in the ledger.
+
+        The command has the id of the run in the ledger, because `abort` alone would end the other one.
         """
-        is_known = self.is_known(found, ledger)
-        abort = shell_command("zkprov abort {}" if is_known else "zkprov abort --ledger-only {}", found.run)
-        remedy = f"{abort}    ends that run first"
-        return BusyError(already_unfinished(found).problem, place=RUN, remedy=remedy)
+        template = "zkprov abort {}" if self.is_known(document, ledger) else "zkprov abort --ledger-only {}"
+        abort = Suggestion(shell_command(template, document.run), "ends that run first")
+        return BusyError(already_unfinished(document).problem, place=RUN, remedy=abort)
 
-    def accept(self, found: RunDocument, ledger: Ledger, only: str) -> RunDocument:
-        """The run as it may be continued. Raises `BusyError` if it is not `only`, `BadInput` if nobody has confirmed it."""
-        if only not in ("", found.run):
-            raise already_unfinished(found)
-        if ledger.is_protected(self._ensemble.identities):
-            return self._within_bounds(found)
-        recorded = self._journal.get_run(found.run)
-        if (ours := as_recorded(found, recorded)) is not None:
-            return ours
-        self._within_bounds(found)
+    def accept(self, document: RunDocument, ledger: Ledger, only: str) -> RunDocument:
+        """The run as it may be continued.
+
+        Raises `BusyError` if `only` names another run, and `BadInput` if the run is forged, or needs a confirmation and gets none.
+        """
+        if only not in ("", document.run):
+            raise already_unfinished(document)
+        if self._is_protected(ledger):
+            self._check_bounds(document)
+            return document
+
+        record = self._journal.get_run(document.run)
+        if from_journal := as_recorded(document, record):
+            return from_journal
+        self._check_bounds(document)
+        if not self._was_confirmed(document):
+            self._ask_for_confirmation(document, record, only)
+            self._confirmed = document
+        return document
+
+    def _was_confirmed(self, document: RunDocument) -> bool:
         confirmed = self._confirmed
-        if confirmed is not None and confirmed.run == found.run and same_change(confirmed.plan, found.plan):
-            return found
-        why = why_unconfirmed(found, recorded)
-        named = only == found.run and (recorded is None or same_change(recorded.plan, found.plan))
-        if not named and (self.confirm is None or not self.confirm(found, why)):
-            inventory = self._ensemble.inventory
-            words = inventory.path, inventory.ensemble, found.run
-            resume = shell_command("zkprov -i {:text} -E {:text} resume {}", *words)
-            abort = shell_command("zkprov -i {:text} -E {:text} abort --ledger-only {}", *words)
-            raise BadInput(
-                f"run {found.run} by {found.who} {why}, and any client of the ensemble could have written it",
-                place=RUN,
-                remedy=f"if you know this run: {resume}; if not: {abort}",
-            )
-        self._confirmed = found
-        return found
+        return confirmed is not None and confirmed.run == document.run and same_change(confirmed.plan, document.plan)
 
-    def flaw(self, found: RunDocument) -> str:
+    def _ask_for_confirmation(self, document: RunDocument, record: Run | None, only: str) -> None:
+        """Raises `BadInput` unless the operator has named the run, or confirms it now."""
+        fits_journal = record is None or same_change(record.plan, document.plan)
+        if only == document.run and fits_journal:
+            return
+        why = why_unconfirmed(document, record)
+        if self.confirm is not None and self.confirm(document, why):
+            return
+
+        inventory = self._ensemble.inventory
+        arguments = (inventory.path, inventory.ensemble, document.run)
+        resume = shell_command("zkprov -i {:text} -E {:text} resume {}", *arguments)
+        abort = shell_command("zkprov -i {:text} -E {:text} abort --ledger-only {}", *arguments)
+        raise BadInput(
+            f"run {document.run} by {document.who} {why}, and any client of the ensemble could have written it",
+            place=RUN,
+            remedy=f"if you know this run: {resume}; if not: {abort}",
+        )
+
+    def flaw(self, document: RunDocument) -> str:
         """Why no zkprov can have written this run; empty if one can."""
-        if found.run != found.plan.id:
+        if document.run != document.plan.id:
             return "its id differs from the id of its plan"
-        handler = self._handlers.get(found.plan.kind)
+        handler = self._handlers.get(document.plan.kind)
         bounds = handler.bounds if handler is not None else Bounds()
-        return out_of_bounds(found.plan, found.head, found.attempt, self._ensemble.inventory, bounds)
+        return out_of_bounds(document.plan, document.head, document.attempt, self._ensemble.inventory, bounds)
 
-    def _within_bounds(self, found: RunDocument) -> RunDocument:
-        if flaw := self.flaw(found):
-            raise BadInput(
-                f"zkprov did not write this run: {flaw}",
-                place=RUN,
-                remedy="zkprov abort  ends it without touching a host",
-            )
-        return found
+    def _check_bounds(self, document: RunDocument) -> None:
+        if flaw := self.flaw(document):
+            abort = NarrowSuggestion("zkprov abort", "ends it without touching a host")
+            raise BadInput(f"zkprov did not write this run: {flaw}", place=RUN, remedy=abort)
 
-    def restrict(self, found: RunDocument) -> RunDocument:
-        """The run without text from the ledger for files on hosts. Raises `BadInput` if it does not fit the inventory or the members."""
-        plan = found.plan
-        survey = self._ensemble.last or self._ensemble.survey()
+    def restrict(self, document: RunDocument) -> RunDocument:
+        """The run without those texts from the ledger that would be written to files on hosts.
+
+        Raises `BadInput` if the run does not fit the inventory or the members.
+        """
+        plan = document.plan
+        survey = self._ensemble.surveys.last or self._ensemble.survey()
         flaw = misplaced_server(plan, topology_of(survey), self._ensemble.inventory)
         try:
             plan = handler_of(plan, self._handlers).without_forgeries(plan, survey, self._ensemble.inventory)
@@ -109,6 +128,6 @@ class Acceptance:
             raise BadInput(
                 f"this run does not fit the ensemble: {flaw}",
                 place=RUN,
-                remedy="zkprov status\nzkprov abort --ledger-only",
+                remedy=(STATUS, Suggestion("zkprov abort --ledger-only")),
             )
-        return msgspec.structs.replace(found, plan=plan)
+        return msgspec.structs.replace(document, plan=plan)

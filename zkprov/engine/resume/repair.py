@@ -18,6 +18,7 @@ from zkprov.engine.steps.uncommitted_reconfig import commit_pending, start_joine
 from zkprov.ensemble.surveys.moved_members import look_where_they_are
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
@@ -47,20 +48,23 @@ def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
     if endpoints_of(survey):
         return False
     if adds_second_voter(step):
-        return isinstance(awaited_vote(topology_of(survey), step.before, step.after, step.host), AwaitedVote)
+        vote = awaited_vote(topology_of(survey), step.before, step.after, step.host)
+        return isinstance(vote, AwaitedVote)
     return step.kind is StepKind.RESTART and can_start(plan, step, survey)
 
 
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
     """The members that need not serve when the run is resumed at `step`, because it starts them or does without them."""
-    starts = step.kind in (StepKind.RESTART, StepKind.RETURN)
-    return excused_ids(plan, step.number) | ({step.server} if starts else set())
+    excused = excused_ids(plan, step.number)
+    starts_server = step.kind in (StepKind.RESTART, StepKind.RETURN)
+    return excused | {step.server} if starts_server else excused
 
 
 def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, touches_hosts: bool = True) -> Survey:
-    """Returns a survey after the repair.
+    """Repairs what the last unfinished run of this machine has left. Returns a survey after that.
 
     `only`: the id of the run that is meant; another one is left as it is
+    `aborts`: whether the run is to be aborted, not resumed
     `touches_hosts`: False to repair nothing
 
     Raises `BusyError` if another process of this machine is at work on the run. If the run is to be aborted, also raises
@@ -69,22 +73,33 @@ def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, t
     ensemble = runner.ensemble
     # the inventory may have the new address of a member that is still at the old one
     survey = look_where_they_are(ensemble, ensemble.survey())
-    found = runner.journal.step_in_hand(ensemble.inventory.ensemble)
-    if found is None or not touches_hosts or only not in ("", found[0].id):
+    interrupted = runner.journal.step_in_hand(ensemble.inventory.ensemble)
+    if interrupted is None or not touches_hosts:
         return survey
-    record, step = found
+    record, step = interrupted
+    if only not in ("", record.id):
+        return survey
+
     run = InterruptedPlanRun(runner, record)
     if not endpoints_of(survey):
-        if adds_second_voter(step):
-            if aborts and can_repair(run.plan, step, survey):
-                what = "no member of the ensemble could be read; one voter may be waiting for a second one, which cannot be undone"
-                raise NotHealthyError(what, place=ensemble.inventory.path, remedy="zkprov resume")
-            if not aborts:
-                run.ensure_alone()
-                survey = start_second_voter(run, step, survey)
-        elif run.traits.rolls and step.kind is StepKind.RESTART:
-            run.ensure_alone()
-            survey = start_stopped(run, step, survey)
+        survey = _restore_quorum(run, step, survey, aborts=aborts)
     if run.plan.reconfigures:
-        survey = commit_pending(run, step, start_joiner(run, step, survey))
+        survey = start_joiner(run, step, survey)
+        survey = commit_pending(run, step, survey)
+    return survey
+
+
+def _restore_quorum(run: PlanRun, step: Step, survey: Survey, *, aborts: bool) -> Survey:
+    """Starts a server if `step` may have ended the quorum. Returns the last survey."""
+    if adds_second_voter(step) and not aborts:
+        run.ensure_alone()
+        return start_second_voter(run, step, survey)
+    if adds_second_voter(step) and can_repair(run.plan, step, survey):
+        problem = (
+            "no member of the ensemble could be read; one voter may be waiting for a second one, which cannot be undone"
+        )
+        raise NotHealthyError(problem, place=run.ensemble.inventory.path, remedy=RESUME)
+    if run.traits.rolls and step.kind is StepKind.RESTART:
+        run.ensure_alone()
+        return start_stopped(run, step, survey)
     return survey

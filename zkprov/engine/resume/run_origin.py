@@ -15,12 +15,12 @@ from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step
 
 
-def as_recorded(found: RunDocument, recorded: Run | None) -> RunDocument | None:
-    """The run `found` in the ledger as this machine's journal has it. None if it has ended here, or was continued elsewhere."""
-    if recorded is None or recorded.state not in OPEN_STATES or found.attempt > recorded.attempt:
+def as_recorded(document: RunDocument, record: Run | None) -> RunDocument | None:
+    """The run of the ledger as this machine's journal has it. None if it has ended here, or was continued elsewhere."""
+    if record is None or record.state not in OPEN_STATES or document.attempt > record.attempt:
         return None
     return msgspec.structs.replace(
-        found, state=State.STOPPED, plan=recorded.plan, head=recorded.head, attempt=recorded.attempt, who=recorded.who
+        document, state=State.STOPPED, plan=record.plan, head=record.head, attempt=record.attempt, who=record.who
     )
 
 
@@ -33,23 +33,26 @@ def same_change(one: Plan, other: Plan) -> bool:
 
 
 def _essence(plan: Plan) -> tuple[bytes, list[bytes]]:
-    steps = sorted(msgspec.json.encode(_essence_of_step(step)) for step in plan.steps)
-    restarted = tuple(msgspec.structs.replace(r, up=True) for r in plan.restarted)
+    """The plan and its sorted steps as JSON, without what a run may change."""
+    restarted = tuple(msgspec.structs.replace(member, up=True) for member in plan.restarted)
     options = msgspec.structs.replace(plan.options, step_timeout_s=0.0, reboot_timeout_s=0.0)
-    return msgspec.json.encode(msgspec.structs.replace(plan, steps=(), restarted=restarted, options=options)), steps
+    without_steps = msgspec.structs.replace(plan, steps=(), restarted=restarted, options=options)
+    steps = sorted(msgspec.json.encode(_essence_of_step(step)) for step in plan.steps)
+    return msgspec.json.encode(without_steps), steps
 
 
 def _essence_of_step(step: Step) -> Step:
+    """The step without what depends on its position, and without its progress."""
     unordered = msgspec.structs.replace(step, number=0, spare_after=0, proofs=(), asks=(), undo="", hands_over=False)
     return msgspec.structs.replace(unordered, begun=False, stopped_process="", files_written=False)
 
 
-def why_unconfirmed(found: RunDocument, recorded: Run | None) -> str:
+def why_unconfirmed(document: RunDocument, record: Run | None) -> str:
     """Why a person has to confirm the run, as the end of a sentence about it."""
-    if recorded is None:
+    if record is None:
         return "is not in this machine's journal"
-    if not same_change(found.plan, recorded.plan):
+    if not same_change(document.plan, record.plan):
         return "has a different plan in this machine's journal"
-    if recorded.state not in OPEN_STATES:
-        return f"is {recorded.state} according to this machine's journal"
+    if record.state not in OPEN_STATES:
+        return f"is {record.state} according to this machine's journal"
     return "was continued on another machine"

@@ -14,6 +14,7 @@ from zkprov.engine.run.active_run import PlanRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step, StepKind
 
@@ -31,29 +32,35 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     inventory or the templates have changed; `BusyError` or `InterruptedRun` if another run has the host.
     """
     ensemble = run.ensemble
-    found = awaited_vote(topology_of(survey), step.before, step.after, step.host)
-    if isinstance(found, str):
-        raise _unread_error(ensemble, found)
+    vote = awaited_vote(topology_of(survey), step.before, step.after, step.host)
+    if isinstance(vote, str):
+        raise _unread_error(ensemble, vote)
     check_same_sources(ensemble, run.plan, MANUALLY)
     host = ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id:
         raise _unread_error(ensemble, f"{step.host} has no fence of run {run.plan.id}")
+
     host.fence.take(run.holder)
     run.events.step = step.number
-    first = "" if found.laid else f"give {found.second} its configuration {found.wanted}, then "
-    run.events.emit(Fixing(what=f"{found.first} waits for a second voter: {first}start {found.second}"))
+    repair = f"start {vote.second}"
+    if not vote.laid:
+        repair = f"give {vote.second} its configuration {vote.wanted}, then {repair}"
+    run.events.emit(Fixing(what=f"{vote.first} waits for a second voter: {repair}"))
     host.service.stop(STOP_S)
-    if not found.laid:
-        host.files.rewrite_dynamic_file(found.path, found.text, run.holder)
+    if not vote.laid:
+        host.files.rewrite_dynamic_file(vote.path, vote.text, run.holder)
     host.service.start()
+
     served = run.survey_until(member_serves)
     if served is None:
-        what = f"{found.second} has the same configuration as {found.first}, but they elect no leader within --step-timeout"
-        connect = f"make sure that {found.first} and {found.second} reach each other, then: zkprov resume"
-        raise _unread_error(ensemble, what, connect)
+        problem = (
+            f"{vote.second} has the same configuration as {vote.first}, but they elect no leader within --step-timeout"
+        )
+        connect = f"make sure that {vote.first} and {vote.second} reach each other, then: zkprov resume"
+        raise _unread_error(ensemble, problem, manual_step(connect))
     return served
 
 
-def _unread_error(ensemble: Ensemble, why: str, remedy: str = "zkprov status") -> NotHealthyError:
-    what = f"no member of the ensemble could be read; {why}"
-    return NotHealthyError(what, place=ensemble.inventory.path, remedy=f"{remedy}\n{MANUALLY}")
+def _unread_error(ensemble: Ensemble, why: str, first: Suggestion = STATUS) -> NotHealthyError:
+    problem = f"no member of the ensemble could be read; {why}"
+    return NotHealthyError(problem, place=ensemble.inventory.path, remedy=(first, manual_step(MANUALLY)))

@@ -13,10 +13,13 @@ from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.other_release import report_other_release
+from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
+from zkprov.model.suggestion import STATUS, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
@@ -25,23 +28,27 @@ from zkprov.plan.step import Step, StepKind
 
 
 def member_serves(survey: Survey) -> bool:
-    return any(f.serving for f in topology_of(survey).members)
+    return any(facts.serving for facts in topology_of(survey).members)
 
 
 def _maybe_stopped(plan: Plan, step: Step) -> list[Restarted]:
     """The members that the run may have stopped, if their hosts have its fence."""
-    if not any(s.kind in (StepKind.LAY_OUT, StepKind.FLAG) for s in plan.steps):
+    fences_all_hosts = any(planned.kind in (StepKind.LAY_OUT, StepKind.FLAG) for planned in plan.steps)
+    if not fences_all_hosts:
         return list(plan.restarted)
-    # a plan with such a step fences all hosts at once, so only a restart that has begun counts
-    turns = [s for s in plan.steps if s.kind is StepKind.RESTART and (s.begun or s.number < step.number)]
-    return [m for m in plan.restarted if any(s.server == m.server.id for s in turns)]
+    # the fence says nothing then, so only a restart that has begun counts
+    restarts = [planned for planned in plan.steps if planned.kind is StepKind.RESTART]
+    begun_ids = {restart.server for restart in restarts if restart.begun or restart.number < step.number}
+    return [member for member in plan.restarted if member.server.id in begun_ids]
 
 
 def can_start(plan: Plan, step: Step, survey: Survey) -> bool:
     """Whether the survey shows a server that `start_stopped` would start."""
     for member in _maybe_stopped(plan, step):
         disk = survey.disk(member.host)
-        if disk is not None and disk.fence == plan.id and not disk.active and not why_not_start(disk, member.server):
+        if disk is None or disk.fence != plan.id or disk.active:
+            continue
+        if not why_not_start(disk, member.server):
             return True
     return False
 
@@ -53,53 +60,98 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     end; `BusyError` or `InterruptedRun` if another run has the host.
     """
     run.events.step = step.number
-    results: list[str] = []
-    awaited = False  # a server was started or is running, so there may be an election
+    starter = _Starter(run, step, survey)
     for member in _maybe_stopped(run.plan, step):
-        host = run.ensemble.host(member.host)
-        try:
-            if host.fence.held_by() != run.plan.id:
-                continue
-            if host.service.is_active():
-                awaited = True
-                continue
-            host.fence.take(run.holder)
-            facts = survey.by_name(member.host)
-            in_hand = member.server.id == step.server
-            former = former_release_of(run.plan, step) if in_hand and step.begun else ""
-            if former and next_start_differs(host, step, former, run.plan.id):
-                live = topology_of(survey).live or run.plan.base
-                restore_next_start(host, step, former, live, run.plan.id, run.attempt)
-                results.append(f"{member.host} is back on {former}")
-            if not run.traits.keeps_files(run.plan) and host.files.has_replaced(run.plan.id):
-                host.files.put_back(run.holder)
-                results.append(f"{member.host} has its former files again")
-            if why := why_not_start(facts.disk.value if facts else None, member.server):
-                results.append(f"{member.host} is not started: {why} (R5)")
-                continue
-            why = f"this run stopped {member.host}" if in_hand else f"{member.host}, which this run restarted, is down"
-            run.events.emit(Fixing(what=f"no member serves; {why}: start {member.host}"))
-            report_other_release(run, member.host, releases_before(run.plan, step.number).get(member.server.id, ""))
-            host.service.start()
-            awaited = True
-            results.append(f"{member.host} was started")
-        except InterruptedRun:
-            raise
-        except ZkprovError as problem:
-            results.append(f"{member.host}: {problem.problem}")
-    if awaited and not results:
-        limit = short_duration(time_limit(run).seconds)
-        what = f"no member serves, although the servers of this run are running: waiting up to {limit} for an election (--step-timeout)"
-        run.events.emit(Fixing(what=what))
-    if awaited and (served := run.survey_until(member_serves)) is not None:
-        return served
-    done = "; ".join(results) or f"run {run.plan.id} has stopped no server that is still down"
+        starter.try_start(member)
+
+    if starter.any_runs:
+        if not starter.notes:
+            _announce_wait(run)
+        if served := run.survey_until(member_serves):
+            return served
+
+    done = "; ".join(starter.notes) or f"run {run.plan.id} has stopped no server that is still down"
     with contextlib.suppress(ZkprovError):
         run.events.emit(Fixing(what=done))
-    topology = topology_of(run.ensemble.survey(clients=False))
-    ways = [f"{command}  {purpose}".strip() for command, purpose in ways_to_quorum(topology)]
     raise NotHealthyError(
         f"no member of the ensemble could be read; {done}",
         place=run.ensemble.inventory.path,
-        remedy="\n".join((*(ways or [how_to_bring_back(topology)]), "zkprov status")),
+        remedy=(*_suggestions_for_quorum(run), STATUS),
     )
+
+
+class _Starter:
+    """Starts the stopped members of a run that was interrupted at `step`."""
+
+    def __init__(self, run: PlanRun, step: Step, survey: Survey) -> None:
+        self._run = run
+        self._step = step
+        self._survey = survey
+        self.notes: list[str] = []
+        """What was done, and what has failed, in words."""
+        self.any_runs = False
+        """Whether a server was started or is running, so that there may be an election."""
+
+    def try_start(self, member: Restarted) -> None:
+        """Starts the member if it is down and its host has the run's fence. An error of the host becomes a note."""
+        host = self._run.ensemble.host(member.host)
+        try:
+            if host.fence.held_by() != self._run.plan.id:
+                return
+            if host.service.is_active():
+                self.any_runs = True
+                return
+            host.fence.take(self._run.holder)
+            self._restore_release_and_files(member, host)
+            self._start(member, host)
+        except InterruptedRun:
+            raise
+        except ZkprovError as error:
+            self.notes.append(f"{member.host}: {error.problem}")
+
+    def _restore_release_and_files(self, member: Restarted, host: Host) -> None:
+        plan = self._run.plan
+        step = self._step
+        if member.server.id == step.server and step.begun:
+            former = former_release_of(plan, step)
+            if former and next_start_differs(host, step, former, plan.id):
+                live = topology_of(self._survey).live or plan.base
+                restore_former_start(host, step, former, live, self._run.holder)
+                self.notes.append(f"{member.host} is back on {former}")
+
+        if not self._run.traits.keeps_files(plan) and host.files.has_replaced(plan.id):
+            host.files.put_back(self._run.holder)
+            self.notes.append(f"{member.host} has its former files again")
+
+    def _start(self, member: Restarted, host: Host) -> None:
+        run = self._run
+        facts = self._survey.by_name(member.host)
+        disk = facts.disk.value if facts else None
+        if obstacle := why_not_start(disk, member.server):
+            self.notes.append(f"{member.host} is not started: {obstacle} (R5)")
+            return
+
+        if member.server.id == self._step.server:
+            why = f"this run stopped {member.host}"
+        else:
+            why = f"{member.host}, which this run restarted, is down"
+        run.events.emit(Fixing(what=f"no member serves; {why}: start {member.host}"))
+        planned_release = releases_before(run.plan, self._step.number).get(member.server.id, "")
+        report_other_release(run, member.host, planned_release)
+
+        host.service.start()
+        self.any_runs = True
+        self.notes.append(f"{member.host} was started")
+
+
+def _announce_wait(run: PlanRun) -> None:
+    limit = short_duration(time_limit(run).seconds)
+    state = "no member serves, although the servers of this run are running"
+    run.events.emit(Fixing(what=f"{state}: waiting up to {limit} for an election (--step-timeout)"))
+
+
+def _suggestions_for_quorum(run: PlanRun) -> Suggestions:
+    """What the operator can do to bring the quorum back, by a new survey."""
+    topology = topology_of(run.ensemble.survey(clients=False))
+    commands = tuple(NarrowSuggestion(command, purpose) for command, purpose in ways_to_quorum(topology))
+    return commands or (manual_step(how_to_bring_back(topology)),)

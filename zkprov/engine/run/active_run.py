@@ -11,6 +11,7 @@ from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import Meters, ProgressMeter
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.gates import GateWaiter
+from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.texts import paused_text
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.ensemble import Ensemble
@@ -18,6 +19,7 @@ from zkprov.ensemble.ledger.store import Ledger, RunDocument
 from zkprov.ensemble.servers import RunCanary
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
+from zkprov.model.suggestion import RESUME, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
@@ -59,7 +61,7 @@ class StepReport(NamedTuple):
 class BaseRun:
     """Any run, also one without a plan: it has an ensemble and a clock, and a signal ends it."""
 
-    again = "zkprov resume"
+    again: Suggestion | str = RESUME  # TRANSITION: Suggestion
     """The command that continues it."""
 
     def __init__(self, context: RunContext, attempt: int = 0) -> None:
@@ -77,12 +79,12 @@ class BaseRun:
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal."""
         if self.stop.is_set():
-            raise InterruptedRun("stopped by a signal", remedy=self.again)
+            raise signal_error(self.again)
 
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
         if self.clock.wait(self.stop, wait_s):
-            raise InterruptedRun("stopped by a signal", remedy=self.again)
+            raise signal_error(self.again)
 
     def attempts(self, *, timeout_s: float, every_s: float) -> Iterator[None]:
         """Yields at once and after each pause, until an attempt ends after the timeout. Raises like `pause`."""
@@ -104,6 +106,7 @@ class PlanRun(BaseRun):
         self.who = context.who
         self.events = Events(plan.id, self.clock.now, context.readers)
         self.current_step: Step | None = None
+        """The step that runs, or that has raised an exception; None before the first one."""
         self.not_undone: list[str] = []
         """What was not undone and why, in words. The result has it as evidence."""
 
@@ -148,22 +151,28 @@ class PlanRun(BaseRun):
             self._run_step(self.plan.steps[number - 1])
 
     def _run_step(self, step: Step) -> None:
-        self.current_step, self.events.step = step, step.number
+        self.move_to(step)
         step = self.prepare(step)
         self.checkpoint()
+
         began = self.clock.monotonic()
         self.events.emit(StepBegun(step=step.name, title=step.title, host=step.host))
         self.record_intent(step)
         report = StepReport(*self.act(step))  # TRANSITION: no StepReport(*…)
         took_s = self.clock.monotonic() - began
-        self.events.emit(
-            StepDone(
-                step=step.name,
-                said=report.summary,
-                took_s=round(took_s, 2),
-                longest_pause_s=round(report.longest_pause_s, 3),
-            )
+
+        done = StepDone(
+            step=step.name,
+            said=report.summary,
+            took_s=round(took_s, 2),
+            longest_pause_s=round(report.longest_pause_s, 3),
         )
+        self.events.emit(done)
+
+    def move_to(self, step: Step) -> None:
+        """Makes `step` the one that errors and events belong to."""
+        self.current_step = step
+        self.events.step = step.number
 
     def rest(self, number: int) -> None:
         """Called between two steps. Raises `InterruptedRun` if step `number` must not begin now."""
@@ -188,16 +197,17 @@ class PlanRun(BaseRun):
         """Called before a host is changed while no member commits writes. Normally the lock of the ensemble is enough."""
 
     def survey_until(self, done: Callable[[Survey], bool]) -> Survey | None:
-        """The first survey that is `done`; None if the time limit of a step is over before."""
+        """The first survey that is `done`; None if there is none within the time limit of a step."""
         limit = time_limit(self)
-        deadline = limit.deadline
         meter = ProgressMeter(self.events, self.clock, limit_s=limit.seconds)
-        while not done(survey := self.ensemble.survey(clients=False)):
+        while True:
+            survey = self.ensemble.survey(clients=False)
+            if done(survey):
+                return survey
             meter.report("waiting for the servers")
-            if self.clock.monotonic() > deadline:
+            if limit.is_over:
                 return None
             self.pause(LOOK_S)
-        return survey
 
 
 class ActiveRun(PlanRun):
@@ -209,15 +219,15 @@ class ActiveRun(PlanRun):
         super().__init__(plan, context, attempt)
         self.client = client
         self.ledger = ledger
-        unneeded = self.traits.unneeded_gates(plan)
-        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop, unneeded=unneeded)
+        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop)
+        self.gates.unneeded = self.traits.unneeded_gates(plan)
         self.canary: RunCanary | None = None
         self.first = 1
         """The number of the first step of this attempt."""
         self.promoted_at: dict[int, float] = {}
         """The servers that this run made voters, and when by the monotonic clock."""
         self.stands = ""
-        """What a step has done to a server, until that server is complete."""
+        """The state of the server that is being changed, in words; empty once that server is complete."""
         self.keeps_what_was_written: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
 
@@ -226,10 +236,10 @@ class ActiveRun(PlanRun):
         super().checkpoint()
         reason = self.ledger.paused()
         if reason is not None:
-            raise InterruptedRun(paused_text(reason), remedy="zkprov unpause\nzkprov resume")
+            raise InterruptedRun(paused_text(reason), remedy=(Suggestion("zkprov unpause"), RESUME))
 
     def record_intent(self, step: Step) -> None:
-        """Records that `step` begins, on disk and in the ensemble."""
+        """Records that `step` begins, in the journal and in the ledger."""
         self.journal.advance(self.plan.id, step.number, self.plan)
         self.fence(step.number)
 
@@ -246,27 +256,30 @@ class ActiveRun(PlanRun):
         Only the host of a server that is being removed may keep its fence. If the run is `given_up`, any host
         may, because a machine may never answer again.
         """
-        may_keep = set(self.plan.hosts) if given_up else {x.host for x in self.plan.leavers}
+        hosts = self.plan.hosts
+        may_keep = set(hosts) if given_up else {leaver.host for leaver in self.plan.leavers}
 
-        def unfence(name: str) -> str:
+        def keeps_fence(name: str) -> bool:
             try:
                 self.ensemble.host(name).fence.release(self.holder)
             except InterruptedRun:
                 raise
             except BusyError:
-                pass  # another run has the host now
+                return False  # another run has the host now
             except ZkprovError:
                 if name not in may_keep:
                     raise
-                return name
-            return ""
+                return True
+            return False
 
-        return tuple(filter(None, at_once(self.ensemble.tasks, unfence, self.plan.hosts)))
+        answers = at_once(self.ensemble.tasks, keeps_fence, hosts)
+        return tuple(name for name, is_kept in zip(hosts, answers, strict=True) if is_kept)
 
     def document(self, state: State, head: int) -> RunDocument:
-        return RunDocument(self.plan.id, state, head, self.attempt, self.who, self.plan)
+        """The run at step `head`, as the ledger has it."""
+        return RunDocument(run=self.plan.id, state=state, head=head, attempt=self.attempt, who=self.who, plan=self.plan)
 
     def end(self, state: State, head: int) -> None:
-        """Records how the run ended, in the ensemble and here."""
+        """Records how the run ended, in the ledger and in the journal."""
         self.ledger.advance(self.document(state, head))
         self.journal.finish(self.plan.id, state, self.clock.now())

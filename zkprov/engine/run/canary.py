@@ -11,6 +11,7 @@ from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.result import Result
 from zkprov.ensemble.canary.numbered_writes import BRIEF_S
 from zkprov.ensemble.servers import RunCanary
+from zkprov.model.exit_codes import ExitCode
 
 PATIENCE_S = 12.0
 """How long the canary waits for a member that does not answer, before the result is unknown."""
@@ -27,7 +28,7 @@ def writing(canary: RunCanary) -> Iterator[RunCanary]:
 
 
 def with_writes(canary: RunCanary, result: Result) -> Result:
-    """The result with the account of the numbers. If a write was lost or duplicated, it is no success."""
+    """The result with the account of the canary's writes. If a write was lost or duplicated, it is no success."""
     account = canary.finish(BRIEF_S if result.exit_code else PATIENCE_S)
     if account is None:
         return result
@@ -36,7 +37,7 @@ def with_writes(canary: RunCanary, result: Result) -> Result:
         return result
     return msgspec.structs.replace(
         result,
-        exit_code=result.exit_code or 3,
+        exit_code=result.exit_code or ExitCode.UNSAFE,
         evidence=(*result.evidence, *account.reasons),
         next=("zkprov check --trees", *result.next),
     )

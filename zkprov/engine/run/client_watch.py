@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -16,6 +16,7 @@ from zkprov.engine.run.time_limit import OPTION
 from zkprov.ensemble.surveys.dependents import look_at_clients
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.client_look import ClientLook
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.watching import unchecked_clients
@@ -25,18 +26,20 @@ if TYPE_CHECKING:
 
 POLL_S = 0.3
 FRESH_S = 0.5
-"""For so long, a look need not be repeated."""
+"""For so long, the clients need not be read again."""
 MOST_LINES = 10
-REMEDY = (
-    "start it; its connect string must name present members (zkprov connect-string)\n"
-    "zkprov resume    continues, also if it is still missing"
+"""How many further losses the evidence names."""
+AFTER_LOSS = (
+    manual_step("start it; its connect string must name present members (zkprov connect-string)"),
+    Suggestion("zkprov resume", "continues, also if it is still missing"),
 )
 
 
 class ClientWatch:
-    """Compares each look at the clients with the last one that was accepted.
+    """Compares each reading of the clients with the last one that was accepted.
 
-    `look`: that last one
+    `systems`: the dependents that are watched
+    `look`: the last reading that was accepted
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
     """
@@ -48,7 +51,7 @@ class ClientWatch:
         self.warnings: list[str] = []
         self.unchecked: list[str] = []
         self.evidence: list[str] = []
-        self._looked_at = float("-inf")
+        self._accepted_at = float("-inf")
         self._stopped_at = 0.0
         self._interval = Interval(self.look, self.look)
 
@@ -61,32 +64,34 @@ class ClientWatch:
         self.unchecked = list(gaps)
         if not systems:
             return
-        self._accept(self._look_again().now)
+        self._accept(self._read_again().now)
         for dependent, state in self.look.systems:
             if dependent.watch is Watch.STOP and state.unread and not state.holders:
-                what = f"cannot see whether {dependent} is complete: {'; '.join(gaps_in(dependent, state))}"
-                remedy = f"let zkprov read these znodes, then: zkprov resume\nor set `watch: warn` in {VARIABLE}"
-                raise InterruptedRun(what, remedy=f"{remedy}, after: zkprov abort")
-        if running := [str(dependent) for dependent, state in self.look.systems if state.holders]:
+                raise _unreadable_error(dependent, gaps_in(dependent, state))
+
+        running = [str(dependent) for dependent, state in self.look.systems if state.holders]
+        if running:
             self._run.events.emit(WatchingClients(systems=", ".join(running)))
 
     def note_stop(self, server: str) -> None:
         """Called after a step that has stopped a server."""
-        self._interval = msgspec.structs.replace(self._interval, stopped={*self._interval.stopped, server})
+        stopped = {*self._interval.stopped, server}
+        self._interval = msgspec.structs.replace(self._interval, stopped=stopped)
         self._stopped_at = self._run.clock.monotonic()
 
     @property
     def not_confirmed(self) -> tuple[str, ...]:
-        """For a run that ends between the stop of a server and `confirm`. `resume` cannot make up for that."""
+        """What is unchecked if the run ends between the stop of a server and `confirm`. `resume` cannot check it later."""
         stopped = self._interval.stopped
-        if not stopped or not (self.look.sessions or self.look.unlisted_members):
+        may_have_clients = self.look.sessions or self.look.unlisted_members
+        if not stopped or not may_have_clients:
             return ()
         return (f"whether the clients of {listed(sorted(stopped))} have reconnected: the run ended before that",)
 
     def glance(self) -> None:
-        """Notes the sessions that have moved, without waiting. They may be closed before `confirm` looks."""
+        """Notes the sessions that have moved, without waiting. They may be closed before `confirm` reads them."""
         if self._interval.stopped:
-            self._look_again()
+            self._read_again()
 
     def confirm(self, *, stops_next: bool) -> None:
         """Waits until all clients have returned, or until waiting does not help any more.
@@ -96,9 +101,11 @@ class ClientWatch:
         Raises `InterruptedRun` if a loss stops the run.
         """
         if not self._interval.stopped:
-            is_fresh = self._run.clock.monotonic() - self._looked_at <= FRESH_S
-            if is_fresh or not (self.systems or stops_next):
+            is_fresh = self._run.clock.monotonic() - self._accepted_at <= FRESH_S
+            is_needed = self.systems or stops_next
+            if is_fresh or not is_needed:
                 return
+
         losses = self._wait_for_clients()
         for loss in losses:
             if not loss.stops:
@@ -114,48 +121,71 @@ class ClientWatch:
         Sessions expire by the time since the stop. A missing member has the whole limit from when it is first missed.
         """
         run = self._run
-        limit_s = self._run.plan.options.step_timeout_s
+        limit_s = run.plan.options.step_timeout_s
         meter = ProgressMeter(run.events, run.clock, limit_s=limit_s)
         missed_at: float | None = None
         has_announced = False
         while True:
-            asked = run.clock.monotonic()
-            interval = self._look_again()
+            asked_at = run.clock.monotonic()
+            interval = self._read_again()
             losses = find_losses(interval)
-            since_stop_s = asked - self._stopped_at
-            expiry_s = max([undecided_s(interval), *(loss.final_s for loss in losses if loss.dependent is None)])
-            left_s = min(expiry_s, limit_s) - since_stop_s if interval.stopped else 0.0
+
+            since_stop_s = asked_at - self._stopped_at
+            left_s = 0.0
+            if interval.stopped:
+                left_s = min(_expiry_s(interval, losses), limit_s) - since_stop_s
             if any(loss.dependent is not None for loss in losses):
-                missed_at = asked if missed_at is None else missed_at
-                left_s = max(left_s, missed_at + limit_s - asked)
+                missed_at = asked_at if missed_at is None else missed_at
+                left_s = max(left_s, missed_at + limit_s - asked_at)
             if left_s <= 0:
                 return without_closed_sessions(losses, interval, since_stop_s)
+
             if losses:
                 meter.report(f"waiting for {_names(losses)} to reconnect")
             elif not has_announced:
                 has_announced = True
-                run.events.emit(SessionsExpiring(systems=", ".join(map(str, self.systems)), left_s=round(left_s, 1)))
+                systems = ", ".join(str(system) for system in self.systems)
+                run.events.emit(SessionsExpiring(systems=systems, left_s=round(left_s, 1)))
             # a large system is read for at most half of the time
-            run.pause(max(POLL_S, run.clock.monotonic() - asked))
+            run.pause(max(POLL_S, run.clock.monotonic() - asked_at))
             run.checkpoint()
 
-    def _look_again(self) -> Interval:
+    def _read_again(self) -> Interval:
         self._interval = self._interval.until(look_at_clients(self._run.ensemble, self.systems))
         return self._interval
 
     def _accept(self, look: ClientLook) -> None:
-        self.look, self._looked_at = look, self._run.clock.monotonic()
+        self.look = look
+        self._accepted_at = self._run.clock.monotonic()
         self._interval = Interval(look, look)
         self.unchecked += unchecked_clients(self._run.plan, look)
 
     def _stop_for(self, losses: Sequence[Loss]) -> InterruptedRun:
+        """The error for the first loss. The others are added to `evidence`."""
         first, *others = losses
-        self.evidence += [first.why] if first.why else []
-        self.evidence += map(str, others[:MOST_LINES])
+        if first.why:
+            self.evidence.append(first.why)
+        self.evidence += [str(loss) for loss in others[:MOST_LINES]]
         if len(others) > MOST_LINES:
             self.evidence.append(f"and {len(others) - MOST_LINES} more")
-        self.evidence.append(f"zkprov waited for {short_duration(self._run.plan.options.step_timeout_s)} ({OPTION})")
-        return InterruptedRun(first.what, remedy=REMEDY)
+        waited = short_duration(self._run.plan.options.step_timeout_s)
+        self.evidence.append(f"zkprov waited for {waited} ({OPTION})")
+        return InterruptedRun(first.what, remedy=AFTER_LOSS)
+
+
+def _expiry_s(interval: Interval, losses: Sequence[Loss]) -> float:
+    """How long after the stop it is decided for every session whether it has expired."""
+    of_other_clients = [loss.final_s for loss in losses if loss.dependent is None]
+    return max([undecided_s(interval), *of_other_clients])
+
+
+def _unreadable_error(dependent: Dependent, gaps: Iterable[str]) -> InterruptedRun:
+    reasons = "; ".join(gaps)
+    remedy = (
+        manual_step("let zkprov read these znodes, then: zkprov resume"),
+        manual_step(f"or set `watch: warn` in {VARIABLE}, after: zkprov abort"),
+    )
+    return InterruptedRun(f"cannot see whether {dependent} is complete: {reasons}", remedy=remedy)
 
 
 def _names(losses: Sequence[Loss]) -> str:

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
+from typing import NamedTuple, TypedDict
 
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health, check_health
-from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
-from zkprov.engine.journal.events import Events, Value
+from zkprov.checks.verdict import GateResult, Purpose, Verdict, failed_gate, first_stop
+from zkprov.engine.journal.event_kinds import GateBlocking, GatesPassed, HealthyCheck
+from zkprov.engine.journal.events import Events
+from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import cause_digest
 from zkprov.model.cluster.members import Members
-from zkprov.model.errors import InterruptedRun
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Options
 from zkprov.plan.watching import unchecked_gates
@@ -28,9 +31,12 @@ POLL_S = 0.05
 KEPT_S = 0.5
 """How long a survey may be kept for the next gate. It is then no older than a slow survey would be."""
 REPORT_EVERY_S = 2.0
-"""Shortest time between two events about a gate that goes on failing."""
+"""Shortest time between two events about a gate that continues to fail."""
 MOST_EVIDENCE = 20
 """How many lines of a gate's evidence an event has."""
+
+ExtraGate = Callable[[Health], GateResult | None]
+"""A gate of one step. It returns its result if that stops the step, otherwise None."""
 
 
 class GateFailed(Exception):
@@ -51,37 +57,35 @@ class GateFailed(Exception):
         return ExitCode.UNSAFE if self.gate.unsafe else ExitCode.NOT_HEALTHY
 
 
+class _KeptSurvey(NamedTuple):
+    survey: Survey
+    ended_at: float
+    """By the monotonic clock."""
+
+
 class GateWaiter:
     """Takes and judges the surveys of one run. Each one is compared with the one before."""
 
     def __init__(
-        self,
-        ensemble: Ensemble,
-        options: Options,
-        events: Events,
-        clock: Clock,
-        stop: threading.Event,
-        unneeded: Set[str] = frozenset(),
+        self, ensemble: Ensemble, options: Options, events: Events, clock: Clock, stop: threading.Event
     ) -> None:
-        """`unneeded`: gates that may fail."""
         self._ensemble = ensemble
         self._options = options
         self._events = events
         self._clock = clock
         self._stop = stop
-        self._doubted_since: float | None = None
-        self._last: Survey | None = None
-        self._before: Survey | None = None
-        self._began = 0.0
-        self._kept: tuple[Survey, float] | None = None
-        self._unneeded = unneeded
-        self._said: dict[str, str] = {}
-        self.unchecked: dict[str, str] = {}
-        """Gate → a line, for each gate that has never passed, and was skipped because its result is unknown."""
+
+        # What the run sets
+        self.unneeded: Set[str] = frozenset()
+        """The gates that may fail."""
         self.leaving: Set[int] = frozenset()
         """Servers that are being removed, which need not answer (R8)."""
         self.releases: Mapping[int, Set[str]] | None = None
         """The releases that each member may run during an upgrade; None if all must run the same."""
+
+        # What the run reads
+        self.unchecked: dict[str, str] = {}
+        """Gate → a line, for each gate that has never passed, and was skipped because its result is unknown."""
         self.allowed_s = QUICK_S
         """How old the last survey may be when zkprov acts on it (`checks.time_limits`)."""
         self.failure: GateResult | None = None
@@ -89,7 +93,17 @@ class GateWaiter:
         self.failing_s = 0.0
         """Time from the first failure to the survey in which all gates passed."""
 
+        self._kept: _KeptSurvey | None = None
+        self._last_survey: Survey | None = None
+        self._survey_before_last: Survey | None = None
+        self._survey_began_at = 0.0
+        self._two_leaders_since: float | None = None
+        self._reported_summaries: dict[str, str] = {}
+
+    # One survey
+
     def look(self, names: Sequence[str] | None = None) -> Survey:
+        """Takes a survey of these servers, or of all, and does not judge it."""
         return self._ensemble.survey(names, clients=False)
 
     def keep(self, survey: Survey, ended: float | None = None) -> None:
@@ -97,58 +111,94 @@ class GateWaiter:
 
         `ended`: when the survey ended, by the monotonic clock; by default now
         """
-        self._kept = survey, self._clock.monotonic() if ended is None else ended
+        ended_at = self._clock.monotonic() if ended is None else ended
+        self._kept = _KeptSurvey(survey, ended_at)
 
     def keep_last(self) -> None:
         """Like `keep`, for the survey that was judged last."""
-        if self._last is not None:
-            self.keep(self._last, self._began + self._last.took)
+        if self._last_survey is not None:
+            self.keep(self._last_survey, self._survey_began_at + self._last_survey.took)
 
     def health(self, excused: Set[int] = frozenset()) -> Health:
         """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer."""
-        now = self._clock.monotonic()
-        kept = self._kept
-        self._kept = None
-        survey, began = (kept[0], kept[1] - kept[0].took) if kept and now - kept[1] <= KEPT_S else (self.look(), now)
-        earlier = self._before if survey is self._last else self._last
+        survey, began_at = self._next_survey()
+        # a kept survey may have been judged already, and must not be compared with itself
+        earlier = self._survey_before_last if survey is self._last_survey else self._last_survey
         health = check_health(
             survey,
             Purpose.CHANGE,
             earlier=earlier,
-            doubted_s=0.0 if self._doubted_since is None else self._clock.monotonic() - self._doubted_since,
+            doubted_s=self._two_leaders_for_s(),
             excused=excused | self.leaving,
             releases=self.releases,
         )
         log_gates(health)
-        several = sum(not x.stranger for x in health.leaders) > 1
-        self._doubted_since = (self._doubted_since or self._clock.monotonic()) if several else None
-        self._before = earlier
-        self._last = survey
-        self._began = began
+
+        self._note_leaders(health)
+        self._survey_before_last = earlier
+        self._last_survey = survey
+        self._survey_began_at = began_at
         self.allowed_s = allowed_age_s(survey)
         return health
+
+    def _next_survey(self) -> tuple[Survey, float]:
+        """The kept survey if it is recent, otherwise a new one; and when it began."""
+        now = self._clock.monotonic()
+        kept = self._kept
+        self._kept = None
+        if kept is not None and now - kept.ended_at <= KEPT_S:
+            return kept.survey, kept.ended_at - kept.survey.took
+        return self.look(), now
+
+    def _note_leaders(self, health: Health) -> None:
+        our_leaders = [leader for leader in health.leaders if not leader.stranger]
+        if len(our_leaders) <= 1:
+            self._two_leaders_since = None
+        elif self._two_leaders_since is None:
+            self._two_leaders_since = self._clock.monotonic()
+
+    def _two_leaders_for_s(self) -> float:
+        """For how long every survey has shown more than one leader."""
+        if self._two_leaders_since is None:
+            return 0.0
+        return self._clock.monotonic() - self._two_leaders_since
+
+    def survey_again(self) -> Health:
+        """Surveys only the servers that answered last time, because a silent one takes the whole time limit."""
+        last = self._last_survey
+        names = None if last is None else [facts.name for facts in last.servers if facts.up]
+        self._survey_began_at = self._clock.monotonic()
+        survey = self.look(names)
+        self.allowed_s = allowed_age_s(survey)
+        return check_health(survey, Purpose.CHANGE, earlier=last, excused=self.leaving, releases=self.releases)
+
+    def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
+        """The first gate that stops the run."""
+        needed = [result for result in gates if result.gate not in self.unneeded]
+        return first_stop(needed)
 
     @property
     def age_s(self) -> float:
         """Seconds since the last survey began."""
-        return self._clock.monotonic() - self._began
+        return self._clock.monotonic() - self._survey_began_at
 
     @property
     def fresh(self) -> bool:
         """Whether zkprov may act on the last survey without another one."""
         return self.age_s <= QUICK_S
 
+    # Waiting
+
     def patience_s(self, usual_s: float) -> float:
         """How long to wait until surveys show something: `usual_s`, or longer if surveys are slow."""
-        return patience_s(self._last, usual_s) if self._last else usual_s
+        if self._last_survey is None:
+            return usual_s
+        return patience_s(self._last_survey, usual_s)
 
-    def survey_again(self) -> Health:
-        """Surveys only the servers that answered last time, because a silent one takes the whole time limit."""
-        names = [s.name for s in self._last.servers if s.up] if self._last else None
-        self._began = self._clock.monotonic()
-        survey = self.look(names)
-        self.allowed_s = allowed_age_s(survey)
-        return check_health(survey, Purpose.CHANGE, earlier=self._last, excused=self.leaving, releases=self.releases)
+    def pause(self, wait_s: float) -> None:
+        """Waits. Raises `InterruptedRun` as soon as there is a signal."""
+        if self._clock.wait(self._stop, wait_s):
+            raise signal_error()
 
     def wait_until_passed(
         self,
@@ -156,108 +206,141 @@ class GateWaiter:
         samples: int = 1,
         expect: Members | None = None,
         excused: Set[int] = frozenset(),
-        also: Callable[[Health], GateResult | None] | None = None,
+        also: ExtraGate | None = None,
     ) -> Health:
         """Waits until all gates pass in `samples` surveys in a row.
 
         `expect`: the members that the configuration must have
         `excused`: members that need not answer now
-        `also`: another gate
+        `also`: a gate that is asked when all others pass
 
         Raises `GateFailed` when time runs out, or at once if the ensemble is unsafe.
         """
-        limit = TimeLimit(self._clock, self._options.step_timeout_s, self._ensemble.size)
-        backlog = BacklogMeter(self._events, self._clock, limit)
-        good = 0
-        reported_at = 0.0
-        reported: GateResult | None = None
+        limit = TimeLimit(self._clock, self._options.step_timeout_s, self._ensemble.surveys.data_size())
+        failures = _FailureWatch(self._events, self._clock, limit)
         self.failure = None
         self.failing_s = 0.0
-        failing_since = 0.0
+        healthy_checks = 0
+
         while True:
             health = self.health(excused)
-            began = self._began
-            failing = self.first_stop(health.gates) or _expected(health, expect) or (also(health) if also else None)
-            if failing is None:
-                good += 1
-                self.failing_s = began - failing_since if self.failure else 0.0
-                if samples > 1:
-                    every = [f"{len(health.gates)} gates pass"]
-                    took = round(health.topology.survey.took, 3)
-                    self._events.emit(
-                        "sample", good=good, of=samples, took_s=took, evidence=every, **leader_fields(health)
-                    )
-                if good >= samples:
-                    passed = {g.gate: g.summary for g in health.gates if g.verdict is Verdict.PASS}
-                    # most gates say the same in each survey
-                    new = {gate: summary for gate, summary in passed.items() if self._said.get(gate) != summary}
-                    self._said |= new
-                    skipped = self.unchecked | unchecked_gates(health.gates)
-                    self.unchecked = {gate: line for gate, line in skipped.items() if gate not in self._said}
-                    self._events.emit("gates", passed=list(passed), said=new, **leader_fields(health))
-                    return health
-            else:
-                good = 0
-                failing_since = failing_since if self.failure else began
-                self.failure = failing
-                if _is_news(failing, reported, began - reported_at):
-                    reported = failing
-                    reported_at = began
-                    self._report(failing, health, limit)
-                if health.condition is Condition.UNSAFE:
-                    raise GateFailed(failing)
-                is_catching_up = backlog.see(health.topology.survey)
-                if limit.is_over:
-                    raise GateFailed(failing, limit, more_time_helps=is_catching_up)
-                cause_digest(self._ensemble, health)
-            taken = self._clock.monotonic() - began
-            self.pause(max(0.0, self._options.interval_s - taken) if good else limit.pause_s(POLL_S))
+            began_at = self._survey_began_at
 
-    def _report(self, failing: GateResult, health: Health, limit: TimeLimit) -> None:
-        self._events.emit(
-            "gate",
-            gate=failing.name,
-            verdict=str(failing.verdict),
-            summary=failing.summary,
-            evidence=[str(e) for e in failing.evidence[:MOST_EVIDENCE]],
-            elapsed_s=round(limit.elapsed_s, 1),
-            limit_s=round(limit.seconds, 1),
+            if failure := self._first_failure(health, expect, also):
+                healthy_checks = 0
+                self.failure = failure
+                failures.record(failure, health, began_at)
+                failures.check_worth_waiting(failure, health)
+                cause_digest(self._ensemble, health)
+                self.pause(limit.pause_s(POLL_S))
+                continue
+
+            healthy_checks += 1
+            self.failing_s = failures.lasted_s(until=began_at)
+            if samples > 1:
+                self._report_healthy_check(health, healthy_checks, samples)
+            if healthy_checks >= samples:
+                self._report_passed(health)
+                return health
+            elapsed_s = self._clock.monotonic() - began_at
+            self.pause(max(0.0, self._options.interval_s - elapsed_s))
+
+    def _first_failure(self, health: Health, expect: Members | None, also: ExtraGate | None) -> GateResult | None:
+        if failure := self.first_stop(health.gates):
+            return failure
+        live = health.topology.live
+        if expect is not None and (live is None or not live.same_list(expect)):
+            return failed_gate(Gate.SAME_CONFIG, f"the members are {live} instead of {expect}", remedy=STATUS)
+        return also(health) if also is not None else None
+
+    def _report_healthy_check(self, health: Health, number: int, needed: int) -> None:
+        event = HealthyCheck(
+            good=number,
+            of=needed,
+            took_s=round(health.topology.survey.took, 3),
+            evidence=[f"{len(health.gates)} gates pass"],
             **leader_fields(health),
         )
+        self._events.emit(event)
 
-    def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
-        """The first gate that stops the run."""
-        return first_stop([g for g in gates if g.gate not in self._unneeded])
+    def _report_passed(self, health: Health) -> None:
+        """Emits the gates that have passed, and brings `unchecked` up to date."""
+        summaries = {gate.name: gate.summary for gate in health.gates if gate.verdict is Verdict.PASS}
+        # most gates say the same in each survey
+        changed = {name: text for name, text in summaries.items() if self._reported_summaries.get(name) != text}
+        self._reported_summaries |= changed
 
-    def pause(self, wait_s: float) -> None:
-        """Waits. Raises `InterruptedRun` as soon as there is a signal."""
-        if self._clock.wait(self._stop, wait_s):
-            raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
-
-
-def _is_news(failing: GateResult, reported: GateResult | None, since_s: float) -> bool:
-    """Whether to report a gate again. Under writes, the numbers in its summary change with each survey."""
-    if reported is None or (failing.name, failing.verdict) != (reported.name, reported.verdict):
-        return True
-    return failing.summary != reported.summary and since_s >= REPORT_EVERY_S
+        skipped = self.unchecked | unchecked_gates(health.gates)
+        self.unchecked = {name: line for name, line in skipped.items() if name not in self._reported_summaries}
+        self._events.emit(GatesPassed(passed=list(summaries), said=changed, **leader_fields(health)))
 
 
-def leader_fields(health: Health) -> dict[str, Value]:
-    """Fields for an event: the leader's id, its epoch, and the config version (hex). None if unknown."""
-    ours = [x for x in health.leaders if not x.stranger]
-    leader = ours[0] if len(ours) == 1 else None
+class _FailureWatch:
+    """Reports the failures during one wait for the gates, and decides when to give up."""
+
+    def __init__(self, events: Events, clock: Clock, limit: TimeLimit) -> None:
+        self._events = events
+        self._limit = limit
+        self._backlog = BacklogMeter(events, clock, limit)
+        self._first_at: float | None = None
+        self._reported: GateResult | None = None
+        self._reported_at = 0.0
+
+    def record(self, failure: GateResult, health: Health, surveyed_at: float) -> None:
+        """Notes a failure, and reports it unless it repeats the last one."""
+        if self._first_at is None:
+            self._first_at = surveyed_at
+        if self._is_news(failure, surveyed_at):
+            self._reported = failure
+            self._reported_at = surveyed_at
+            self._report(failure, health)
+
+    def check_worth_waiting(self, failure: GateResult, health: Health) -> None:
+        """Raises `GateFailed` if the ensemble is unsafe, or if the time is over."""
+        if health.condition is Condition.UNSAFE:
+            raise GateFailed(failure)
+        is_catching_up = self._backlog.see(health.topology.survey)  # progress renews the limit
+        if self._limit.is_over:
+            raise GateFailed(failure, self._limit, more_time_helps=is_catching_up)
+
+    def lasted_s(self, *, until: float) -> float:
+        """The time from the first failure to `until`; 0 if there was no failure."""
+        return 0.0 if self._first_at is None else until - self._first_at
+
+    def _is_news(self, failure: GateResult, surveyed_at: float) -> bool:
+        reported = self._reported
+        if reported is None or failure.name != reported.name or failure.verdict != reported.verdict:
+            return True
+        # under writes, the numbers in a summary change with each survey
+        return failure.summary != reported.summary and surveyed_at - self._reported_at >= REPORT_EVERY_S
+
+    def _report(self, failure: GateResult, health: Health) -> None:
+        event = GateBlocking(
+            gate=failure.name,
+            verdict=str(failure.verdict),
+            summary=failure.summary,
+            evidence=[str(evidence) for evidence in failure.evidence[:MOST_EVIDENCE]],
+            elapsed_s=round(self._limit.elapsed_s, 1),
+            limit_s=round(self._limit.seconds, 1),
+            **leader_fields(health),
+        )
+        self._events.emit(event)
+
+
+class LeaderFields(TypedDict):
+    """What each event about gates has: the leader's id, its epoch, and the config version (hex). None if unknown."""
+
+    leader: int | None
+    epoch: int | None
+    config: str | None
+
+
+def leader_fields(health: Health) -> LeaderFields:
+    our_leaders = [leader for leader in health.leaders if not leader.stranger]
+    leader = our_leaders[0] if len(our_leaders) == 1 else None
     live = health.topology.live
-    return {
-        "leader": leader.id if leader else None,
-        "epoch": leader.epoch if leader else None,
-        "config": live.version_hex if live else None,
-    }
-
-
-def _expected(health: Health, expect: Members | None) -> GateResult | None:
-    live = health.topology.live
-    if expect is None or (live is not None and live.same_list(expect)):
-        return None
-    return GateResult(
-        Gate.SAME_CONFIG, Verdict.FAIL, f"the members are {live} instead of {expect}", remedy="zkprov status"
+    return LeaderFields(
+        leader=leader.id if leader else None,
+        epoch=leader.epoch if leader else None,
+        config=live.version_hex if live else None,
     )

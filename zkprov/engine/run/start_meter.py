@@ -19,8 +19,15 @@ if TYPE_CHECKING:
 FIRST_READ_S = 2.0
 """The host is asked for its process only after this time. A server with little data serves before."""
 READ_EVERY_S = 0.5
-TIMES = 10
-"""Time between two such questions, and how many times longer than a question it is at least."""
+"""Shortest time between two such questions."""
+REST_FACTOR = 10
+"""The time between two questions to a host is at least so many times what a question takes. Over SSH, a question slows the start."""
+
+
+def next_question_at(clock: Clock, asked_at: float, shortest_s: float) -> float:
+    """When to ask a host again, after a question that began at `asked_at` and has just ended."""
+    now = clock.monotonic()
+    return now + max(shortest_s, REST_FACTOR * (now - asked_at))
 
 
 class StartMeter:
@@ -33,25 +40,29 @@ class StartMeter:
         self._name = name
         self._clock = clock
         self._limit = limit
-        self._progress = StartProgress(ensemble.size.snapshot_bytes if ensemble.size else None)
+        size = ensemble.surveys.data_size()
+        self._progress = StartProgress(size.snapshot_bytes if size else None)
         self._meter = ProgressMeter(events, clock, name, limit.seconds) if events else None
         self._backlog = BacklogMeter(events, clock, limit) if events else None
         self._next_read = clock.monotonic() + FIRST_READ_S
 
     def see(self, facts: ServerFacts) -> None:
-        """Takes the result of a quick look at the server."""
+        """Takes the server's answer to a probe."""
         progress = self._progress
         has_new_phase = progress.see_port(facts.srvr.outcome)
         has_read_more = not facts.serving and progress.see_bytes(self._bytes_read())
         if has_new_phase or has_read_more:
             self._limit.renew()
+
         if self._meter is None or self._backlog is None:
             return
-        survey = self._ensemble.last
+        survey = self._ensemble.surveys.last
         if facts.serving and survey is not None and self._backlog.see(survey):
-            return
+            return  # the backlog was reported instead
+
         self._meter.limit_s = self._limit.seconds
-        if progress.phase in (Phase.LOADING, Phase.RECEIVING) and progress.bytes_read and progress.snapshot_bytes:
+        reads_snapshot = progress.phase in (Phase.LOADING, Phase.RECEIVING)
+        if reads_snapshot and progress.bytes_read and progress.snapshot_bytes:
             # the total is an estimate
             total = max(progress.snapshot_bytes, progress.bytes_read)
             self._meter.report(progress.phase, progress.bytes_read, total, "bytes")
@@ -60,7 +71,8 @@ class StartMeter:
 
     def why_not_serving(self, facts: ServerFacts) -> str:
         """The summary for a server that does not serve when the time is over."""
-        summary = f"{self._name} does not serve after {short_duration(round(self._limit.elapsed_s))}"
+        waited = short_duration(round(self._limit.elapsed_s))
+        summary = f"{self._name} does not serve after {waited}"
         if facts.srvr.outcome in (Outcome.NOT_SERVING, Outcome.TIMEOUT):
             return f"{summary}: it is still {self._progress.phase}"
         return f"{summary}: {facts.srvr}"
@@ -70,10 +82,11 @@ class StartMeter:
         began = self._clock.monotonic()
         if began < self._next_read:
             return None
-        disk = self._ensemble.disk_of(self._name)
-        ended = self._clock.monotonic()
-        self._next_read = ended + max(READ_EVERY_S, TIMES * (ended - began))
-        return disk.process.bytes_read if disk is not None and disk.process is not None else None
+        disk = self._ensemble.hosts.read_disk(self._name)
+        self._next_read = next_question_at(self._clock, began, READ_EVERY_S)
+        if disk is None or disk.process is None:
+            return None
+        return disk.process.bytes_read
 
 
 class BacklogMeter:
@@ -85,7 +98,7 @@ class BacklogMeter:
         self._meter = ProgressMeter(events, clock, limit_s=limit.seconds)
 
     def see(self, survey: Survey) -> bool:
-        """Returns whether a server is behind."""
+        """Reports the backlog in the survey, and renews the limit if it shrinks. Returns whether a server is behind."""
         backlog = self._backlog
         if backlog.see(survey):
             self._limit.renew()

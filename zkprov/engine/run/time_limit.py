@@ -18,6 +18,9 @@ if TYPE_CHECKING:
 OPTION = "--step-timeout"
 LONGER = 5
 """How many times the limit a suggested command allows."""
+LONGEST_PAUSE_S = 1.0
+PAUSES_PER_WAIT = 50
+"""A pause grows to this part of the time that a wait has taken so far."""
 
 
 class TimeLimit:
@@ -27,7 +30,8 @@ class TimeLimit:
         self._clock = clock
         self._timeout_s = timeout_s
         self._for_data_s = time_for_data_s(size)
-        self._began = self._renewed = clock.monotonic()
+        self._began = clock.monotonic()
+        self._renewed = self._began
 
     @property
     def elapsed_s(self) -> float:
@@ -52,14 +56,17 @@ class TimeLimit:
         self._renewed = self._clock.monotonic()
 
     def pause_s(self, shortest_s: float) -> float:
-        """How long to pause between two looks. A long wait looks less often, because the servers are busy."""
+        """How long to pause between two checks. A long wait checks less often, because the servers are busy."""
         left_s = self.deadline - self._clock.monotonic()
-        return max(shortest_s, min(1.0, self.elapsed_s / 50, left_s))
+        pause_s = min(LONGEST_PAUSE_S, self.elapsed_s / PAUSES_PER_WAIT, left_s)
+        return max(shortest_s, pause_s)
 
     @property
     def longer_option(self) -> str:
         """The option for a longer limit, such as `--step-timeout 5m`."""
-        return f"{OPTION} {ceil(max(self._timeout_s, 1) * LONGER / 60)}m"
+        longer_s = max(self._timeout_s, 1) * LONGER
+        minutes = ceil(longer_s / 60)
+        return f"{OPTION} {minutes}m"
 
     def __str__(self) -> str:
         limit = f"{OPTION} is {short_duration(self._timeout_s)}"
@@ -76,7 +83,8 @@ class _Run(Protocol):
 
 def time_limit(run: _Run) -> TimeLimit:
     """A limit for a wait of `run` that begins now. If no server has served since zkprov started, the plan has the size."""
-    return TimeLimit(run.clock, run.plan.options.step_timeout_s, run.ensemble.size or run.plan.data)
+    size = run.ensemble.surveys.data_size() or run.plan.data
+    return TimeLimit(run.clock, run.plan.options.step_timeout_s, size)
 
 
 class NewLimits(msgspec.Struct, frozen=True):
@@ -86,5 +94,7 @@ class NewLimits(msgspec.Struct, frozen=True):
     reboot_timeout_s: float | None = None
 
     def applied_to(self, plan: Plan) -> Plan:
-        given = {name: value for name, value in msgspec.structs.asdict(self).items() if value is not None}
-        return msgspec.structs.replace(plan, options=msgspec.structs.replace(plan.options, **given))
+        limits = msgspec.structs.asdict(self)
+        changes = {name: seconds for name, seconds in limits.items() if seconds is not None}
+        options = msgspec.structs.replace(plan.options, **changes)
+        return msgspec.structs.replace(plan, options=options)

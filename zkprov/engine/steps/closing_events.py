@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.engine.journal.event_kinds import RunEnded, WritesPaused
+from zkprov.engine.journal.event_kinds import RunEnded, WritesCounted, WritesPaused
 from zkprov.engine.journal.events import rfc3339
 
 if TYPE_CHECKING:
@@ -18,18 +18,21 @@ def emit_write_pauses(run: ActiveRun) -> None:
     """Emits the write pauses since the last call."""
     if run.canary is None:
         return
-    ahead_s = run.clock.now() - run.clock.monotonic()
+    wall_clock_offset_s = run.clock.now() - run.clock.monotonic()
     for began, lasted_s in run.canary.take_pauses():
-        run.events.try_emit(WritesPaused(began=rfc3339(began + ahead_s), lasted_s=round(lasted_s, 3)))
+        time_of_day = rfc3339(began + wall_clock_offset_s)
+        run.events.try_emit(WritesPaused(began=time_of_day, lasted_s=round(lasted_s, 3)))
 
 
 def emit_run_ended(run: PlanRun, result: Result, *, step: int = 0) -> Result:
     """Emits the last events of a run, whose state is already recorded. Returns `result`, with what was not undone."""
     if run.not_undone:
-        result = msgspec.structs.replace(result, evidence=(*result.evidence, *dict.fromkeys(run.not_undone)))
+        not_undone = dict.fromkeys(run.not_undone)  # each line once
+        result = msgspec.structs.replace(result, evidence=(*result.evidence, *not_undone))
+
     run.events.step = step
     if result.writes is not None:
-        run.events.try_emit("writes", **msgspec.to_builtins(result.writes))
+        run.events.try_emit(WritesCounted(account=result.writes))
     run.events.try_emit(
         RunEnded(
             state=str(result.state),

@@ -13,26 +13,31 @@ if TYPE_CHECKING:
 
 
 def next_start_differs(host: Host, step: Step, former: str, run: str) -> bool:
-    """Whether the next start runs another release than before the step, or is ordered in another way.
+    """Whether the next start runs another release than before the step, or is started in another way.
 
     `former`: the release before the step; empty if the step changes none
     `run`: the id of the run
     """
     if step.layout == CORRECTED:
         return host.layout.read().changed_by == run
+    if step.layout == CURRENT:
+        return host.layout.read().moved
     if step.layout:
-        now = host.layout.read()
-        return now.moved if step.layout == CURRENT else not now.whole
+        return not host.layout.read().whole
     return bool(former) and host.releases.current() != former
 
 
-def restore_next_start(host: Host, step: Step, former: str, live: Members, run: str, attempt: int) -> None:
-    """Make the next start the same as before the step. No server may run. `live`: the present configuration"""
+def restore_next_start(host: Host, step: Step, former: str, live: Members, run: str, attempt: int) -> None:  # noqa: PLR0913, PLR0917 - TRANSITION: use restore_former_start
+    restore_former_start(host, step, former, live, FenceHolder(run, attempt))
+
+
+def restore_former_start(host: Host, step: Step, former: str, live: Members, holder: FenceHolder) -> None:
+    """Makes the next start the same as before the step. No server may run. `live`: the present configuration."""
     if step.layout == CURRENT:
-        host.layout.leave(live, FenceHolder(run, attempt))
+        host.layout.leave(live, holder)
     elif step.layout == CORRECTED:
-        host.layout.take_previous(former, FenceHolder(run, attempt))
+        host.layout.take_previous(former, holder)
     elif step.layout:
-        host.layout.take(former, FenceHolder(run, attempt))
+        host.layout.take(former, holder)
     else:
-        host.releases.switch(former, FenceHolder(run, attempt))
+        host.releases.switch(former, holder)

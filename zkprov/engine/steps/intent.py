@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 from zkprov.checks.changes.same_state import what_changed
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun
+from zkprov.model.suggestion import STATUS
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.step import Step
 
@@ -21,15 +22,15 @@ if TYPE_CHECKING:
 
 def take_fence(run: PlanRun, host: Host, step: Step) -> bool:
     """Fences the host. Returns whether an earlier attempt of this run had the fence. Raises `InterruptedRun` if the run was taken over."""
-    mine = host.fence.take(run.holder)
+    had_fence = host.fence.take(run.holder)
     try:
         run.fence(step.number)
     except InterruptedRun:
         # the run may have ended elsewhere by now, so no other process would remove this fence
-        if not mine:
+        if not had_fence:
             host.fence.release(run.holder)
         raise
-    return mine
+    return had_fence
 
 
 def still_fresh_after_intent(run: ActiveRun, step: Step, deadline: float, health: Health) -> bool:
@@ -41,23 +42,40 @@ def still_fresh_after_intent(run: ActiveRun, step: Step, deadline: float, health
     """
     run.record_intent(step)
     run.checkpoint()
-    written = run.clock.monotonic()
+    recorded_at = run.clock.monotonic()
     if run.gates.fresh:
         return True
-    age_s = run.gates.age_s
-    again = run.gates.survey_again()
-    # "one quorum" needs the disks of servers that do not answer, and these are not in this survey
-    stop = run.gates.first_stop([g for g in again.gates if g.gate != Gate.ONE_QUORUM or g.verdict is Verdict.FAIL])
-    wrong = f"{stop.gate}: {stop.summary}" if stop else what_changed(health, again)
-    # another zkprov can take the run over after the writes, so they must not be old either
-    late_s = max(run.gates.age_s, run.clock.monotonic() - written)
-    if not wrong and late_s > run.gates.allowed_s:
-        wrong = f"another survey took {short_duration(round(late_s, 1))}; the limit is {short_duration(round(run.gates.allowed_s, 1))}"
-    if not wrong:
+
+    age = _tenths(run.gates.age_s)
+    problem = _why_not_confirmed(run, health, recorded_at)
+    if not problem:
         return True
-    summary = f"recording the step took so long that the survey was {short_duration(round(age_s, 1))} old; {wrong}"
-    late = GateResult(Gate.FRESH_SURVEY, Verdict.FAIL, summary, remedy="zkprov status")
+
+    summary = f"recording the step took so long that the survey was {age} old; {problem}"
+    gate = failed_gate(Gate.FRESH_SURVEY, summary, remedy=STATUS)
     if run.clock.monotonic() > deadline:
-        raise GateFailed(late)
-    run.events.emit(GateBlocking(gate=late.gate, verdict=str(late.verdict), summary=late.summary))
+        raise GateFailed(gate)
+    run.events.emit(GateBlocking(gate=gate.name, verdict=str(gate.verdict), summary=gate.summary))
     return False
+
+
+def _why_not_confirmed(run: ActiveRun, earlier: Health, recorded_at: float) -> str:
+    """Takes another survey. Returns why it does not confirm the `earlier` one; empty if it does."""
+    health = run.gates.survey_again()
+    # "one quorum" needs the disks of servers that do not answer, and these are not in this survey
+    decidable = [gate for gate in health.gates if gate.gate != Gate.ONE_QUORUM or gate.verdict is Verdict.FAIL]
+    if failure := run.gates.first_stop(decidable):
+        return f"{failure.name}: {failure.summary}"
+    if change := what_changed(earlier, health):
+        return change
+
+    # another zkprov can take the run over after the writes, so they must not be old either
+    age_s = max(run.gates.age_s, run.clock.monotonic() - recorded_at)
+    if age_s > run.gates.allowed_s:
+        return f"another survey took {_tenths(age_s)}; the limit is {_tenths(run.gates.allowed_s)}"
+    return ""
+
+
+def _tenths(seconds: float) -> str:
+    """The duration in words, to a tenth of a second."""
+    return short_duration(round(seconds, 1))

@@ -23,28 +23,37 @@ def promoted_recently(run: ActiveRun) -> set[int]:
     """The voters that this run has made and that are still newcomers, even if the leader's clock has jumped."""
     now = run.clock.monotonic()
     season_s = run.plan.options.season_s
-    return {server_id for server_id, came in run.promoted_at.items() if now - came < season_s}
+    return {server_id for server_id, promoted_at in run.promoted_at.items() if now - promoted_at < season_s}
 
 
-def record_newcomer(
+def record_newcomer(  # noqa: PLR0913 - the survey, its configuration, and the server with its host are all needed
     run: ActiveRun, health: Health, live: Members, server_id: int, host: str, *, new_disk: bool = False
 ) -> frozenset[int]:
     """Records a voter that is new in the ledger, or has a `new_disk`. Returns its id, or nothing if it was known already."""
     facts = health.topology.member(server_id)
-    disk = facts.disk.value.disk_id if facts and facts.disk.value else None
-    known = ledger_of(health.topology.survey)
-    entry = known.members.get(server_id) if known else None
-    came = new_disk or entry is None or is_another_disk(entry, disk)
-    if came:
-        season = run.plan.options.season_s
-        founder = known is not None and known.founding
-        if not founder:
+    disk = facts.disk.value if facts else None
+    disk_id = disk.disk_id if disk else None
+    ledger = ledger_of(health.topology.survey)
+    entry = ledger.members.get(server_id) if ledger else None
+
+    is_new = new_disk or entry is None or is_another_disk(entry, disk_id)
+    if is_new:
+        is_founder = ledger is not None and ledger.founding
+        if not is_founder:
             run.promoted_at[server_id] = run.clock.monotonic()
-        run.ledger.add_member(server_id, LedgerMember(0, disk or "", live.version, founder, season))
+        new_entry = LedgerMember(
+            since_ms=0,
+            disk=disk_id or "",
+            confirmed=live.version,
+            seasoned=is_founder,
+            season_s=run.plan.options.season_s,
+        )
+        run.ledger.add_member(server_id, new_entry)
+
     # it has data now, so a wipe of that data alone can be detected from now on
     with contextlib.suppress(ZkprovError):
         run.ensemble.host(host).data.mark_disk()
-    return frozenset({server_id}) if came else frozenset()
+    return frozenset({server_id}) if is_new else frozenset()
 
 
 def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int] = frozenset()) -> None:
@@ -52,16 +61,14 @@ def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int
 
     `new`: voters whose entries are newer than the survey
     """
-    known = ledger_of(health.topology.survey)
-    found: dict[int, LedgerMember] = {}
+    ledger = ledger_of(health.topology.survey)
+    entries = ledger.members if ledger else {}
+    updates: dict[int, LedgerMember] = {}
     for facts in health.topology.members:
         server_id = health.topology.member_id(facts)
-        entry = known.members.get(server_id) if known and server_id not in new else None
-        if (
-            entry is not None
-            and facts.disk.value is not None
-            and entry.confirmed < live.version
-            and has_list_on_disk(facts, live)
-        ):
-            found[server_id] = msgspec.structs.replace(entry, confirmed=live.version)
-    run.ledger.update_members(found)
+        entry = entries.get(server_id)
+        if entry is None or server_id in new or entry.confirmed >= live.version:
+            continue
+        if facts.disk.value is not None and has_list_on_disk(facts, live):
+            updates[server_id] = msgspec.structs.replace(entry, confirmed=live.version)
+    run.ledger.update_members(updates)

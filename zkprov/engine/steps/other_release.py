@@ -8,9 +8,9 @@ from zkprov.model.release.release import Release
 
 
 def report_other_release(run: PlanRun, name: str, planned: str) -> None:
-    """Call it before the server `name` is started. `planned`: its release by the plan; empty if unknown."""
+    """Emits an event if the next start of server `name` does not run the `planned` release, which is empty if unknown."""
     expected = Release.read(planned)
-    start = run.ensemble.next_start_of(name).value
+    start = run.ensemble.hosts.read_next_start(name).value
     if expected is None or start is None:
         return
     for jar in start.jars:

@@ -8,14 +8,16 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.signals import signal_error
 from zkprov.engine.steps.uncommitted_reconfig import commit_pending
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.errors import InterruptedRun
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.plan.step import Step
 
 if TYPE_CHECKING:
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
 
 def live_of(health: Health) -> Members:
     """The configuration, which is known once all gates have passed."""
-    assert health.topology.live is not None  # noqa: S101
+    assert health.topology.live is not None  # noqa: S101 - a gate fails without it
     return health.topology.live
 
 
@@ -32,32 +34,37 @@ def check_one_quorum(topology: Topology, before: Members, after: Members, server
     """Raises `GateFailed` unless the change from `before` to `after` is proved to be safe (R1)."""
     for label, proof in prove_step(topology, before, after, server):
         if not proof.safe:
-            what = f"{label}: {proof.verdict}"
-            raise GateFailed(GateResult("R1 one quorum", Verdict.FAIL, what, remedy="zkprov prove"))
+            summary = f"{label}: {proof.verdict}"
+            prove = Suggestion("zkprov prove")
+            raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy=prove))
 
 
 def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> None:
+    """Adds the server `want` to the configuration `live`, or changes its line there. Raises like `await_reconfig`."""
     seat = step.after.seat(want.id)
-    placed = f" in {seat}" if seat is not None else ""
-    what = f"reconfig joining {want.line}{placed} from config {live.version_hex}"
+    in_group = f" in {seat}" if seat is not None else ""
+    what = f"reconfig joining {want.line}{in_group} from config {live.version_hex}"
     run.events.emit(Acting(what=what, from_config=live.version_hex))
-    await_reconfig(run, step, reconfig.join(run.client, want, live, seat=seat, stop=run.stop, clock=run.clock))
+    outcome = reconfig.join(run.client, want, live, seat=seat, stop=run.stop, clock=run.clock)
+    await_reconfig(run, step, outcome)
 
 
 def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.Outcome) -> None:
     """Waits until the outcome of a reconfig is final. Raises `GateFailed` if ZooKeeper refused it."""
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
+        raise signal_error()
     if outcome.answer is reconfig.Answer.UNKNOWN:
         commit_pending(run, step, run.gates.look())
         # ZooKeeper keeps the order of one session: after this write, the lost request is done, or never will be
         run.record_intent(step)
     if outcome.answer is reconfig.Answer.REFUSED:
-        raise GateFailed(GateResult(Gate.RECONFIG, Verdict.FAIL, outcome.why, remedy="zkprov status"))
+        raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
 
 
 def agreement(live: Members, absent: int = 0) -> str:
     """`3 servers agree on config 100000074`. `absent`: how many members do not serve now."""
     count = len(live.servers) - absent
-    return f"{f'{count} servers agree on' if count > 1 else '1 server has'} config {live.version_hex}"
+    if count > 1:
+        return f"{count} servers agree on config {live.version_hex}"
+    return f"1 server has config {live.version_hex}"

@@ -9,15 +9,17 @@ import msgspec
 
 from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, remedy_for
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.joiner import joiner_follows
-from zkprov.checks.verdict import Evidence, GateResult, Verdict
+from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.start_meter import StartMeter
+from zkprov.engine.run.start_meter import StartMeter, next_question_at
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
 from zkprov.ensemble.hosts.host_files import read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.step import Step
@@ -34,27 +36,28 @@ REFUSED_S = 0.1
 START_S = 60.0
 """How long ago a server may have been started, if the time is unknown."""
 ALIVE_S = 2.0
-TIMES = 10
-"""Time between two checks of its process, and how many times longer than a check it is at least. Over SSH, a check slows the start."""
+"""Shortest time between two checks of its process."""
 LOG_S = 5.0
-"""Time between two looks into the log of a server that does not serve yet."""
+"""Shortest time between two readings of the log of a server that does not serve yet."""
 SLACK_S = 1.0
 """How exact the times in a log are."""
 
 
 def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float:
-    """Call `start`. Returns when that began, for the functions below. A failure also names its cause in the server's log."""
+    """Calls `start`, and returns when that began, by the monotonic clock. An error also names its cause in the server's log."""
     began = run.clock.monotonic()
     try:
         start()
     except UnreachableError:
         raise
-    except NotHealthyError as problem:
+    except NotHealthyError as error:
         failure = read_failure(run.ensemble, step.host, run.clock.monotonic() - began + SLACK_S)
-        if failure is not None and failure.said not in problem.problem:
+        # the host's own message may quote that line of the log already
+        if failure is not None and failure.said not in error.problem:
             host = run.ensemble.inventory_host(step.host)
-            problem.also("; ".join(evidence_of(failure, host)))
-            problem.remedy = remedy_for(failure, host, has_quorum=True) or problem.remedy
+            error.also("; ".join(evidence_of(failure, host)))
+            if remedy := remedy_for(failure, host, has_quorum=True):
+                error.remedy = remedy
         raise
     return began
 
@@ -64,8 +67,10 @@ def await_serving(run: ActiveRun, host: Host, step: Step, since: float | None = 
 
     `since`: a time before its start; what it has logged from then on may be the cause
     """
-    gate = str(step.kind)
-    _await(run, host, step, gate, lambda: GateResult(gate, Verdict.PASS, f"{step.host} serves"), since)
+    gate = Gate(step.kind)  # restart, return or move
+    passed = GateResult(gate, Verdict.PASS, f"{step.host} serves")
+    watch = _StartWatchWithQuorum(run, host, gate, since)
+    _await_gate(run, step.host, watch, lambda: passed)
 
 
 def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None = None) -> str:
@@ -78,70 +83,63 @@ def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None =
             run.gates.keep(survey)
         return gate
 
-    return _await(run, host, step, "joiner", follows, since).summary
+    watch = _StartWatchWithQuorum(run, host, Gate.JOINER, since)
+    return _await_gate(run, step.host, watch, follows).summary
 
 
-def _await(
-    run: ActiveRun, host: Host, step: Step, name: str, serves: Callable[[], GateResult], since: float | None
-) -> GateResult:
-    """Waits until the server serves and the gate `serves` passes. `name`: of the gate that fails if it does not serve."""
-    began = run.clock.monotonic() - START_S if since is None else since
-    watch = StartWatch(run, host, time_limit(run), began, gate=name, has_quorum=True)
-    asleep = True
+def _await_gate(run: ActiveRun, name: str, watch: StartWatch, ask_gate: Callable[[], GateResult]) -> GateResult:
+    """Waits until the server `name` serves and the gate passes. The gate is asked only while the server serves."""
+    is_admin_server_awake = False
     while True:
-        facts = run.ensemble.quick_look(step.host)
+        facts = run.ensemble.probes.ask(name)
         gate = None
         if facts.serving:
-            gate = serves()
+            gate = ask_gate()
             if gate.verdict is Verdict.PASS:
                 return gate
-        elif asleep and facts.srvr.outcome is Outcome.NOT_SERVING:
-            run.ensemble.wake_admin_server(step.host)
-            asleep = False
+        elif facts.srvr.outcome is Outcome.NOT_SERVING and not is_admin_server_awake:
+            run.ensemble.probes.wake_admin_server(name)
+            is_admin_server_awake = True
+
         watch.check(facts, gate)
-        run.gates.pause(watch.limit.pause_s(REFUSED_S if facts.srvr.outcome is Outcome.REFUSED else GLANCE_S))
+        shortest_s = REFUSED_S if facts.srvr.outcome is Outcome.REFUSED else GLANCE_S
+        run.pause(watch.limit.pause_s(shortest_s))
 
 
 def serves_in_time(run: ActiveRun, host: Host, name: str) -> bool:
     """Waits until a server that runs serves. Returns False if it exits, or when the time limit is over."""
     limit = time_limit(run)
-    process = Process(host, run.clock)
+    process = ProcessWatch(host, run.clock)
     meter = StartMeter(run.ensemble, name, run.clock, limit, run.events)
-    while not (facts := run.ensemble.quick_look(name)).serving:
+    while True:
+        facts = run.ensemble.probes.ask(name)
+        if facts.serving:
+            return True
         meter.see(facts)
-        if limit.is_over or process.ended():
+        if limit.is_over or process.has_ended():
             return False
-        run.gates.pause(limit.pause_s(REFUSED_S))
-    return True
+        run.pause(limit.pause_s(REFUSED_S))
 
 
 class StartWatch:
     """Decides when to stop waiting for a server that was started, and says why.
 
     `since`: a time before its start; what it has logged from then on may be the cause
-    `gate`: the name of the gate that fails
-    `has_quorum`, `then`: see `remedy_for`
+    `then`: see `remedy_for`
     """
 
-    def __init__(
-        self,
-        run: BaseRun,
-        host: Host,
-        limit: TimeLimit,
-        since: float,
-        *,
-        gate: str = "restart",
-        has_quorum: bool = False,
-        then: str = "",
-    ) -> None:
+    gate = Gate.RESTART
+    """The gate that fails."""
+    has_quorum = False
+    """Whether the other members serve, so that this one can get their data."""
+
+    def __init__(self, run: BaseRun, host: Host, limit: TimeLimit, since: float, *, then: str = "") -> None:
         self.limit = limit
         self._run = run
         self._name = host.name
         self._since = since
-        self._gate = gate
-        self._has_quorum = has_quorum
         self._then = then
-        self._process = Process(host, run.clock)
+        self._process = ProcessWatch(host, run.clock)
         self._meter = StartMeter(run.ensemble, host.name, run.clock, limit, run.meters.events)
         self._began = run.clock.monotonic()
         self._next_read = self._began + LOG_S
@@ -149,60 +147,89 @@ class StartWatch:
     def check(self, facts: ServerFacts, gate: GateResult | None = None) -> None:
         """Raises `GateFailed` if the server has exited, cannot succeed, or has run out of time.
 
-        `facts`: of a quick look at it. `gate`: what it fails although it serves
+        `facts`: its answer to a probe
+        `gate`: the gate that it fails although it serves
         """
         self._meter.see(facts)
-        if self._process.ended():
-            raise GateFailed(self._failed(f"{self._name}: the server exited after its start", self._cause(), gate))
-        if not facts.serving and (failure := self._hopeless_failure()):
-            raise GateFailed(self._failed(f"{self._name} runs, but cannot serve", failure, gate))
-        if self.limit.is_over and self._process.is_unreachable and not facts.up:
-            # the silence of a host is no sign that its server loads a snapshot
-            summary = f"{self._name} does not answer, nor does its host"
-            remedy = f"make {self._name} reachable for zkprov"
-            raise GateFailed(GateResult(self._gate, Verdict.FAIL, summary, remedy=remedy), self.limit)
+        if self._process.has_ended():
+            summary = f"{self._name}: the server exited after its start"
+            raise GateFailed(self._failed_gate(summary, self._read_cause(), gate))
+
+        hopeless = None if facts.serving else self._read_hopeless_failure()
+        if hopeless is not None:
+            raise GateFailed(self._failed_gate(f"{self._name} runs, but cannot serve", hopeless, gate))
         if self.limit.is_over:
-            summary = gate.summary if gate else self._meter.why_not_serving(facts)
-            failed = self._failed(summary, self._cause(), gate)
-            raise GateFailed(failed, self.limit, more_time_helps=not facts.serving)
+            raise self._timeout_error(facts, gate)
 
-    def _cause(self) -> ServerFailure | None:
-        return read_failure(self._run.ensemble, self._name, self._run.clock.monotonic() - self._since + SLACK_S)
+    def _timeout_error(self, facts: ServerFacts, gate: GateResult | None) -> GateFailed:
+        if self._process.is_unreachable and not facts.up:
+            # more time would not help, because a silent host is no sign that its server loads a snapshot
+            summary = f"{self._name} does not answer, nor does its host"
+            remedy = manual_step(f"make {self._name} reachable for zkprov")
+            return GateFailed(failed_gate(self.gate, summary, remedy=remedy), self.limit)
 
-    def _hopeless_failure(self) -> ServerFailure | None:
+        summary = gate.summary if gate else self._meter.why_not_serving(facts)
+        failed = self._failed_gate(summary, self._read_cause(), gate)
+        return GateFailed(failed, self.limit, more_time_helps=not facts.serving)
+
+    def _read_cause(self) -> ServerFailure | None:
+        """The first failure in the server's log since before its start."""
+        within_s = self._run.clock.monotonic() - self._since + SLACK_S
+        return read_failure(self._run.ensemble, self._name, within_s)
+
+    def _read_hopeless_failure(self) -> ServerFailure | None:
+        """A failure in the log after which the server never serves. None also if it is too early to read the log again."""
         now = self._run.clock.monotonic()
         if now < self._next_read:
             return None
         # what the former process has logged must not end this wait
-        failure = read_failure(self._run.ensemble, self._name, now - self._began - SLACK_S)
-        ended = self._run.clock.monotonic()
-        self._next_read = ended + max(LOG_S, TIMES * (ended - now))
+        within_s = now - self._began - SLACK_S
+        failure = read_failure(self._run.ensemble, self._name, within_s)
+        self._next_read = next_question_at(self._run.clock, now, LOG_S)
         return failure if failure is not None and is_hopeless(failure) else None
 
-    def _failed(self, summary: str, failure: ServerFailure | None, gate: GateResult | None) -> GateResult:
+    def _failed_gate(self, summary: str, cause: ServerFailure | None, gate: GateResult | None) -> GateResult:
+        """The result of `gate`, or of this watch's own, as a failure with this summary and with the cause from the log."""
         host = self._run.ensemble.inventory_host(self._name)
-        gate = gate or GateResult(self._gate, Verdict.FAIL, summary, remedy=log_of(host))
-        gate = msgspec.structs.replace(gate, verdict=Verdict.FAIL, summary=summary)
-        if failure is None:
-            return gate
-        evidence = (*gate.evidence, *(Evidence(self._name, line) for line in evidence_of(failure, host)))
-        remedy = remedy_for(failure, host, has_quorum=self._has_quorum, then=self._then) or gate.remedy
-        return msgspec.structs.replace(gate, evidence=evidence, remedy=remedy)
+        if gate is None:
+            failed = failed_gate(self.gate, summary, remedy=log_of(host))
+        else:
+            failed = msgspec.structs.replace(gate, verdict=Verdict.FAIL, summary=summary)
+        if cause is None:
+            return failed
+
+        from_log = [Evidence(self._name, line) for line in evidence_of(cause, host)]
+        failed = msgspec.structs.replace(failed, evidence=(*failed.evidence, *from_log))
+        remedy = remedy_for(cause, host, has_quorum=self.has_quorum, then=self._then)
+        return failed.with_next(remedy) if remedy else failed
 
 
-class Process:
+class _StartWatchWithQuorum(StartWatch):
+    """For a step of an `ActiveRun`. Its time limit begins now. `since`: None if the time of the start is unknown."""
+
+    has_quorum = True
+
+    def __init__(self, run: ActiveRun, host: Host, gate: Gate, since: float | None) -> None:
+        if since is None:
+            since = run.clock.monotonic() - START_S
+        super().__init__(run, host, time_limit(run), since)
+        self.gate = gate
+
+
+class ProcessWatch:
     """Checks now and then whether a server that starts has exited."""
 
     def __init__(self, host: Host, clock: Clock) -> None:
         self._host = host
         self._clock = clock
-        self._next = clock.monotonic() + ALIVE_S
+        self._next_check = clock.monotonic() + ALIVE_S
         self.is_unreachable = False
         """Whether the host did not answer the last check."""
 
-    def ended(self) -> bool:
+    def has_ended(self) -> bool:
+        """False also if it is too early to ask the host again."""
         began = self._clock.monotonic()
-        if began < self._next:
+        if began < self._next_check:
             return False
         self.is_unreachable = False
         try:
@@ -211,18 +238,16 @@ class Process:
             self.is_unreachable = True
             return False  # a host that does not answer does not prove that the server has exited (R9)
         finally:
-            ended = self._clock.monotonic()
-            self._next = ended + max(ALIVE_S, TIMES * (ended - began))
+            self._next_check = next_question_at(self._clock, began, ALIVE_S)
 
 
 def log_of(host: InventoryHost) -> str:
     """Where to find the log of a server that does not start."""
-    journal = host.connection != "local" and not host.start_command
-    look = (
-        f"see its log: {shell_command('journalctl -u {}', host.unit)} on {host.name}"
-        if journal
-        else f"see its log in {host.log_dir} on {host.name}"
-    )
-    return look + (
-        "; with SASL, the members accept it only if they know its user and password" if host.quorum_sasl else ""
-    )
+    if host.has_unit:
+        journalctl = shell_command("journalctl -u {}", host.unit)
+        advice = f"see its log: {journalctl} on {host.name}"
+    else:
+        advice = f"see its log in {host.log_dir} on {host.name}"
+    if host.quorum_sasl:
+        advice += "; with SASL, the members accept it only if they know its user and password"
+    return advice

@@ -6,6 +6,9 @@ on it has no vote yet. The ledger cannot be read meanwhile.
 
 from __future__ import annotations
 
+from collections.abc import Set
+from typing import NamedTuple
+
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import topology_of
@@ -14,14 +17,27 @@ from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import LOOK_S, PlanRun
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.plan.step import Step, StepKind
 from zkprov.proof import prove
 
-REMEDY = "zkprov status  shows the incident and its repair"
+SHOW_INCIDENT = NarrowSuggestion("zkprov status", "shows the incident and its repair")
+
+
+class _LeaderState(NamedTuple):
+    """What must not change for `SHUT_S`: the leader, its zxid, and what each voter does."""
+
+    leader: str
+    epoch: int | None
+    zxid: int | None
+    acknowledging: Set[int]
+    looking: Set[int]
+    missing: Set[int]
 
 
 def commit_pending(run: PlanRun, step: Step, survey: Survey) -> Survey:
@@ -30,33 +46,42 @@ def commit_pending(run: PlanRun, step: Step, survey: Survey) -> Survey:
     Raises `NotHealthyError` if that takes longer than a step may, or at once if `step` did not request the change that waits; `BusyError`
     if another run has the host; `InterruptedRun` after a signal.
     """
-    clock = run.clock
-    since = clock.monotonic()
-    deadline = since + time_limit(run).seconds
-    was: object = None
-    while (leader := _leader(survey)) and (found := pending_reconfig(topology_of(survey), leader.name)):
-        opens = run.ensemble.opens_session(leader.client) if leader.client is not None else None
-        if opens:
+    limit = time_limit(run)
+    last_state: _LeaderState | None = None
+    unchanged_since = run.clock.monotonic()
+    while True:
+        leader = _only_leader(survey)
+        pending = pending_reconfig(topology_of(survey), leader.name) if leader else None
+        if leader is None or pending is None:
             return survey
-        now = clock.monotonic()
-        state = _state(leader, found)
-        if opens is None or state != was:
-            was = state
-            since = now
-        elif found.to_restart and now - since >= SHUT_S:
-            promoted = step.kind is StepKind.PROMOTE and found.to_restart == step.host
-            if not (promoted and found.after.same_list(step.after)):
-                what = f"{found}; run {run.plan.id} did not ask for it"
-                raise NotHealthyError(what, place=found.leader, remedy=REMEDY)
+        opens_session = _opens_session(run, leader)
+        if opens_session:
+            return survey
+
+        now = run.clock.monotonic()
+        state = _state_of(leader, pending)
+        if opens_session is None or state is None or state != last_state:
+            last_state = state
+            unchanged_since = now
+        elif pending.to_restart and now - unchanged_since >= SHUT_S:
+            _check_is_own_promotion(run, step, pending)
             run.ensure_alone()
-            if _restart_joiner(run, step, survey, found, leader):
+            if _restart_joiner(run, step, survey, pending, leader):
                 return _await_commits(run)
-            was = None
-        if now > deadline:
-            raise NotHealthyError(str(found), place=found.leader, remedy=REMEDY)
+            last_state = None
+
+        if now > limit.deadline:
+            raise NotHealthyError(str(pending), place=pending.leader, remedy=SHOW_INCIDENT)
         run.pause(LOOK_S)
         survey = run.ensemble.survey(clients=False)
-    return survey
+
+
+def _check_is_own_promotion(run: PlanRun, step: Step, pending: PendingReconfig) -> None:
+    """Raises `NotHealthyError` unless `step` has requested the change that waits."""
+    promotes_that_server = step.kind is StepKind.PROMOTE and pending.to_restart == step.host
+    if not promotes_that_server or not pending.after.same_list(step.after):
+        problem = f"{pending}; run {run.plan.id} did not ask for it"
+        raise NotHealthyError(problem, place=pending.leader, remedy=SHOW_INCIDENT)
 
 
 def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
@@ -64,12 +89,16 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     facts = survey.by_name(step.host)
     if step.kind is not StepKind.PROMOTE or facts is None or facts.up:
         return survey
-    if not any(e.kind == "mend" and e.step == step.number for e in run.journal.events(run.plan.id)):
+    events = run.journal.events(run.plan.id)
+    has_begun_restart = any(event.step == step.number and isinstance(event.body, Fixing) for event in events)
+    if not has_begun_restart:
         return survey
     host = run.ensemble.host(step.host)
-    fenced = host.fence.held_by() == run.plan.id
-    if not fenced or host.service.is_active() or why_not_start(facts.disk.value, run.plan.server(step.server)):
+    if host.fence.held_by() != run.plan.id or host.service.is_active():
         return survey
+    if why_not_start(facts.disk.value, run.plan.server(step.server)):
+        return survey
+
     run.ensure_alone()
     run.events.step = step.number
     host.fence.take(run.holder)
@@ -78,25 +107,35 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     return _await_commits(run)
 
 
-def _restart_joiner(run: PlanRun, step: Step, survey: Survey, found: PendingReconfig, leader: ServerFacts) -> bool:
-    """Returns False if it was not restarted, because the leader may commit after all."""
-    proved = prove.prove(servers_of(topology_of(survey)))
-    if not proved.safe:
-        raise NotHealthyError(f"{found}; a second quorum may be possible: {proved.verdict} (R1)", remedy="zkprov prove")
+def _restart_joiner(run: PlanRun, step: Step, survey: Survey, pending: PendingReconfig, leader: ServerFacts) -> bool:
+    """Restarts the joiner. Returns False if it was not restarted, because the leader may commit after all."""
+    proof = prove.prove(servers_of(topology_of(survey)))
+    if not proof.safe:
+        problem = f"{pending}; a second quorum may be possible: {proof.verdict} (R1)"
+        raise NotHealthyError(problem, remedy=Suggestion("zkprov prove"))
+
     host = run.ensemble.host(step.host)
-    if (holder := host.fence.held_by()) != run.plan.id:
-        what = f"run {holder} is unfinished" if holder else f"this host has no fence of run {run.plan.id}"
-        raise BusyError(what, place=step.host, remedy=REMEDY)
+    _check_fenced(run, step.host, host.fence.held_by())
     host.fence.take(run.holder)
     host.service.run_hook_before_stop()
-    if leader.client is None or run.ensemble.opens_session(leader.client) is not False:
+    # the hook has taken time; an unknown answer is no refusal
+    still_refuses = _opens_session(run, leader) is False
+    if not still_refuses:
         return False
+
     run.events.step = step.number
-    what = f"{found}: restart {step.host}, so that the members elect a leader again and commit it"
+    what = f"{pending}: restart {step.host}, so that the members elect a leader again and commit it"
     run.events.emit(Fixing(what=what))
     host.service.stop(STOP_S)
     host.service.start()
     return True
+
+
+def _check_fenced(run: PlanRun, name: str, holder: str | None) -> None:
+    """Raises `BusyError` unless the `holder` of the fence on host `name` is this run."""
+    if holder != run.plan.id:
+        problem = f"run {holder} is unfinished" if holder else f"this host has no fence of run {run.plan.id}"
+        raise BusyError(problem, place=name, remedy=SHOW_INCIDENT)
 
 
 def _await_commits(run: PlanRun) -> Survey:
@@ -104,25 +143,41 @@ def _await_commits(run: PlanRun) -> Survey:
     began = run.clock.monotonic()
 
     def commits(survey: Survey) -> bool:
-        leader = _leader(survey)
-        return bool(leader and leader.client and run.ensemble.opens_session(leader.client))
+        leader = _only_leader(survey)
+        return leader is not None and bool(_opens_session(run, leader))
 
     survey = run.survey_until(commits)
-    if survey is None or (leader := _leader(survey)) is None:
-        remedy = "zkprov status\nzkprov resume"
-        raise NotHealthyError("no leader commits writes after the restart, within --step-timeout", remedy=remedy)
-    took = run.clock.monotonic() - began
-    run.events.emit(Fixing(what=f"{leader.name} leads and commits again after {took:.1f} s"))
+    leader = _only_leader(survey) if survey else None
+    if survey is None or leader is None:
+        problem = "no leader commits writes after the restart, within --step-timeout"
+        raise NotHealthyError(problem, remedy=(STATUS, RESUME))
+    took_s = run.clock.monotonic() - began
+    run.events.emit(Fixing(what=f"{leader.name} leads and commits again after {took_s:.1f} s"))
     return survey
 
 
-def _leader(survey: Survey) -> ServerFacts | None:
-    leading = [f for f in topology_of(survey).members if leads(f)]
-    return leading[0] if len(leading) == 1 else None
+def _only_leader(survey: Survey) -> ServerFacts | None:
+    """None if no member leads, or more than one."""
+    leaders = [facts for facts in topology_of(survey).members if leads(facts)]
+    return leaders[0] if len(leaders) == 1 else None
 
 
-def _state(leader: ServerFacts, found: PendingReconfig) -> object:
-    """What must not change for `SHUT_S`: the leader, its zxid, and what each voter does."""
+def _opens_session(run: PlanRun, leader: ServerFacts) -> bool | None:
+    """None if that is unknown."""
+    if leader.client is None:
+        return None
+    return run.ensemble.probes.opens_session(leader.client)
+
+
+def _state_of(leader: ServerFacts, pending: PendingReconfig) -> _LeaderState | None:
+    """None if the leader's zxid is unknown."""
     if leader.srvr.value is None:
-        return object()
-    return leader.name, epoch_of(leader), leader.srvr.value.zxid, found.acknowledge, found.look, found.missing
+        return None
+    return _LeaderState(
+        leader=leader.name,
+        epoch=epoch_of(leader),
+        zxid=leader.srvr.value.zxid,
+        acknowledging=pending.acknowledge,
+        looking=pending.look,
+        missing=pending.missing,
+    )

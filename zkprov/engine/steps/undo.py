@@ -10,13 +10,15 @@ from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Condition, Health
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.gates import POLL_S
+from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.surveys.next_digest import cause_digest
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.errors import InterruptedRun, StaleError
+from zkprov.model.errors import StaleError
+from zkprov.model.suggestion import ABORT, Suggestion
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
@@ -24,31 +26,49 @@ if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
 
 
-def give_vote_back(run: ActiveRun, step: Step, live: Members, meant: Server) -> str | None:
+def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -> str | None:
     """Makes an observer a voter again. Returns that in words, or None if it remains an observer.
 
     It must serve, and there must be no second quorum. ZooKeeper refuses this (-13) if there is only one other voter, because an observer
     does not count for the new quorum.
     """
     health = _await_stable(run, step)
-    seen = health.topology.member(step.server)
-    seat = run.plan.base.seat(meant.id)
-    why_not = next((str(r) for r in current_blockers(health)), "")
-    # if the configuration got or lost quorum groups, another client changed it, and the former group is not valid any more
-    if health.topology.live != live or seen is None or not seen.serving or live.hierarchical is (seat is None):
-        why_not = why_not or f"{step.host} does not serve, or another client changed the configuration"
-    if why_not or any(not p.safe for _, p in prove_step(health.topology, live, live.with_server(meant, seat), meant)):
-        run.report_not_undone(f"{step.host} does not get its vote back: {why_not or 'a second quorum may be possible'}")
+    if obstacle := _why_no_vote(run.plan, step, health, live, planned):
+        run.report_not_undone(f"{step.host} does not get its vote back: {obstacle}")
         return None
+
+    seat = run.plan.base.seat(planned.id)
     run.fence(step.number)
-    what = f"reconfig joining {meant.line} from config {live.version_hex}"
+    what = f"reconfig joining {planned.line} from config {live.version_hex}"
     run.events.emit(Undoing(what=what, from_config=live.version_hex))
-    outcome = reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock)
+    outcome = reconfig.join(run.client, planned, live, seat=seat, stop=run.stop, clock=run.clock)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
-    run.fence(step.number)
-    return f"{step.host} votes again" if run.ledger.live().get(step.server) == meant else None
+        raise signal_error(remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))
+
+    run.fence(step.number)  # after this write, the outcome of the reconfig is final
+    votes_again = run.ledger.live().get(step.server) == planned
+    return f"{step.host} votes again" if votes_again else None
+
+
+def _why_no_vote(plan: Plan, step: Step, health: Health, live: Members, voter: Server) -> str:
+    """Why the server must not become this voter of `live` now; empty if it may."""
+    if blockers := current_blockers(health):
+        return str(blockers[0])
+
+    facts = health.topology.member(step.server)
+    serves = facts is not None and facts.serving
+    seat = plan.base.seat(voter.id)
+    # if the configuration got or lost quorum groups, another client changed it, and the former group is not valid any more
+    had_groups = seat is not None
+    is_unchanged = health.topology.live == live and live.hierarchical == had_groups
+    if not serves or not is_unchanged:
+        return f"{step.host} does not serve, or another client changed the configuration"
+
+    proofs = prove_step(health.topology, live, live.with_server(voter, seat), voter)
+    if not all(proof.safe for _, proof in proofs):
+        return "a second quorum may be possible"
+    return ""
 
 
 def _await_stable(run: ActiveRun, step: Step) -> Health:
@@ -57,26 +77,26 @@ def _await_stable(run: ActiveRun, step: Step) -> Health:
     backlog = BacklogMeter(run.events, run.clock, limit)
     while True:
         health = run.gates.health()
-        seen = health.topology.member(step.server)
-        is_down = seen is None or not seen.up
-        has_caught_up = seen is not None and seen.config.value is not None and not awaits_digest(health.gates)
+        facts = health.topology.member(step.server)
+        is_down = facts is None or not facts.up
+        has_caught_up = facts is not None and facts.config.value is not None and not awaits_digest(health.gates)
         backlog.see(health.topology.survey)
         if is_down or health.condition is Condition.UNSAFE or limit.is_over:
             return health
         if has_caught_up and not current_blockers(health):
             return health
         cause_digest(run.ensemble, health)
-        run.gates.pause(limit.pause_s(POLL_S))
+        run.pause(limit.pause_s(POLL_S))
 
 
 def config_line_of(plan: Plan, live: Members, server_id: int) -> Server | None:
     """The server's line in the configuration; None if it is no member. Raises `StaleError` if another server has its id."""
-    found = live.get(server_id)
-    meant = plan.server(server_id)
-    if found is not None and not found.same_place(meant):
+    present = live.get(server_id)
+    planned = plan.server(server_id)
+    if present is not None and not present.same_place(planned):
         raise StaleError(
-            f"the configuration has {found.line}, the plan has {meant.line}: another server uses this id",
+            f"the configuration has {present.line}, the plan has {planned.line}: another server uses this id",
             place=f"config {live.version_hex}",
             remedy=f"if server {server_id} is not needed, remove it from the configuration, then: zkprov abort",
         )
-    return found
+    return present

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule
+from zkprov.checks.verdict import GateResult
 from zkprov.engine.journal.event_kinds import Seasoning, Settling
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
@@ -14,10 +15,15 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.member_records import promoted_recently
 from zkprov.ensemble.ledger.members import ensure_ledger, has_unrecorded_voter
 from zkprov.model.text.durations import short_duration
+from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
+
+SHORTEST_SETTLE_PAUSE_S = 1.0
+SHORTEST_SEASON_PAUSE_S = 0.1
+LONGEST_SEASON_PAUSE_S = 2.0
 
 
 def settle(run: ActiveRun, step: Step) -> str:
@@ -25,49 +31,71 @@ def settle(run: ActiveRun, step: Step) -> str:
 
     The last check begins after that time is over, so that it covers the end of the wait.
     """
-    began = run.clock.monotonic()
-    count = 0
-    bad_s = 0.0
     limit_s = time_limit(run).seconds
-    interval_s = max(1.0, run.plan.options.interval_s)
+    interval_s = max(SHORTEST_SETTLE_PAUSE_S, run.plan.options.interval_s)
+    healthy_since = run.clock.monotonic()
+    healthy_checks = 0
+    unhealthy_s = 0.0
     while True:
-        left = step.wait_s - (run.clock.monotonic() - began)
+        left_s = step.wait_s - (run.clock.monotonic() - healthy_since)
         run.gates.wait_until_passed(expect=step.after)
+
         if run.gates.failure is not None:
-            bad_s += run.gates.failing_s
-            if bad_s > limit_s:
-                again = (
-                    f"{run.gates.failure.summary}: not healthy for {short_duration(round(bad_s, 1))} "
-                    f"of this wait; the limit is {short_duration(limit_s)} (--step-timeout)"
-                )
-                raise GateFailed(msgspec.structs.replace(run.gates.failure, summary=again))
-            began = run.clock.monotonic()
-            count = 0
-            left = step.wait_s
-        count += 1
+            unhealthy_s += run.gates.failing_s
+            if unhealthy_s > limit_s:
+                raise _unstable_error(run.gates.failure, unhealthy_s, limit_s)
+            # the wait begins again
+            healthy_since = run.clock.monotonic()
+            healthy_checks = 0
+            left_s = step.wait_s
+
+        healthy_checks += 1
         run.checkpoint()
-        run.events.emit(Settling(left_s=round(max(0.0, left), 1), of_s=step.wait_s, good=count))
-        if left <= 0:
+        run.events.emit(Settling(left_s=round(max(0.0, left_s), 1), of_s=step.wait_s, good=healthy_checks))
+        if left_s <= 0:
             break
-        run.gates.pause(min(left, interval_s))
-    return f"stable, {count} healthy checks in a row" if count > 1 else "stable, 1 healthy check"
+        run.pause(min(left_s, interval_s))
+
+    if healthy_checks > 1:
+        return f"stable, {healthy_checks} healthy checks in a row"
+    return "stable, 1 healthy check"
+
+
+def _unstable_error(last_failure: GateResult, unhealthy_s: float, limit_s: float) -> GateFailed:
+    unhealthy = short_duration(round(unhealthy_s, 1))
+    limit = short_duration(limit_s)
+    summary = f"{last_failure.summary}: not healthy for {unhealthy} of this wait; the limit is {limit} (--step-timeout)"
+    return GateFailed(msgspec.structs.replace(last_failure, summary=summary))
 
 
 def season(run: ActiveRun, step: Step) -> str:
-    """Waits until R2 allows the next promotion, or until the step's server is no newcomer if there is none. Uses the ensemble's clock."""
-    promotion = next((s for s in run.plan.steps[step.number :] if s.kind is StepKind.PROMOTE), None)
+    """Waits until R2 allows the next promotion. If none follows, waits until the step's server is no newcomer.
+
+    The ensemble's clock decides.
+    """
     while True:
-        run.ledger.now_ms()
-        health = run.gates.wait_until_passed()
-        if has_unrecorded_voter(health.topology):
+        run.ledger.now_ms()  # after this write, the survey has the ensemble's present time
+        topology = run.gates.wait_until_passed().topology
+        if has_unrecorded_voter(topology):
             # its newcomer period begins with its record, so without one this wait would never end
-            ensure_ledger(run.ensemble, run.ledger, run.plan, health.topology.survey)
-        new = newcomers_in(health.topology, run.plan.options.season_s)
-        young = {n.id for n in new} | promoted_recently(run)
-        unseasoned = newcomers_rule(promotion.after, young | {promotion.server}) if promotion is not None else None
-        if unseasoned is None and (promotion is not None or step.server not in young):
-            return f"newcomers now: {', '.join(member_name(health.topology, n.id) for n in new) or 'none'}"
-        left = min((n.left_s for n in new), default=1.0)
-        run.events.emit(Seasoning(left_s=round(left, 1), of_s=step.wait_s, newcomers=[str(n.id) for n in new]))
+            ensure_ledger(run.ensemble, run.ledger, run.plan, topology.survey)
+
+        newcomers = newcomers_in(topology, run.plan.options.season_s)
+        newcomer_ids = {newcomer.id for newcomer in newcomers} | promoted_recently(run)
+        if _is_season_over(run.plan, step, newcomer_ids):
+            names = ", ".join(member_name(topology, newcomer.id) for newcomer in newcomers) or "none"
+            return f"newcomers now: {names}"
+
+        left_s = min((newcomer.left_s for newcomer in newcomers), default=1.0)
+        ids = [str(newcomer.id) for newcomer in newcomers]
+        run.events.emit(Seasoning(left_s=round(left_s, 1), of_s=step.wait_s, newcomers=ids))
         run.checkpoint()
-        run.gates.pause(min(max(left, 0.1), 2.0))
+        run.pause(min(max(left_s, SHORTEST_SEASON_PAUSE_S), LONGEST_SEASON_PAUSE_S))
+
+
+def _is_season_over(plan: Plan, step: Step, newcomer_ids: set[int]) -> bool:
+    promotions = [later for later in plan.steps[step.number :] if later.kind is StepKind.PROMOTE]
+    if not promotions:
+        return step.server not in newcomer_ids
+    promotion = promotions[0]
+    return newcomers_rule(promotion.after, newcomer_ids | {promotion.server}) is None

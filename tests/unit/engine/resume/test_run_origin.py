@@ -168,7 +168,7 @@ def test_an_adoption_writes_no_text_of_the_ledger(runner: Runner) -> None:
     survey = healthy(3).having(1, disk=disk).survey
     written = {"reconfigEnabled": "true", WHITELIST: ", ".join(("ruok", *OPENED)), SUPER_DIGEST: HIDDEN}
     assert known_settings(evil, hosts, survey, HERE) == {1: written}
-    runner.ensemble.last = survey
+    runner.ensemble.surveys.last = survey
     run = found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=evil))
     assert runner.acceptance.restrict(run).plan.lacks == {1: written}
     for wrong in ({1: {"snapCount": "1"}}, {9: {"reconfigEnabled": "true"}}):
